@@ -102,4 +102,4 @@ def _one(finding: ValueAnomaly) -> str:
 
 def _numbered(finding: ValueAnomaly) -> list[Operation]:
     """Return the finding's recorded operations, without the synthetic ones that set initial values."""
-    return [each for each in finding.operations if each.index >= 0]
+    return [operation for operation in finding.operations if operation.index >= 0]

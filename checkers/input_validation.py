@@ -87,7 +87,7 @@ def _unknown(
     checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, unsupported: Counter[str]
 ) -> OperationError:
     """Return the error for the first operation that no checker supports."""
-    first = next(each for each in history if each.f in unsupported and each.outcome != "fail")
+    first = next(operation for operation in history if operation.f in unsupported and operation.outcome != "fail")
     f, known = first.f, {f for signatures in declared for f in signatures or ()}
     problem = f"operation {first.index} is {'an' if f.startswith(tuple('aeio')) else 'a'} {f}"
     supported = f"{' with '.join(map(_title, checkers))} supports {', '.join(sorted(known))}"
@@ -110,9 +110,15 @@ def _misshapen(checker: Checker, signatures: Signatures | None, history: History
 
 def _misfit(checker: Checker, signature: Signature, operation: Operation) -> OperationError | None:
     if not signature.input.fits(operation.input):
-        error_type, part, shape, value = OperationError, "input", signature.input, operation.input
+        error_type = OperationError
+        part = "input"
+        shape = signature.input
+        value = operation.input
     elif operation.outcome == "ok" and not signature.output.fits(operation.output):
-        error_type, part, shape, value = AnswerError, "output", signature.output, operation.output
+        error_type = AnswerError
+        part = "output"
+        shape = signature.output
+        value = operation.output
     else:
         check = signature.mismatch if operation.outcome == "ok" else None
         mismatch = check(operation.input, operation.output) if check else ""

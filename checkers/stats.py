@@ -48,7 +48,7 @@ def commonest_errors(operations: Sequence[Operation]) -> str:
 
 def frequent_errors(operations: Sequence[Operation]) -> str:
     """List the three most common errors. Return "" if fewer than a tenth of the operations did not succeed."""
-    failed = [each for each in operations if each.outcome != "ok"]
+    failed = [operation for operation in operations if operation.outcome != "ok"]
     if 10 * len(failed) < len(operations):
         return ""
     kinds: defaultdict[str, Counter[str]] = defaultdict(Counter)

@@ -85,7 +85,7 @@ def _is_after_a_write(history: History, evidence: Evidence) -> bool:
     if "delete" in functions(history):
         return False
     earlier = on_keys(history, [evidence.key]).get(evidence.key, ())
-    first = min(evidence.operations, key=lambda each: each.call)
+    first = min(evidence.operations, key=lambda operation: operation.call)
     return any(each.f in ("put", "write") and each.outcome == "ok" and each.precedes(first) for each in earlier)
 
 
@@ -110,23 +110,23 @@ def _others(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
 
 def _found(kind: str, model: Model, evidence: Evidence) -> Iterator[Value]:
     """Yield candidate initial values: the values that the counterexample's operations observed."""
-    completed = [each for each in evidence.operations if each.outcome == "ok"]
+    completed = [operation for operation in evidence.operations if operation.outcome == "ok"]
     if kind == "counter":
         yield from _sums(evidence.operations)
     elif kind == "versioned":
         yield from (each.output[0] for each in completed if isinstance(each.output, tuple) and each.output[1:] == (0,))
     elif model.access is None:
-        yield from (each.output for each in completed if each.f in ("get", "read"))
+        yield from (operation.output for operation in completed if operation.f in ("get", "read"))
     else:
-        for each in completed:
-            value = model.access(each).reads
+        for operation in completed:
+            value = model.access(operation).reads
             if value is not ANY:
-                yield each.output if each.f == "read" else each.input[0]  # type: ignore[index]  # a pair
+                yield operation.output if operation.f == "read" else operation.input[0]  # type: ignore[index]  # a pair
 
 
 def _sums(operations: Sequence[Operation]) -> Iterator[int]:
     """Yield the sums read before any update. Later reads are ignored, because some initial sum explains any of them."""
-    changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail"]
+    changes = [operation for operation in operations if operation.f in CHANGES and operation.outcome != "fail"]
     for each in operations:
         if each.f == "read" and type(each.output) is int and all(each.precedes(change) for change in changes):
             yield each.output

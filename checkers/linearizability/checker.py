@@ -354,7 +354,7 @@ def _culprit(
         return max(result.conflict.operations, key=_return)
     if result.partial:
         linearized = set(result.partial)
-        return min((each for each in present if each.index not in linearized), key=_return)
+        return min((operation for operation in present if operation.index not in linearized), key=_return)
     model = model.specialised(present) if model.specialised else model
     return culprit_of(model, present, clock.limits(CONFIGURATIONS + PER_OPERATION * len(present)))
 
@@ -434,7 +434,8 @@ class _Linearizable(Struct, frozen=True):
         decided = next(key_stages)
         validity, reason = _summary(decided, None)
         if unsettled and not (validity is Validity.INVALID and any(_is_certain(each, unsettled) for each in decided)):
-            validity, reason = Validity.UNKNOWN, f"{on_key(unsettled[0])} {UNSETTLED}".lstrip()
+            validity = Validity.UNKNOWN
+            reason = f"{on_key(unsettled[0])} {UNSETTLED}".lstrip()
         verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
         for verdicts in key_stages:
@@ -468,8 +469,8 @@ def _is_certain(verdict: KeyVerdict, unsettled: Sequence[Value]) -> bool:
 
 def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None) -> tuple[Validity, str]:
     """Return the overall validity and its reason. `evidence` is None before the counterexample search has run."""
-    invalid = [each for each in verdicts if each.validity is Validity.INVALID]
-    unknown = [each for each in verdicts if each.validity is Validity.UNKNOWN]
+    invalid = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
+    unknown = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
     of_total = f"of {_count(len(verdicts), 'key')}"
     if invalid:
         sentence = f"{len(invalid)} {of_total} not linearizable" if verdicts[1:] else "not linearizable"
@@ -482,7 +483,7 @@ def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None
         return Validity.INVALID, sentence
     if unknown:
         return Validity.UNKNOWN, f"{len(unknown)} {of_total} undecided:{on_key(unknown[0].key)} {unknown[0].reason}"
-    total = sum(each.operations for each in verdicts)
+    total = sum(verdict.operations for verdict in verdicts)
     return Validity.VALID, f"{_count(total, 'operation')} on {_count(len(verdicts), 'key')} linearizable"
 
 
@@ -498,16 +499,16 @@ def _count(number: int, noun: str) -> str:
 
 
 def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
-    orders = [array("i", each.result.order) for each in verdicts]
+    orders = [array("i", verdict.result.order) for verdict in verdicts]
     witness = blake2b(b"".join(orders), digest_size=8).hexdigest()
-    validities = Counter(each.validity for each in verdicts)
+    validities = Counter(verdict.validity for verdict in verdicts)
     engines: dict[str, dict[str, object]] = {}
-    for name in dict.fromkeys(each.engine for each in verdicts):
-        results = [each.result for each in verdicts if each.engine == name]
+    for name in dict.fromkeys(verdict.engine for verdict in verdicts):
+        results = [verdict.result for verdict in verdicts if verdict.engine == name]
         engines[name] = {"keys": len(results), "native": any(result.native for result in results)}
     return {
         "model": model.name,
-        "operations": sum(each.operations for each in verdicts),
+        "operations": sum(verdict.operations for verdict in verdicts),
         "keys": {each.value: validities[each] for each in Validity},
         "engines": engines,
         "witness": {"operations": sum(map(len, orders)), "hash": witness},

@@ -92,7 +92,8 @@ def _judge_registers(model: Model, history: Columns, clock: Deadline, known: Col
         keys, sizes = all_registers.keys, all_registers.operations
         results = _natively(all_registers, clock)
     else:
-        keys, sizes = [each.key for each in all_registers], [each.operations for each in all_registers]
+        keys = [each.key for each in all_registers]
+        sizes = [each.operations for each in all_registers]
         results = (
             choose.decide_columns(each, clock.limits(FIRST_LOOK + MORE * each.operations)) for each in all_registers
         )
@@ -153,7 +154,9 @@ def _judge_objects(model: Model, history: Columns, clock: Deadline, known: Colum
     if kind == "string" and model.initial == "" and model.agrees is same:
         searched = _judge_strings(history, batch, clock, known)
     for index in searched:
-        key, size, rows = batch.keys[index], batch.operations[index], batch.rows_of(index)
+        key = batch.keys[index]
+        size = batch.operations[index]
+        rows = batch.rows_of(index)
         limits = clock.limits(FIRST_LOOK + MORE_IN_COLUMNS * size)
         columns = None if clock.spent() else objects.columns_of(model, history, rows, limits)
         if columns is None:

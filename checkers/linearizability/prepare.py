@@ -47,7 +47,7 @@ def _observed(model: Model, operations: Sequence[Operation]) -> set[int]:
         for mark in marks(operations[i]).leaves:
             waiting.setdefault(mark, []).append(i)
     observed: set[int] = set()
-    observers = [each for each in operations if each.return_ is not None]
+    observers = [operation for operation in operations if operation.return_ is not None]
     while observers and len(observed) < len(pending):
         observer = observers.pop()
         for mark in marks(observer).needs:

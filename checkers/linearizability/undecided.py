@@ -28,7 +28,7 @@ def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
         yield "test with unique values"
     if model.is_own and model.is_read is Model.is_read:
         yield "mark the model's read-only operations with `is_read`"
-    if timeouts := sum(each.return_ is None for each in operations):
+    if timeouts := sum(operation.return_ is None for operation in operations):
         yield f"test with fewer timeouts (now {timeouts:,})"
     if (concurrent := _max_concurrency(operations)) > 2:
         yield f"test with fewer clients on one key (now {concurrent:,} at once)"
@@ -47,7 +47,7 @@ def _repeats_values(model: Model, operations: Sequence[Operation]) -> bool:
     """Return whether a value is written twice, and the model has a fast engine for unique values."""
     written = []
     if model.access is not None:
-        written = [value for each in operations if (value := model.access(each).writes) is not ANY]
+        written = [value for operation in operations if (value := model.access(operation).writes) is not ANY]
     elif kind_of(model) in _FAST_IF_UNIQUE:
-        written = [canonical(each.input) for each in operations if each.input is not None]
+        written = [canonical(operation.input) for operation in operations if operation.input is not None]
     return len(set(written)) < len(written)

@@ -22,7 +22,7 @@ def unordered_queue() -> Model:
         functions=frozenset({"enqueue", "dequeue"}),
         initial=(),
         step=PROGRAMMED,
-        is_read=lambda each: each.f == "dequeue" and each.outcome == "ok" and each.output is None,
+        is_read=lambda operation: operation.f == "dequeue" and operation.outcome == "ok" and operation.output is None,
         observes=observes,
         adapt=as_dequeues,
         summary="a queue whose values may be dequeued in any order",

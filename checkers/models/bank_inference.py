@@ -181,17 +181,17 @@ def blind(operation: Operation, names: Set[Value]) -> Operation | None:
 
 
 def anomaly(
-    names: Set[Value], culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]
+    names: Set[Value], culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
     """Name the anomaly if the culprit and another read of all accounts have different totals."""
-    full_reads = [each for each in (culprit, *kept) if each.f == "read" and blind(each, names) is not None]
+    full_reads = [each for each in (culprit, *counterexample) if each.f == "read" and blind(each, names) is not None]
     if culprit in full_reads:
         total = sum(held for _, held in _found(culprit))
         for other in full_reads:
             other_total = sum(held for _, held in _found(other))
             if other_total != total:
                 return "money appeared" if total > other_total else "money vanished", (other,)
-    return unnamed(culprit, kept, operations)
+    return unnamed(culprit, counterexample, operations)
 
 
 def _state(accounts: Mapping[Value, Account], in_order: int = 0) -> State:

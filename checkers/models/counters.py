@@ -82,12 +82,12 @@ def blind(operation: Operation) -> Operation | None:
     return replace(operation, f="set", input=operation.output, output=None)
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
     """Name the anomaly of a counter that only grows, by the sums that its updates returned."""
-    updates = [each for each in operations if each.f != "read" and each.outcome != "fail"]
+    updates = [operation for operation in operations if operation.f != "read" and operation.outcome != "fail"]
     total = culprit.output
-    if not isinstance(total, int) or any(each.f == "set" or change(each) <= 0 for each in updates):
-        return unnamed(culprit, kept, operations)
+    if not isinstance(total, int) or any(update.f == "set" or change(update) <= 0 for update in updates):
+        return unnamed(culprit, counterexample, operations)
     others = [(each, each.output) for each in updates if isinstance(each.output, int) and each.index != culprit.index]
     for other, its_total in others:
         if culprit.f != "read" and its_total == total and not culprit.precedes(other):
@@ -95,7 +95,7 @@ def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[
     for other, its_total in others:
         if its_total > total and other.precedes(culprit):
             return "went back", (other,)
-    return unnamed(culprit, kept, operations)
+    return unnamed(culprit, counterexample, operations)
 
 
 def _answered(operation: Operation) -> bool:

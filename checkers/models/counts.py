@@ -40,19 +40,19 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
     changes = {"add"} if counting == {"add"} else _OF_KEYS
     counts = {each.index: int(each.output) for each in history if each.f in counting and isinstance(each.output, int)}
 
-    def counted(each: Operation) -> Operation:
+    def counted(operation: Operation) -> Operation:
         """Restore the count that adaptation removed from a delete, and drop numeric results that are not counts."""
-        has_number = each.index in counts or (each.f in changes and isinstance(each.output, int))
-        return structs.replace(each, output=counts.get(each.index)) if has_number else each
+        has_number = operation.index in counts or (operation.f in changes and isinstance(operation.output, int))
+        return structs.replace(operation, output=counts.get(operation.index)) if has_number else operation
 
     return Adapted(_counting(adapted.model, changes), map_operations(adapted.history, counted), adapted.notes)
 
 
 def _are_all_new(history: History) -> bool:
     """Return whether all adds are distinct and none reports otherwise, so that the fast set engine can be used."""
-    adds = [each for each in history if each.f == "add" and each.outcome != "fail"]
-    are_distinct = len({canonical((each.key, each.input)) for each in adds}) == len(adds)
-    return are_distinct and all(each.output in (1, None) for each in adds)
+    adds = [operation for operation in history if operation.f == "add" and operation.outcome != "fail"]
+    are_distinct = len({canonical((add.key, add.input)) for add in adds}) == len(adds)
+    return are_distinct and all(add.output in (1, None) for add in adds)
 
 
 def _counting(model: Model, changes: Set[str]) -> Model:
@@ -90,8 +90,8 @@ def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Mode
     """
     added = [canonical(each.input) for each in operations if each.f == "enqueue"]
     dequeues = [each for each in operations if each.f == "dequeue"]
-    takers = {canonical(each.output): each for each in dequeues if each.outcome == "ok"}
-    indeterminate = [each for each in dequeues if each.outcome == "info"]
+    takers = {canonical(dequeue.output): dequeue for dequeue in dequeues if dequeue.outcome == "ok"}
+    indeterminate = [dequeue for dequeue in dequeues if dequeue.outcome == "info"]
     never_taken = next(
         (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in takers), None
     )

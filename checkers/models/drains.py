@@ -125,11 +125,11 @@ def _parts(drain: Operation, numbers: Iterator[int], left: int) -> Iterator[Oper
 def _left_over(operations: Sequence[Operation]) -> int:
     """Count the elements that may have been enqueued but were never returned."""
     returned = 0
-    for each in operations:
-        if each.outcome == "ok" and each.f == "drain" and isinstance(each.output, tuple):
-            returned += len(each.output)
-        returned += each.f == "dequeue" and each.outcome == "ok" and each.output is not None
-    return max(0, sum(each.f == "enqueue" and each.outcome != "fail" for each in operations) - returned)
+    for operation in operations:
+        if operation.outcome == "ok" and operation.f == "drain" and isinstance(operation.output, tuple):
+            returned += len(operation.output)
+        returned += operation.f == "dequeue" and operation.outcome == "ok" and operation.output is not None
+    return max(0, sum(operation.f == "enqueue" and operation.outcome != "fail" for operation in operations) - returned)
 
 
 def _in_order(operations: list[Operation], events: list[Event]) -> list[Operation]:

@@ -81,22 +81,24 @@ def narrowed(operation: Operation, elements: Set[Hashable]) -> Operation | None:
     return replace(operation, output=tuple(each for each in operation.output if canonical(each) in elements))
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
     """Name the anomaly: a failed add that took effect, a stale read or a lost element."""
     if culprit.f == "read" and isinstance(culprit.output, tuple):
         added = elements_of(each.input for each in operations if each.f == "add" and each.outcome != "fail")
         never_added = elements_of(culprit.output) - added
         failed_adds = [
-            each
-            for each in operations
-            if each.f == "add" and each.outcome == "fail" and canonical(each.input) in never_added
+            operation
+            for operation in operations
+            if operation.f == "add" and operation.outcome == "fail" and canonical(operation.input) in never_added
         ]
         if failed_adds:
             return "refused, yet visible", tuple(failed_adds[:3])
         returned = elements_of(culprit.output)
-        missing = {canonical(each.input) for each in kept if each.f == "add" and each.precedes(culprit)} - returned
+        missing = {
+            canonical(each.input) for each in counterexample if each.f == "add" and each.precedes(culprit)
+        } - returned
         if missing:
             since = [each.output for each in operations if each.f == "read" and not each.precedes(culprit)]
             reappears = any(isinstance(each, tuple) and missing & elements_of(each) for each in since)
             return ("stale read" if reappears else "lost element"), ()
-    return unnamed(culprit, kept, operations)
+    return unnamed(culprit, counterexample, operations)

@@ -38,7 +38,8 @@ _UNTOUCHED: Final = frozenset({"first value"})
 def model_with(model: Model, history: History) -> Model:
     """Return the model with `history.initial` as its initial values. Raise UsageError if it cannot accept them."""
     kind, _, argument = model.name.partition(":")
-    initial, text = history.initial, as_json(history.initial)
+    initial = history.initial
+    text = as_json(history.initial)
     per_key = of_keys(initial)
     if kind in _NAMED and argument in ("", "overdraft", text):
         initialized = by_name(f"{kind}:{text}{',overdraft' if argument == 'overdraft' else ''}")
@@ -72,15 +73,15 @@ def with_missing_keys(model: Model, initial: Value) -> Model:
 
     def adapt(own: Model, history: History) -> Adapted:
         if "append" in functions(history):
-            return _store(own, history, dict.fromkeys((str(each.key) for each in history), initial))
+            return _store(own, history, dict.fromkeys((str(operation.key) for operation in history), initial))
         outputs = outputs_of(history, "get") | outputs_of(history, "read")
         absent_value = "" if model.name.startswith("kv") and "" in outputs and None not in outputs else None
         write = "put" if "put" in model.functions else "write"
 
-        def translate(each: Operation) -> Operation:
-            if each.f == "delete":
-                return structs.replace(each, f=write, input=absent_value, output=None)
-            return as_cas(each, absent_value) if each.f == "create" else each
+        def translate(operation: Operation) -> Operation:
+            if operation.f == "delete":
+                return structs.replace(operation, f=write, input=absent_value, output=None)
+            return as_cas(operation, absent_value) if operation.f == "create" else operation
 
         return model.adapt(own, map_operations(history, translate))
 
@@ -105,7 +106,8 @@ def by_key(make: Callable[..., Model], first: Mapping[str, Value]) -> Model:
 
 def _filled(model: Model, value: Value) -> State:
     """Return the state of a collection after inserting the elements of `value` in order."""
-    kind, state = model.name.partition(":")[0], model.initial
+    kind = model.name.partition(":")[0]
+    state = model.initial
     for element in elements(kind, value):
         (state,) = model.after(state, Operation(process=0, f=_COLLECTIONS[kind], input=element, call=0))
     return state

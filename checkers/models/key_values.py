@@ -56,7 +56,8 @@ def _adapted(model: Model, history: History, missing_values: tuple[Value, ...]) 
     The choices are a register if there are no appends, the string model if all values are strings, and `store`.
     """
     history = renamed(history, {other: own for own, other in NAMES.items()})
-    outputs, written = listed_answers(history, "get"), listed_inputs(history, {"put", "append"})
+    outputs = listed_answers(history, "get")
+    written = listed_inputs(history, {"put", "append"})
     absent_values = [each for each in missing_values if each in outputs]
     appends = "append" in functions(history)
     if not appends and len(absent_values) <= 1:
@@ -72,7 +73,7 @@ def _adapted(model: Model, history: History, missing_values: tuple[Value, ...]) 
             return Adapted(strings, _with_empty_strings(history))
         if None not in outputs and "" in missing_values:
             return Adapted(strings, history)
-    lists = any(isinstance(each, tuple) for each in outputs)
+    lists = any(isinstance(output, tuple) for output in outputs)
     return Adapted(with_other(store(missing_values, lists=lists), name=model.name), history)
 
 
@@ -145,12 +146,12 @@ def blind(operation: Operation) -> Operation | None:
     return replace(operation, f="put", input=operation.output, output=None)
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
     """Name the anomaly in the string that the culprit returned."""
     output = culprit.output
     if not isinstance(output, str):
-        return unnamed(culprit, kept, operations)
-    mutators = [each for each in operations if each.f != "get"]
+        return unnamed(culprit, counterexample, operations)
+    mutators = [operation for operation in operations if operation.f != "get"]
     written = [each for each in mutators if each.outcome != "fail"]
     if not _is_made_of(output, {text(each) for each in written}):
         refused = [each for each in mutators if each.outcome == "fail" and text(each) and text(each) in output]
@@ -161,14 +162,14 @@ def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[
     twice = [each for each in written if each is writers[text(each)] and _appears_too_often(each, output, written)]
     if twice:
         return "duplicate append", tuple(twice[:1])
-    earlier = [each for each in kept if each.precedes(culprit)]
+    earlier = [operation for operation in counterexample if operation.precedes(culprit)]
     texts = {text(each) for each in written}
     for mutator in written:
-        replaced = any(each.f == "put" and not each.precedes(mutator) for each in kept if each is not mutator)
+        replaced = any(each.f == "put" and not each.precedes(mutator) for each in counterexample if each is not mutator)
         took_effect = mutator in earlier or any(observes(each, mutator) for each in earlier)
         if took_effect and not replaced and not _holds(output, text(mutator), texts):
             return _without(culprit, text(mutator), texts, operations), ()
-    return unnamed(culprit, kept, operations)
+    return unnamed(culprit, counterexample, operations)
 
 
 def _without(culprit: Operation, part: str, texts: Set[str], operations: Sequence[Operation]) -> str:
@@ -177,10 +178,10 @@ def _without(culprit: Operation, part: str, texts: Set[str], operations: Sequenc
     old = output.removesuffix(text(culprit)) if culprit.f == "append" else output
     return stale_or_lost.name(
         culprit,
-        [each for each in operations if isinstance(each.output, str)],
+        [operation for operation in operations if isinstance(operation.output, str)],
         finds_new=lambda each: _holds(str(each.output), part, texts),
         finds_old=lambda each: str(each.output).startswith(old),
-        changes=lambda each: each.f == "append" and not _holds(str(each.output), part, texts),
+        changes=lambda operation: operation.f == "append" and not _holds(str(operation.output), part, texts),
     )
 
 

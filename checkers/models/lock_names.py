@@ -26,7 +26,7 @@ HOLDERS = (
 def by_name(model: Model, history: History) -> Adapted:
     """Use the operation values as keys, if the history has no keys and the values look like lock names."""
     history, notes = without_refusals(history)
-    if any(each.key is not None for each in history.operations):
+    if any(operation.key is not None for operation in history.operations):
         return Adapted(model, history, notes)
     named = list(_named(history.operations))
     if not are_names(named):
@@ -48,7 +48,7 @@ def single(model: Model, history: History) -> Adapted:
 def _may_name_holders(history: History) -> bool:
     """Whether each name belongs to one client, and two names were held at once. One lock would not allow that."""
     client_of = dict(history.labels.clients)
-    clients = {(canonical(each.key), client_of.get(each.process, each.process)) for each in history}
+    clients = {(canonical(operation.key), client_of.get(operation.process, operation.process)) for operation in history}
     is_one_to_one = len(clients) == len(dict(clients)) == len({client for _, client in clients})
     if not is_one_to_one:
         return False
@@ -68,13 +68,13 @@ def _may_name_holders(history: History) -> bool:
 def _named(operations: Sequence[Operation]) -> Iterator[Operation]:
     """Yield the operations with their values as keys. A release without a value uses its process's last acquire."""
     last: dict[int, Value] = {}
-    for each in operations:
-        name = each.input
-        if each.f == "acquire":
-            last[each.process] = name
+    for operation in operations:
+        name = operation.input
+        if operation.f == "acquire":
+            last[operation.process] = name
         elif name is None:
-            name = last.get(each.process)
-        yield replace(each, key=name, input=None)
+            name = last.get(operation.process)
+        yield replace(operation, key=name, input=None)
 
 
 def are_names(operations: Sequence[Operation]) -> bool:
@@ -84,15 +84,15 @@ def are_names(operations: Sequence[Operation]) -> bool:
     name. Without one, there must be a release, and no process may acquire twice: clients compete for the same locks, so
     a new key for each acquire suggests an id.
     """
-    acquires = [each for each in operations if each.f == "acquire"]
-    acquired = Counter(canonical(each.key) for each in acquires)
-    released = {canonical(each.key) for each in operations if each.f == "release"}
+    acquires = [operation for operation in operations if operation.f == "acquire"]
+    acquired = Counter(canonical(acquire.key) for acquire in acquires)
+    released = {canonical(operation.key) for operation in operations if operation.f == "release"}
     if (
         not acquires
-        or any(not isinstance(each.key, str | int) for each in operations)
+        or any(not isinstance(operation.key, str | int) for operation in operations)
         or not released <= acquired.keys()
     ):
         return False
     if max(acquired.values()) > 1:
         return True
-    return bool(released) and len({each.process for each in acquires}) == len(acquires)
+    return bool(released) and len({acquire.process for acquire in acquires}) == len(acquires)

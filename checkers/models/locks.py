@@ -143,12 +143,12 @@ def token(operation: Operation) -> int | None:
     return output if type(output) is int else None
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
     """Name the anomaly in the culprit's acquire or release."""
     if culprit.f == "release":
         return "released without being held", ()
     fence = token(culprit)
-    before = [each for each in kept if each.precedes(culprit) and (token(each) or 0) >= (fence or 0)]
+    before = [each for each in counterexample if each.precedes(culprit) and (token(each) or 0) >= (fence or 0)]
     if fence is not None and any(token(each) is not None for each in before):
         return "token not greater than before", ()
     return "acquired while it was held", ()

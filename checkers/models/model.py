@@ -66,7 +66,7 @@ Anomaly: TypeAlias = tuple[str, tuple[Operation, ...]]
 UNNAMED: Final = "not linearizable"
 
 
-def unnamed(_culprit: Operation, _kept: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
+def unnamed(_culprit: Operation, _counterexample: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
     """Return the generic anomaly name."""
     return UNNAMED, ()
 

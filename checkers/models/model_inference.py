@@ -147,7 +147,7 @@ def tagged(history: History) -> bool:
     if names & {"create", "put-if", "delete-if"}:
         return True
     outputs = {each for f in names & READS for each in outputs_of(history, f)} - {None}
-    tags = {each[1] if isinstance(each, tuple) and len(each) == 2 else None for each in outputs}
+    tags = {output[1] if isinstance(output, tuple) and len(output) == 2 else None for output in outputs}
     return None not in tags and not tags.isdisjoint(outputs_of(history, "put") | outputs_of(history, "write"))
 
 
@@ -162,7 +162,7 @@ def elements(history: History) -> bool:
     outputs = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
     if not outputs and any(type(each) is int and each > len(history) for each in outputs_of(history, "add")):
         return False  # The result is too large for a set size, so it is a sum.
-    lists = [each for each in outputs if isinstance(each, tuple)]
+    lists = [output for output in outputs if isinstance(output, tuple)]
     read_shapes = {isinstance(element, tuple) for each in lists for element in each}
     added_shapes = {isinstance(each, tuple) for each in inputs(history, {"add"})}
     shapes_match = not read_shapes or not added_shapes or bool(read_shapes & added_shapes)
@@ -178,7 +178,7 @@ def single_elements(history: History) -> bool:
 def fences(history: History) -> bool:
     """Return whether every successful acquire returned a `fence` field, and there is at least one."""
     outputs = outputs_of(history, "acquire")
-    return bool(outputs) and all(isinstance(each, tuple) and any(map(_is_fence, each)) for each in outputs)
+    return bool(outputs) and all(isinstance(output, tuple) and any(map(_is_fence, output)) for output in outputs)
 
 
 def _is_fence(field: Value) -> bool:
@@ -192,7 +192,7 @@ def no_fences(history: History) -> bool:
 def sums(history: History) -> bool:
     """Return whether some read returns an integer, or none returns a value."""
     outputs = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
-    return not outputs or any(type(each) is int for each in outputs)
+    return not outputs or any(type(output) is int for output in outputs)
 
 
 def _has_version(value: Value) -> bool:
@@ -203,7 +203,8 @@ def _values(history: History) -> Iterator[tuple[bool, Value]]:
     """Yield (is_read, value) for each non-nil value that was written or successfully read."""
     columns = history.columns
     values = columns.values
-    reads, cas = _numbered(values, columns.f, READS), _numbered(values, columns.f, {"cas"})
+    reads = _numbered(values, columns.f, READS)
+    cas = _numbered(values, columns.f, {"cas"})
     for f, input_id, output_id, outcome in zip(columns.f, columns.input, columns.output, columns.outcome, strict=True):
         value = values[output_id if f in reads else input_id]
         if f in cas:

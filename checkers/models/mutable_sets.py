@@ -25,7 +25,7 @@ def adapt(model: Model, history: History) -> Adapted:
         raise UsageError("a set with remove or contains takes one initial value for all keys, as in [1,2]")
     history = _with_booleans(history)
     if have_no_input(history, {"remove", "contains"}):  # The keys are the elements, as in a map.
-        if "read" in functions(history) or any(each.key is None for each in history):
+        if "read" in functions(history) or any(operation.key is None for operation in history):
             raise HistoryError("remove and contains have no element: specify its field with --fields input=NAME")
         history = map_operations(history, lambda each: replace(each, input=None))
     whole = Model(
@@ -41,7 +41,7 @@ def adapt(model: Model, history: History) -> Adapted:
     if "read" in functions(history):
         return Adapted(whole, history)
     by_element = replace_data(whole, partition=_element, is_reset=lambda each: each.f in _CHANGES, blind=_blind)
-    elements = {(each.key, canonical(each.input)) for each in history}
+    elements = {(operation.key, canonical(operation.input)) for operation in history}
     are_apart = len({*map(_element, history)}) == len(elements)  # As partitions, 1 and 1.0 would be one element.
     return Adapted(by_element if are_apart else whole, history)
 

@@ -51,15 +51,15 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     return acquire.process == release.process and not release.precedes(acquire)
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
     """Add the matching acquire of each release in the counterexample. The mutex engine names the anomaly."""
-    included = {operation.index for operation in kept}
+    included = {operation.index for operation in counterexample}
     acquires: list[Operation] = []
-    releases = (each for each in kept if each.f == "release")
+    releases = (each for each in counterexample if each.f == "release")
     for release in releases:
         own = [each for each in operations if each.process == release.process and each.precedes(release)]
         acquires += [each for each in own[-1:] if each.f == "acquire" and each.index not in included]
-    return unnamed(culprit, kept, operations)[0], tuple(acquires)
+    return unnamed(culprit, counterexample, operations)[0], tuple(acquires)
 
 
 def describe(operation: Operation) -> str:

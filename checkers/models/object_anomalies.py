@@ -15,10 +15,12 @@ from .values import canonical, same
 _TWO_WRITES: Final = "two writes on one condition"
 
 
-def named(initial: Value, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def named(
+    initial: Value, culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
+) -> Anomaly:
     """Return the anomaly's name and the operations that explain it. `initial` is the initial content."""
     own = request_of(culprit)
-    completed = [(each, request_of(each)) for each in operations if each.outcome == "ok"]
+    completed = [(operation, request_of(operation)) for operation in operations if operation.outcome == "ok"]
     tagged = [(each, request) for each, request in completed if request.shows_pair]
     if own.refused:
         return "refused without cause", ()
@@ -26,20 +28,24 @@ def named(initial: Value, culprit: Operation, kept: Sequence[Operation], operati
         for other, request in tagged:
             if same(request.tag, own.tag) and not same(request.content, own.content):
                 return "one tag for two contents", (other,)
-    if any(_is_rival(own, request_of(each)) for each in kept if each.index != culprit.index and each.outcome == "ok"):
+    if any(
+        _is_rival(own, request_of(each))
+        for each in counterexample
+        if each.index != culprit.index and each.outcome == "ok"
+    ):
         return _TWO_WRITES, ()
     contents = {canonical(request.tag): request.content for _, request in tagged}
     if own.needed_tag is not None and canonical(own.needed_tag) not in contents:
-        return unnamed(culprit, kept, operations)
+        return unnamed(culprit, counterexample, operations)
     name, explaining = registers.anomaly(
         canonical(initial),
         _of_register(culprit, contents),
-        [_of_register(each, contents) for each in kept if not request_of(each).refused],
-        [_of_register(each, contents) for each in operations],
+        [_of_register(each, contents) for each in counterexample if not request_of(each).refused],
+        [_of_register(operation, contents) for operation in operations],
     )
-    indexes = {each.index for each in explaining}
+    indexes = {operation.index for operation in explaining}
     name = _TWO_WRITES if name == registers.CONFLICTING_CAS else name
-    return name, tuple(each for each in operations if each.index in indexes)
+    return name, tuple(operation for operation in operations if operation.index in indexes)
 
 
 def _is_rival(one: Request, other: Request) -> bool:

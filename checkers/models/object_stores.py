@@ -144,16 +144,16 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
     plain = with_hints(object_store(initial), among=None, specialised=None)
     content, tag = content_and_tag(initial)
     first = Request(puts=initial is not None, content=content, tag=tag)
-    requests = [first, *(request_of(each) for each in operations if each.outcome != "fail")]
+    requests = [first, *(request_of(operation) for operation in operations if operation.outcome != "fail")]
     pairs = dict.fromkeys((canonical(each.tag), canonical(each.content)) for each in requests if each.shows_pair)
     contents = dict(reversed(pairs))
-    is_certain = len(contents) == len(pairs) and all(each.tag is not None for each in requests if each.puts)
-    has_numbers = any(_is_number(each.tag) or _is_number(each.expects) for each in requests)
-    if not is_certain and has_numbers and any(each.deletes for each in requests):
+    is_certain = len(contents) == len(pairs) and all(request.tag is not None for request in requests if request.puts)
+    has_numbers = any(_is_number(request.tag) or _is_number(request.expects) for request in requests)
+    if not is_certain and has_numbers and any(request.deletes for request in requests):
         return plain
     is_register = _is_register(requests, contents, len(pairs))
     tag_by_content = {canonical(each.content): each.tag for each in requests if each.shows_pair and is_register}
-    uses = Counter(tag for each in requests for tag in {canonical(each.tag), canonical(each.needed_tag)})
+    uses = Counter(tag for request in requests for tag in {canonical(request.tag), canonical(request.needed_tag)})
     tags = _Tags(contents, tag_by_content, frozenset(tag for tag, count in uses.items() if count == 1))
     state = Stored(first.puts, content, tag_by_content.get(canonical(content), tag) if first.puts else None)
     model = with_hints(plain, initial=state, step=tags.step, is_reset=is_reset, observes=observes)
@@ -297,25 +297,28 @@ def adapt(model: Model, history: History) -> Adapted:
     history = renamed(history, NAMES)
     if functions(history) & {"put-if", "delete-if"}:
         return Adapted(model, history)
-    written, outputs = inputs(history, {"put", "create"}) - {None}, outputs_of(history, "get") - {None}
-    if outputs and not outputs & written and all(isinstance(each, tuple) for each in outputs):
+    written = inputs(history, {"put", "create"}) - {None}
+    outputs = outputs_of(history, "get") - {None}
+    if outputs and not outputs & written and all(isinstance(output, tuple) for output in outputs):
         return Adapted(model, history)
     if previous := (outputs_of(history, "create") & written) - {False, True}:
         index = next(each.index for each in history if each.f == "create" and each.output in previous)
         raise AnswerError(f"operation {index}: a create must return a tag or a boolean, not the content", index)
 
-    def untagged(each: Operation) -> Operation:
-        if each.f != "get":
-            return each if isinstance(each.output, bool) else replace(each, output=None)
-        return replace(each, output=(each.output, None)) if isinstance(each.output, tuple) else each
+    def untagged(operation: Operation) -> Operation:
+        if operation.f != "get":
+            return operation if isinstance(operation.output, bool) else replace(operation, output=None)
+        return replace(operation, output=(operation.output, None)) if isinstance(operation.output, tuple) else operation
 
     return Adapted(model, with_values(history, untagged))
 
 
-def anomaly(initial: Value, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(
+    initial: Value, culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
+) -> Anomaly:
     from .object_anomalies import named
 
-    return named(initial, culprit, kept, operations)
+    return named(initial, culprit, counterexample, operations)
 
 
 def describe_state(state: Hashable) -> str:

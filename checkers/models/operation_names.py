@@ -68,7 +68,7 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
     if not names.keys() & functions(history):
         return history
     if not history.is_whole:
-        return map_operations(history, lambda each: replace(each, f=names.get(each.f, each.f)))
+        return map_operations(history, lambda operation: replace(operation, f=names.get(operation.f, operation.f)))
     columns = history.columns
     values = [*columns.values]
     numbers: dict[int, int] = {}

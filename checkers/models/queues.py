@@ -72,13 +72,13 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     return value is ANY or other is ANY or value == other
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
     """Name the anomaly if the culprit dequeued a value whose enqueues all failed."""
     value = _value(culprit)
-    enqueues = [each for each in operations if each.f == "enqueue" and _value(each) == value]
-    if culprit.f == "dequeue" and enqueues and all(each.outcome == "fail" for each in enqueues):
+    enqueues = [operation for operation in operations if operation.f == "enqueue" and _value(operation) == value]
+    if culprit.f == "dequeue" and enqueues and all(enqueue.outcome == "fail" for enqueue in enqueues):
         return "refused, yet visible", tuple(enqueues[:3])
-    return unnamed(culprit, kept, operations)
+    return unnamed(culprit, counterexample, operations)
 
 
 def _value(operation: Operation) -> Hashable:

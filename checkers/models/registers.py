@@ -50,7 +50,9 @@ def _model(name: str, operations: frozenset[str], initial: Value, summary: str) 
         adapt=adapt,
         summary=summary,
         others=frozenset({*NAMES, "delete", *(["create"] if "cas" in operations else [])}),
-        anomaly=lambda culprit, kept, operations: anomaly(canonical(initial), culprit, kept, operations),
+        anomaly=lambda culprit, counterexample, operations: anomaly(
+            canonical(initial), culprit, counterexample, operations
+        ),
     )
 
 
@@ -140,44 +142,47 @@ def blind(operation: Operation) -> Operation | None:
 
 
 def anomaly(
-    initial: Hashable, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]
+    initial: Hashable, culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
     """Name the anomaly in the value that the culprit observed."""
     observed = access(culprit).reads
     if observed is ANY:
-        return unnamed(culprit, kept, operations)
+        return unnamed(culprit, counterexample, operations)
     writers = [each for each in operations if each.outcome != "fail" and access(each).writes == observed]
-    others = [each for each in writers if each.index != culprit.index]
+    others = [operation for operation in writers if operation.index != culprit.index]
     if observed != initial and all(culprit.precedes(writer) for writer in others):
         failed = [each for each in operations if _refused(each) == observed and not culprit.precedes(each)]
         if failed:
             return "refused, yet visible", tuple(failed[:3])
         return ("read before its write", (others[0],)) if others else ("value nobody wrote", ())
     if culprit.f == "cas" and len(writers) + (observed == initial) == 1:
-        rivals = [each for each in kept if each.f == "cas" and each.index != culprit.index]
+        rivals = [each for each in counterexample if each.f == "cas" and each.index != culprit.index]
         if any(access(rival).reads == observed for rival in rivals):
             return CONFLICTING_CAS, ()
-    return _passed(culprit, kept, operations, others)
+    return _passed(culprit, counterexample, operations, others)
 
 
 def _passed(
-    culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation], writers: Sequence[Operation]
+    culprit: Operation,
+    counterexample: Sequence[Operation],
+    operations: Sequence[Operation],
+    writers: Sequence[Operation],
 ) -> Anomaly:
     """Name the anomaly if the culprit observed an overwritten value: a stale read, a lost write, or either."""
     observed = access(culprit).reads
-    completed = [each for each in operations if each.outcome == "ok"]
+    completed = [operation for operation in operations if operation.outcome == "ok"]
     begun = [writer for writer in writers if not culprit.precedes(writer)]
     ends = [inf if writer.return_ is None else writer.return_ for writer in begun]
     if len(ends) == 1:
         ends += [each.return_ for each in completed if each.return_ is not None and access(each).reads == observed]
     # The position by which the observed value had been written. Its readers bound it only if its writer is unique.
     written_by = min(ends) if len(begun) == 1 else max(ends, default=-1)
-    intervening = [each for each in completed if each.precedes(culprit) and each.call > written_by]
+    intervening = [operation for operation in completed if operation.precedes(culprit) and operation.call > written_by]
     newer = {_value_after(each) for each in intervening} - {ANY, observed}
-    if not newer.intersection(map(_value_after, kept)):
-        return unnamed(culprit, kept, operations)
+    if not newer.intersection(map(_value_after, counterexample)):
+        return unnamed(culprit, counterexample, operations)
     since = [each for each in operations if each.index != culprit.index and not each.precedes(culprit)]
-    rewrites = {access(each).writes: each for each in reversed(since) if each.outcome != "fail"}
+    rewrites = {access(operation).writes: operation for operation in reversed(since) if operation.outcome != "fail"}
 
     def finds_new(reader: Operation) -> bool:
         """Return whether the reader observed a newer value before a rewrite of that value could explain it."""
@@ -190,14 +195,14 @@ def _passed(
     later_writes = (each for each in operations if each.outcome != "fail" and each.call > written_by)
     was_replaced = any(access(each).writes in newer and each.call < culprit.call for each in later_writes)
     is_unique = len(writers) <= 1 and not any(
-        each.outcome == "fail" and _refused(each) == observed for each in operations
+        operation.outcome == "fail" and _refused(operation) == observed for operation in operations
     )
     name = stale_or_lost.name(
         culprit,
-        [each for each in operations if access(each).reads is not ANY],
+        [operation for operation in operations if access(operation).reads is not ANY],
         finds_new=finds_new,
         finds_old=lambda each: access(each).reads == observed and observed not in rewrites,
-        changes=lambda each: each.f == "cas" and was_replaced and is_unique,
+        changes=lambda operation: operation.f == "cas" and was_replaced and is_unique,
     )
     return name, tuple(begun[-1:])
 

@@ -23,8 +23,8 @@ def name(
     read. `changes` tests whether an operation updated the value that it found.
     """
     completed = [each for each in operations if each.outcome == "ok" and each.index != culprit.index]
-    since = [each for each in completed if not each.precedes(culprit)]
-    last_seen = max((each.call for each in since if finds_new(each)), default=-1)
-    if any(changes(each) and each.call > last_seen for each in (culprit, *filter(finds_old, since))):
+    since = [operation for operation in completed if not operation.precedes(culprit)]
+    last_seen = max((operation.call for operation in since if finds_new(operation)), default=-1)
+    if any(changes(operation) and operation.call > last_seen for operation in (culprit, *filter(finds_old, since))):
         return LOST
     return STALE if last_seen >= 0 else UNDECIDED

@@ -76,9 +76,9 @@ def keys_of(values: Sequence[Hashable]) -> Sequence[Hashable]:
 
     A `SIMPLE` value is its own key, and so is a tuple if all tuples contain only such values.
     """
-    are_flat = SIMPLE.issuperset(map(type, chain.from_iterable(each for each in values if type(each) is tuple)))
+    are_flat = SIMPLE.issuperset(map(type, chain.from_iterable(value for value in values if type(value) is tuple)))
     plain = SIMPLE | {tuple} if are_flat else SIMPLE
-    return [each if type(each) in plain else (canonical(each),) for each in values]
+    return [value if type(value) in plain else (canonical(value),) for value in values]
 
 
 SIMPLE: Final = frozenset((int, str, type(None)))

@@ -47,11 +47,11 @@ def adapt(model: Model, history: History) -> Adapted:
     """
     initial, _ = cast("tuple[Value, int]", model.initial)
 
-    def normalize(each: Operation) -> Operation:
-        if each.f == "get":
-            is_initial = each.outcome == "ok" and each.output in (("", 0), (None, 0))
-            return replace(each, input=None, output=(initial, 0) if is_initial else each.output)
-        return replace(each, output=each.error is None) if isinstance(each.output, tuple) else each
+    def normalize(operation: Operation) -> Operation:
+        if operation.f == "get":
+            is_initial = operation.outcome == "ok" and operation.output in (("", 0), (None, 0))
+            return replace(operation, input=None, output=(initial, 0) if is_initial else operation.output)
+        return replace(operation, output=operation.error is None) if isinstance(operation.output, tuple) else operation
 
     return Adapted(model, map_operations(history, normalize))
 
@@ -110,30 +110,28 @@ def arguments(operation: Operation) -> tuple[Value, int]:
     raise OperationError(f"{what}, not {operation.input!r}", operation.index)
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
     """Name the anomaly in the version that the culprit read or replaced."""
-    puts = [each for each in operations if each.f == "put"]
+    puts = [operation for operation in operations if operation.f == "put"]
     if culprit.f == "get":
         if culprit.outcome == "ok" and isinstance(culprit.output, tuple) and len(culprit.output) == 2:
             value, version = culprit.output
             writers = [
-                each for each in puts if same(arguments(each), (value, version - 1 if isinstance(version, int) else 0))
+                put for put in puts if same(arguments(put), (value, version - 1 if isinstance(version, int) else 0))
             ]
             if writers and all(took_no_effect(each) for each in writers):
                 return "refused, yet visible", tuple(writers[:1])
             if not writers and version != 0:
                 return "version nobody wrote", ()
-            newer = [each for each in puts if each.precedes(culprit) and _found(each) >= _found(culprit)]
+            newer = [put for put in puts if put.precedes(culprit) and _found(put) >= _found(culprit)]
             if newer:
                 return _passed(culprit, operations), tuple(newer[:1])
     elif culprit.output is True:
         _, version = arguments(culprit)
-        others = [
-            each for each in puts if each is not culprit and each.output is True and arguments(each)[1] == version
-        ]
+        others = [put for put in puts if put is not culprit and put.output is True and arguments(put)[1] == version]
         if others:
             return "two puts replaced one version", tuple(others[:1])
-    return unnamed(culprit, kept, operations)
+    return unnamed(culprit, counterexample, operations)
 
 
 def _passed(culprit: Operation, operations: Sequence[Operation]) -> str:
@@ -141,10 +139,10 @@ def _passed(culprit: Operation, operations: Sequence[Operation]) -> str:
     old = _found(culprit)
     return stale_or_lost.name(
         culprit,
-        [each for each in operations if _found(each) >= 0],
+        [operation for operation in operations if _found(operation) >= 0],
         finds_new=lambda each: _found(each) > old,
         finds_old=lambda each: _found(each) == old,
-        changes=lambda each: each.f == "put",
+        changes=lambda operation: operation.f == "put",
     )
 
 

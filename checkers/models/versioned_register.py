@@ -48,7 +48,8 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 def program(operation: Operation) -> Sequence[Instruction]:
     """Compile the operation. Cell 0 holds the version, and cell 1 the value."""
-    output, is_ok = operation.output, operation.outcome == "ok"
+    output = operation.output
+    is_ok = operation.outcome == "ok"
     if operation.f == "read":
         if not is_ok:
             return ()

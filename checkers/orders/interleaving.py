@@ -46,7 +46,7 @@ def interleave(
 
     `links` are known precedences, as pairs of operation indexes. `deadline` is a `monotonic` time.
     """
-    search = _Search(model, [each for each in operations if each.outcome != "fail"], links)
+    search = _Search(model, [operation for operation in operations if operation.outcome != "fail"], links)
     limit = HELD // (len(search.start) + 1)
     if configurations is not None:
         limit = min(limit, configurations)

@@ -24,7 +24,7 @@ class ReadMaps:
     """The read maps of some registers. A compare-and-set is a read too, whether it succeeded or not."""
 
     def __init__(self, registers: Sequence[Versions]) -> None:
-        self._registers = [_Register(each) for each in registers]
+        self._registers = [_Register(register) for register in registers]
         self._register_of = {operation.index: each for each in self._registers for operation in each.operations}
 
     def __len__(self) -> int:
@@ -47,8 +47,9 @@ class ReadMaps:
 class _Register:
     def __init__(self, recorded: Versions) -> None:
         self.operations = recorded.operations
-        self._recorded, self._access = recorded, recorded.access
-        self._writes = [each for each in self.operations if self._access[each.index].writes is not ANY]
+        self._recorded = recorded
+        self._access = recorded.access
+        self._writes = [operation for operation in self.operations if self._access[operation.index].writes is not ANY]
         self._writes_of: dict[Hashable, list[Operation]] = {}
         for write in self._writes:
             self._writes_of.setdefault(self._access[write.index].writes, []).append(write)

@@ -166,7 +166,8 @@ class _Relation:
             register.writes.setdefault(self.process[this], []).append(this)
 
     def successors(self, number: int) -> Iterator[int]:
-        sequence, next_position = self.sequences[self.process[number]], self.position[number] + 1
+        sequence = self.sequences[self.process[number]]
+        next_position = self.position[number] + 1
         if next_position < len(sequence):
             yield sequence[next_position]
         yield from self.after[number]

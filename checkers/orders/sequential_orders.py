@@ -126,8 +126,8 @@ def _begin_of_zone(register: Versions, value: Hashable) -> float:
     if writer is None:
         return -1
     around = (writer, *register.readers.get(value, ()))
-    first_return = min([each.return_ for each in around if each.return_ is not None], default=inf)
-    return min(first_return, max(each.call for each in around))
+    first_return = min([operation.return_ for operation in around if operation.return_ is not None], default=inf)
+    return min(first_return, max(operation.call for operation in around))
 
 
 class _Object:
@@ -135,7 +135,7 @@ class _Object:
 
     def __init__(self, register: Versions, writes: Sequence[Operation]) -> None:
         self.access = register.access
-        self.operations = [each for each in register.operations if register.happened(each)]
+        self.operations = [operation for operation in register.operations if register.happened(operation)]
         self.writes = writes
         self.written = 0
         self.value = register.initial
@@ -143,9 +143,9 @@ class _Object:
         """The lanes (process_order.py) that are blocked on this register."""
         self.to_find = dict.fromkeys(register.writers, 0)
         """For each value, the number of operations that must still read it before it is overwritten."""
-        for each in self.operations:
-            if self.access[each.index].reads in self.to_find:
-                self.to_find[self.access[each.index].reads] += 1
+        for operation in self.operations:
+            if self.access[operation.index].reads in self.to_find:
+                self.to_find[self.access[operation.index].reads] += 1
 
     def ready(self, operation: Operation) -> bool:
         """Return whether the operation can be applied now."""

@@ -27,10 +27,10 @@ class Cases:
     Otherwise there are too many, and each case differs from the previous one in a single read, which `avoid` chooses.
     """
 
-    def __init__(self, given: Transactions) -> None:
-        self.given = given
-        self.limit = max(1, min(CASES, STEPS // len(given.key)))
-        self.keys = {(t, read): given.key[step] for t, step, read in given.open}
+    def __init__(self, transactions: Transactions) -> None:
+        self.transactions = transactions
+        self.limit = max(1, min(CASES, STEPS // len(transactions.key)))
+        self.keys = {(t, read): transactions.key[step] for t, step, read in transactions.open}
         self.writers = {each: self._likeliest(*each) for each in self.keys}
         self.complete = len(self.keys) <= self.limit and prod(map(len, self.writers.values())) <= self.limit
         self.changes: Counter[tuple[int, AmbiguousRead]] = Counter()  # How often each (reader, read) was advanced.
@@ -51,41 +51,45 @@ class Cases:
     def avoid(self, anomaly: Anomaly) -> None:
         """Advance one open read that is involved in the anomaly to its next candidate writer."""
         reasons = [*flattened(anomaly.reasons)]
-        readers = {anomaly.reader, *(t for each in reasons for t in (each.before, each.after, each.witness))}
-        keys = {anomaly.key, *(each.key for each in reasons)}
-        reads = (each for each, k in self.keys.items() if each[0] in readers and self.given.key_named(k) in keys)
-        if changeable := [each for each in reads if self.changes[each] < len(self.writers[each])]:
+        readers = {anomaly.reader, *(t for reason in reasons for t in (reason.before, reason.after, reason.witness))}
+        keys = {anomaly.key, *(reason.key for reason in reasons)}
+        reads = (each for each, k in self.keys.items() if each[0] in readers and self.transactions.key_named(k) in keys)
+        if changeable := [read for read in reads if self.changes[read] < len(self.writers[read])]:
             self.changes[min(changeable, key=self.changes.__getitem__)] += 1
 
     def _likeliest(self, t: int, read: AmbiguousRead) -> list[int]:
         """Sort the candidates: writers that precede the reader (latest first), the initial state, and then the rest."""
-        given = self.given
+        transactions = self.transactions
 
         def distance(writer: int) -> tuple[int, int]:
             if writer == INITIAL:
                 return 0, 1
-            return (0, -given.return_[writer]) if given.precedes(writer, t) else (1, given.return_[writer])
+            return (
+                (0, -transactions.return_[writer])
+                if transactions.precedes(writer, t)
+                else (1, transactions.return_[writer])
+            )
 
         return sorted(read.writers.keys() - {t}, key=distance)
 
     def _closed(self, chosen: Mapping[tuple[int, AmbiguousRead], int]) -> Transactions:
-        given = self.given
+        transactions = self.transactions
 
         @cache
         def versions_of(k: int) -> dict[object, int]:
-            return {canonical(value): version for version, value in enumerate(given.elements_of(k), 1)}
+            return {canonical(value): version for version, value in enumerate(transactions.elements_of(k), 1)}
 
         def value(t: int, read: AmbiguousRead) -> Any:
             writer = chosen.get((t, read), INITIAL)
             return None if writer == INITIAL else read.writers[writer]
 
         def steps_of(t: int) -> list[Any]:
-            steps: Any = given.steps_of(t)
+            steps: Any = transactions.steps_of(t)
             return [(*step[:2], value(t, step[2])) if type(step[2]) is AmbiguousRead else step for step in steps]
 
-        step_versions = array("i", given.place)
-        for t, step, read in given.open:
+        step_versions = array("i", transactions.place)
+        for t, step, read in transactions.open:
             step_versions[step] = (
-                0 if chosen[t, read] == INITIAL else versions_of(given.key[step])[canonical(value(t, read))]
+                0 if chosen[t, read] == INITIAL else versions_of(transactions.key[step])[canonical(value(t, read))]
             )
-        return replace(given, place=step_versions, steps_of=steps_of, open=())
+        return replace(transactions, place=step_versions, steps_of=steps_of, open=())

@@ -51,9 +51,10 @@ NOTHING: Final = Edges(array("i"), array("i"))
 class IsolationAnalysis:
     """Decides isolation levels. `holds` has the decided levels, and `unknown` the reason for each undecided one."""
 
-    def __init__(self, given: Transactions, spent: Callable[[], bool] = lambda: False) -> None:
-        self.given, self.spent = given, spent
-        self.steps = STEPS * max(SMALL, len(given))
+    def __init__(self, transactions: Transactions, spent: Callable[[], bool] = lambda: False) -> None:
+        self.transactions = transactions
+        self.spent = spent
+        self.steps = STEPS * max(SMALL, len(transactions))
         self.holds: dict[str, bool] = {}
         self.unknown: dict[str, str] = {}
         self.graphs: dict[str, Graph] = {}
@@ -82,7 +83,7 @@ class IsolationAnalysis:
         """Whether a level that holds was decided without the open reads, although they could violate it."""
         if level in self.ordered or level == UNCOMMITTED:
             return False
-        return any("committed" not in level or INITIAL not in read.writers for _, _, read in self.given.open)
+        return any("committed" not in level or INITIAL not in read.writers for _, _, read in self.transactions.open)
 
     def causes(self, level: str) -> list[str]:
         """Return the levels, among this one and the weaker ones, that have their own violation, weakest first."""
@@ -111,14 +112,14 @@ class IsolationAnalysis:
     @cached_property
     def found(self) -> Dependencies:
         """The dependencies between the transactions."""
-        if not self.given.open:
-            return dependencies(self.given)
+        if not self.transactions.open:
+            return dependencies(self.transactions)
         # An open read may have observed an indeterminate transaction. If none did, that transaction can come last.
-        outcome = array("B", self.given.outcome)
-        for read in {read for _, _, read in self.given.open}:
+        outcome = array("B", self.transactions.outcome)
+        for read in {read for _, _, read in self.transactions.open}:
             for writer in read.writers.keys() - {INITIAL}:
                 outcome[writer] = OK
-        return dependencies(replace(self.given, outcome=outcome))
+        return dependencies(replace(self.transactions, outcome=outcome))
 
     def further(self, level: str) -> Iterator[tuple[str, Violation]]:
         """If problems violate the level, yield (level, violation) for each kind, and for a cycle that they hide."""
@@ -136,7 +137,8 @@ class IsolationAnalysis:
     @cached_property
     def problems(self) -> list[tuple[Problem, int, int]]:
         """The first problem of each kind, with its transaction and its step."""
-        triples, kinds = self.found.problems, self.found.problems[::3]
+        triples = self.found.problems
+        kinds = self.found.problems[::3]
         first = ((each, 3 * kinds.index(each)) for each in sorted(OF_LEVEL) if each in kinds)
         return [(each, triples[offset + 1], triples[offset + 2]) for each, offset in first]
 
@@ -157,7 +159,7 @@ class IsolationAnalysis:
         if level in self.holds:
             return
         try:
-            if self._are_registers and len(self.given) > SMALL and self.spent():
+            if self._are_registers and len(self.transactions) > SMALL and self.spent():
                 raise TooLongError  # their graphs are made in Python, which takes seconds for a long history
             if level in VISIBILITY:
                 self._decide_visibility(level)
@@ -193,7 +195,7 @@ class IsolationAnalysis:
 
     def _shortened(self, level: str, path: Sequence[int]) -> Iterator[int]:
         """Yield the path's transactions, skipping any that process order or real time makes redundant."""
-        given = self.given
+        transactions = self.transactions
         timed = keeps_time(level)
         position = 0
         while position < len(path):
@@ -201,20 +203,24 @@ class IsolationAnalysis:
             yield t
             ends = range(len(path) - 1, position, -1) if keeps_sessions(level) else ()
             position = next(
-                (i for i in ends if given.in_session(t, path[i]) or (timed and given.precedes(t, path[i]))),
+                (
+                    i
+                    for i in ends
+                    if transactions.in_session(t, path[i]) or (timed and transactions.precedes(t, path[i]))
+                ),
                 position + 1,
             )
 
     @cached_property
     def _are_registers(self) -> bool:
-        return UNORDERED in self.given.ordered
+        return UNORDERED in self.transactions.ordered
 
     @cached_property
     def registers(self) -> "Registers":
         """The reads and writes whose order is not recorded."""
         from .registers import Registers  # Most list histories do not need this module.
 
-        return Registers(self.given, self.found)
+        return Registers(self.transactions, self.found)
 
     def _decide_monotonic(self) -> None:
         from .monotonic_view import vanished
@@ -222,7 +228,7 @@ class IsolationAnalysis:
         self._decide("read-committed")
         if not self.holds["read-committed"]:
             self._violated("read-committed")
-        elif anomaly := vanished(self.given, self.graph("read-committed")):
+        elif anomaly := vanished(self.transactions, self.graph("read-committed")):
             self.anomalies[MONOTONIC] = anomaly
             self._violated(MONOTONIC)
         else:
@@ -235,9 +241,9 @@ class IsolationAnalysis:
         if not self.holds[below]:
             self._violated(below)
             return
-        given, edges = self.given, self.found
+        transactions, edges = self.transactions, self.found
         previous = NO_TIMES if level == "read-atomic" else self._previous
-        order = chronological(self.graph(below), given.return_)
+        order = chronological(self.graph(below), transactions.return_)
         if self._are_registers:
             from .registers import implied_writes
 
@@ -249,7 +255,7 @@ class IsolationAnalysis:
                 self.graphs[level] = graph
                 self._violated(level)
                 return
-        if path := missed(given, edges, order, previous, closed=level == "causal"):
+        if path := missed(transactions, edges, order, previous, closed=level == "causal"):
             self.paths[level] = tuple(path)
             self._violated(level)
         else:
@@ -261,30 +267,30 @@ class IsolationAnalysis:
         A level that ignores real time can reuse the result of its real-time variant, because both have the same cycles.
         """
         if level not in self._schedules:
-            with_time = None if self.given.coarse else _WITH_TIME.get(level)
+            with_time = None if self.transactions.coarse else _WITH_TIME.get(level)
             late = schedule(self.graph(level)) if with_time is None else self._late(with_time)
             self._schedules[level] = late if with_time is None or late is None else array("i")
         return self._schedules[level]
 
     def graph(self, level: str) -> Graph:
         """The graph that has a cycle if the level is violated."""
-        given, edges = self.given, self.found
+        transactions, edges = self.transactions, self.found
         before: tuple[Edges, ...] = (edges.writes, edges.reads)
         if level == "read-uncommitted":
             before = (edges.writes,)
-        elif "session" in level or (given.coarse and keeps_sessions(level)):
+        elif "session" in level or (transactions.coarse and keeps_sessions(level)):
             before = (*before, self._sessions)
-        if given.revisions:
+        if transactions.revisions:
             before = (*before, Edges.of([(a, b) for _, a, b in self.registers.reported]))
         timed = keeps_time(level)
         return Graph(
-            transactions=len(given),
+            transactions=len(transactions),
             nodes=edges.nodes,
             before=before,
             overwrites=NOTHING if "committed" in level else self._overwrites,
             split=level.endswith("snapshot-isolation"),
-            call=given.call if timed else NO_TIMES,
-            return_=given.return_ if timed else NO_TIMES,
+            call=transactions.call if timed else NO_TIMES,
+            return_=transactions.return_ if timed else NO_TIMES,
         )
 
     @cached_property
@@ -339,8 +345,8 @@ class IsolationAnalysis:
     def _previous(self) -> "array[int]":
         """The transaction before each one in its process, -1 where there is none."""
         last: dict[int, int] = {}
-        previous = array("i", [-1]) * len(self.given)
-        for t, (process, happened) in enumerate(zip(self.given.process, self.found.happened, strict=True)):
+        previous = array("i", [-1]) * len(self.transactions)
+        for t, (process, happened) in enumerate(zip(self.transactions.process, self.found.happened, strict=True)):
             if happened:
                 previous[t] = last.get(process, -1)
                 last[process] = t

@@ -112,65 +112,73 @@ class Anomaly(Struct, frozen=True):
     def transactions(self) -> tuple[int, ...]:
         """The distinct transactions involved."""
         if self.problem is None:
-            return self.tangle or tuple(each.before for each in self.reasons)
+            return self.tangle or tuple(reason.before for reason in self.reasons)
         return tuple(dict.fromkeys((*self.others, self.reader)))
 
 
-def anomaly_of(given: Transactions, found: Violation) -> Anomaly:
+def anomaly_of(transactions: Transactions, found: Violation) -> Anomaly:
     """Name a violation, and find the reason for each of its edges."""
     if found.problem is not None:
-        return _problem(given, *found.problem)
+        return _problem(transactions, *found.problem)
     if found.tangle:
-        used = {given.key[step] for t in found.tangle for step in range(given.first[t], given.last[t])}
-        sizes = {k: given.versions[k + 1] - given.versions[k] for k in sorted(used) if given.ordered[k] == LIST}
-        first = _readers(given, {k: {size} for k, size in sizes.items() if size})
+        used = {
+            transactions.key[step] for t in found.tangle for step in range(transactions.first[t], transactions.last[t])
+        }
+        sizes = {
+            k: transactions.versions[k + 1] - transactions.versions[k]
+            for k in sorted(used)
+            if transactions.ordered[k] == LIST
+        }
+        first = _readers(transactions, {k: {size} for k, size in sizes.items() if size})
         readers = tuple(dict.fromkeys(first[k] for k in sorted(first)))
         return Anomaly(NO_ORDER, tangle=found.tangle, level=found.level, others=readers)
     cycle = found.cycle
     missed = found.missed or (None,) * len(cycle)
     pairs = zip(cycle, (*cycle[1:], cycle[0]), missed, strict=True)
-    reasons = tuple(reason_between(given, *pair, found.ways.get(pair[:2], ())) for pair in pairs)
-    return anomaly_in(given, _as_seen(reasons) if found.by_visibility else reasons)
+    reasons = tuple(reason_between(transactions, *pair, found.ways.get(pair[:2], ())) for pair in pairs)
+    return anomaly_in(transactions, _as_seen(reasons) if found.by_visibility else reasons)
 
 
-def anomaly_in(given: Transactions, cycle: Sequence[Reason]) -> Anomaly:
+def anomaly_in(transactions: Transactions, cycle: Sequence[Reason]) -> Anomaly:
     """Build the anomaly for a cycle, rotated to end with an `rw` edge if it has one."""
     end = max((at for at, each in enumerate(cycle, 1) if each.kind == RW), default=0)
     reasons = _without_detours((*cycle[end:], *cycle[:end]))
     involved = dict.fromkeys(each.before for each in flattened(reasons))
     name, also = name_of(reasons)
-    if any(each.kind == RW and is_left_out(given, each.before, each.key) for each in reasons):
+    if any(reason.kind == RW and is_left_out(transactions, reason.before, reason.key) for reason in reasons):
         name, also = name.replace("G2-item", "G2"), _OF_SCANS.get(also, also)
-    return Anomaly(name, also, reasons, tuple((t, _seen(given, t)) for t in involved if given.outcome[t] != OK))
+    return Anomaly(
+        name, also, reasons, tuple((t, _seen(transactions, t)) for t in involved if transactions.outcome[t] != OK)
+    )
 
 
-def is_left_out(given: Transactions, t: int, key: Value) -> bool:
+def is_left_out(transactions: Transactions, t: int, key: Value) -> bool:
     """Return whether the transaction read the key only by scans that omitted it, so a missed write is a phantom."""
-    if given.items is None:
+    if transactions.items is None:
         return False
-    return {f for f, on, *_ in given.steps_of(t) if f in READS and same(on, key)} == {LEFT_OUT}
+    return {f for f, on, *_ in transactions.steps_of(t) if f in READS and same(on, key)} == {LEFT_OUT}
 
 
 def _as_seen(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
     """Relabel the `ww` edges of a visibility path as process order, because overwriting does not imply visibility."""
-    return tuple(Reason(each.before, each.after, PROCESS) if each.kind == WW else each for each in reasons)
+    return tuple(Reason(reason.before, reason.after, PROCESS) if reason.kind == WW else reason for reason in reasons)
 
 
 def _without_detours(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
     """Merge consecutive process order edges."""
     merged: list[Reason] = []
-    for each in reasons:
-        joined = merged and merged[-1].kind == each.kind == PROCESS
-        merged.append(Reason(merged.pop().before, each.after, PROCESS) if joined else each)
+    for reason in reasons:
+        joined = merged and merged[-1].kind == reason.kind == PROCESS
+        merged.append(Reason(merged.pop().before, reason.after, PROCESS) if joined else reason)
     return tuple(merged)
 
 
 def flattened(reasons: Sequence[Reason]) -> Iterator[Reason]:
     """Yield the reasons recursively, each after the reasons that prove it."""
-    for each in reasons:
-        for proof in (each.via, *each.rivals):
+    for reason in reasons:
+        for proof in (reason.via, *reason.rivals):
             yield from flattened(proof)
-        yield each
+        yield reason
 
 
 def shapes(cycle: Sequence[Reason]) -> list[list[str]]:
@@ -186,14 +194,14 @@ def has_adjacent_misses(kinds: Sequence[str]) -> bool:
     return (RW, RW) in pairwise((*kinds, kinds[0]))
 
 
-def last_written(given: Transactions, t: int, key: Value) -> Value:
+def last_written(transactions: Transactions, t: int, key: Value) -> Value:
     """The last value that a transaction wrote to a key."""
-    return [value for f, on, value, *_ in given.steps_of(t) if f not in READS and same(on, key)][-1]
+    return [value for f, on, value, *_ in transactions.steps_of(t) if f not in READS and same(on, key)][-1]
 
 
 def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
     """Return the cycle's formal name and its common name, which may be ""."""
-    kinds = [each.kind for each in reasons]
+    kinds = [reason.kind for reason in reasons]
     missed = kinds.count(RW)
     used = {each.kind for each in flattened(reasons)}
     if REALTIME in used:
@@ -202,7 +210,7 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
         suffix = "-process" if PROCESS in used else ""
     if any(map(has_adjacent_misses, shapes(reasons)[1:])):
         return f"G2-item{suffix}", ""
-    if not missed and any(each.via for each in reasons):
+    if not missed and any(reason.via for reason in reasons):
         return f"cyclic versions{suffix}", ""
     if not missed:
         name, common_name = ("G1c", "circular information flow") if WR in kinds else ("G0", "dirty write")
@@ -219,7 +227,7 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
 def _name_of_single(reasons: Sequence[Reason]) -> str:
     """Return the common name of a cycle with exactly one `rw` edge, or ""."""
     if len(reasons) != 2:
-        return "causality violation" if {each.kind for each in reasons} <= {RW, WR, PROCESS} else ""
+        return "causality violation" if {reason.kind for reason in reasons} <= {RW, WR, PROCESS} else ""
     missed, other = sorted(reasons, key=lambda each: each.kind != RW)
     if other.kind == WW:
         return "lost update" if other.key == missed.key else ""
@@ -227,194 +235,197 @@ def _name_of_single(reasons: Sequence[Reason]) -> str:
 
 
 def reason_between(
-    given: Transactions, before: int, after: int, missed: bool | None, proof_path: Sequence[int] = ()
+    transactions: Transactions, before: int, after: int, missed: bool | None, proof_path: Sequence[int] = ()
 ) -> Reason:
     """Find the reason for an edge. An inferred edge needs its `proof_path`.
 
     `missed` is True to look for an `rw` edge, False to exclude one, and None for any.
     """
     if proof_path:
-        return _implied(given, before, after, proof_path)
-    if not missed and (reason := _read_reason(given, before, after)):
+        return _implied(transactions, before, after, proof_path)
+    if not missed and (reason := _read_reason(transactions, before, after)):
         return reason
-    if reason := _overwrite_reason(given, before, after, missed):
+    if reason := _overwrite_reason(transactions, before, after, missed):
         return reason
-    return Reason(before, after, PROCESS if given.in_session(before, after) else REALTIME)
+    return Reason(before, after, PROCESS if transactions.in_session(before, after) else REALTIME)
 
 
-def _read_reason(given: Transactions, before: int, after: int) -> Reason | None:
+def _read_reason(transactions: Transactions, before: int, after: int) -> Reason | None:
     """Find a `wr` edge: the last read by `after` that shows a write of `before`."""
-    for step in reversed(range(given.first[after], given.last[after])):
-        k, read_version = given.key[step], given.place[step]
-        if given.kind[step] != READ or read_version <= 0:
+    for step in reversed(range(transactions.first[after], transactions.last[after])):
+        k, read_version = transactions.key[step], transactions.place[step]
+        if transactions.kind[step] != READ or read_version <= 0:
             continue
-        oldest_visible = 1 if given.ordered[k] == LIST else read_version
-        base = given.versions[k]
+        oldest_visible = 1 if transactions.ordered[k] == LIST else read_version
+        base = transactions.versions[k]
         for version in range(read_version, oldest_visible - 1, -1):
-            if given.writers[base + version - 1] == before:
-                return _of_key(given, before, after, WR, k, version, 0)
+            if transactions.writers[base + version - 1] == before:
+                return _of_key(transactions, before, after, WR, k, version, 0)
     return None
 
 
-def _overwrite_reason(given: Transactions, before: int, after: int, missed: bool | None) -> Reason | None:
+def _overwrite_reason(transactions: Transactions, before: int, after: int, missed: bool | None) -> Reason | None:
     """Find an `rw` or `ww` edge: `after` wrote a later version of a key than `before` read or wrote."""
-    written = _last_writes(given, after)
-    replaced = _first_reads(given, after)
+    written = _last_writes(transactions, after)
+    replaced = _first_reads(transactions, after)
     # An append that was never read has version 0, and follows all versions that were read.
     newest = {k: inf if 0 in versions else max(versions) for k, versions in written.items()}
-    for step in range(given.first[before], given.last[before]):
-        k, version = given.key[step], given.place[step]
-        kind = RW if given.kind[step] == READ else WW
+    for step in range(transactions.first[before], transactions.last[before]):
+        k, version = transactions.key[step], transactions.place[step]
+        kind = RW if transactions.kind[step] == READ else WW
         if version < 0 or k not in written or missed not in (None, kind == RW):
             continue
         last = written[k][-1]
-        if given.ordered[k] != UNORDERED:
+        if transactions.ordered[k] != UNORDERED:
             if newest[k] > version and (kind == RW or version):
                 later = next(other for other in written[k] if not other or other > version)
-                return _of_key(given, before, after, kind, k, version, later)
-        elif reported := _reported(given, k, version, last):
-            values = given.elements_of(k)
+                return _of_key(transactions, before, after, kind, k, version, later)
+        elif reported := _reported(transactions, k, version, last):
+            values = transactions.elements_of(k)
             old, new = values[version - 1], values[last - 1]
-            return Reason(before, after, kind, given.key_named(k), old, new, versions=reported)
+            return Reason(before, after, kind, transactions.key_named(k), old, new, versions=reported)
         elif kind == RW and (not version or (k, version) in replaced):
             # A register write is known to follow only the initial value and the value that its transaction read.
-            return _of_key(given, before, after, kind, k, version, last)
+            return _of_key(transactions, before, after, kind, k, version, last)
     return None
 
 
-def _reported(given: Transactions, k: int, earlier: int, later: int) -> tuple[Value, ...]:
+def _reported(transactions: Transactions, k: int, earlier: int, later: int) -> tuple[Value, ...]:
     """The versions that the database gave to two values of a register, if they are in this order."""
-    old, new = given.revisions.get((k, earlier)), given.revisions.get((k, later))
+    old = transactions.revisions.get((k, earlier))
+    new = transactions.revisions.get((k, later))
     return (old, new) if old is not None and new is not None and rank(old) < rank(new) else ()
 
 
-def _implied(given: Transactions, before: int, after: int, path: Sequence[int]) -> Reason:
+def _implied(transactions: Transactions, before: int, after: int, path: Sequence[int]) -> Reason:
     """Build the reason for an inferred edge from the path that proves it (see `Violation.ways`)."""
-    via = _without_detours([reason_between(given, *pair, missed=False) for pair in pairwise(path)])
+    via = _without_detours([reason_between(transactions, *pair, missed=False) for pair in pairwise(path)])
     missed = path[-1] == after
     reader, writer, other = (before, path[0], after) if missed else (path[-1], after, before)
-    written = _last_writes(given, other)
-    for step in range(given.first[reader], given.last[reader]):
-        k, version = given.key[step], given.place[step]
+    written = _last_writes(transactions, other)
+    for step in range(transactions.first[reader], transactions.last[reader]):
+        k, version = transactions.key[step], transactions.place[step]
         if (
-            given.kind[step] == READ
+            transactions.kind[step] == READ
             and version > 0
             and k in written
-            and given.writers[given.versions[k] + version - 1] == writer
+            and transactions.writers[transactions.versions[k] + version - 1] == writer
         ):
-            values = given.elements_of(k)
+            values = transactions.elements_of(k)
             observed, new = values[version - 1], values[written[k][-1] - 1]
             if missed:
-                return Reason(before, after, RW, given.key_named(k), observed, new, via=via)
-            return Reason(before, after, WW, given.key_named(k), new, observed, reader, _as_seen(via))
+                return Reason(before, after, RW, transactions.key_named(k), observed, new, via=via)
+            return Reason(before, after, WW, transactions.key_named(k), new, observed, reader, _as_seen(via))
     raise AssertionError(path)
 
 
-def _first_reads(given: Transactions, t: int) -> set[tuple[int, int]]:
+def _first_reads(transactions: Transactions, t: int) -> set[tuple[int, int]]:
     """Return (key number, version) for each key whose first step in the transaction is a read."""
     reads, used = set(), set()
-    for step in range(given.first[t], given.last[t]):
-        k = given.key[step]
-        if given.kind[step] == READ and k not in used:
-            reads.add((k, given.place[step]))
+    for step in range(transactions.first[t], transactions.last[t]):
+        k = transactions.key[step]
+        if transactions.kind[step] == READ and k not in used:
+            reads.add((k, transactions.place[step]))
         used.add(k)
     return reads
 
 
-def _last_writes(given: Transactions, t: int) -> dict[int, list[int]]:
+def _last_writes(transactions: Transactions, t: int) -> dict[int, list[int]]:
     """The versions of each key that a transaction wrote."""
     written: dict[int, list[int]] = {}
-    for step in range(given.first[t], given.last[t]):
-        if given.kind[step] == WRITE:
-            written.setdefault(given.key[step], []).append(given.place[step])
+    for step in range(transactions.first[t], transactions.last[t]):
+        if transactions.kind[step] == WRITE:
+            written.setdefault(transactions.key[step], []).append(transactions.place[step])
     return written
 
 
-def _of_key(given: Transactions, before: int, after: int, kind: str, k: int, earlier: int, later: int) -> Reason:
+def _of_key(transactions: Transactions, before: int, after: int, kind: str, k: int, earlier: int, later: int) -> Reason:
     """Build the reason for an edge from two versions of a key. A `ww` edge also gets a witness."""
-    elements = given.elements_of(k)
-    key = given.key_named(k)
+    elements = transactions.elements_of(k)
+    key = transactions.key_named(k)
     value = elements[earlier - 1] if earlier else None
     if kind == WR:
         return Reason(before, after, WR, key, value)
-    new = elements[later - 1] if later else _unread(given, after, key, elements)
+    new = elements[later - 1] if later else _unread(transactions, after, key, elements)
     if kind == RW:
         return Reason(before, after, RW, key, value, new)
-    return Reason(before, after, WW, key, value, new, _reader(given, k, later or earlier))
+    return Reason(before, after, WW, key, value, new, _reader(transactions, k, later or earlier))
 
 
-def _unread(given: Transactions, t: int, key: Value, elements: Sequence[Value]) -> Value:
+def _unread(transactions: Transactions, t: int, key: Value, elements: Sequence[Value]) -> Value:
     """Return the first element that the transaction appended to the key and that was never read."""
-    written = (value for f, on, value, *_ in given.steps_of(t) if f not in READS and same(on, key))
+    written = (value for f, on, value, *_ in transactions.steps_of(t) if f not in READS and same(on, key))
     seen = {*map(canonical, elements)}
     return next(value for value in written if canonical(value) not in seen)
 
 
-def _reader(given: Transactions, k: int, version: int) -> int:
+def _reader(transactions: Transactions, k: int, version: int) -> int:
     """The first transaction that has read this version of the key, or a longer list; -1 if there is none."""
-    return _readers(given, {k: {version}}).get(k, -1)
+    return _readers(transactions, {k: {version}}).get(k, -1)
 
 
-def _readers(given: Transactions, versions: Mapping[int, Set[int]]) -> dict[int, int]:
+def _readers(transactions: Transactions, versions: Mapping[int, Set[int]]) -> dict[int, int]:
     """For each key, the first transaction that has read one of its versions, or a longer list."""
     shortest = {k: min(key_versions) for k, key_versions in versions.items() if key_versions}
     readers: dict[int, int] = {}
-    for step in compress(count(), map(shortest.__contains__, given.key)):
-        k, version = given.key[step], given.place[step]
-        if given.kind[step] == READ and (
-            version >= shortest[k] if given.ordered[k] == LIST else version in versions[k]
+    for step in compress(count(), map(shortest.__contains__, transactions.key)):
+        k, version = transactions.key[step], transactions.place[step]
+        if transactions.kind[step] == READ and (
+            version >= shortest[k] if transactions.ordered[k] == LIST else version in versions[k]
         ):
-            readers[k] = given.owner(step)
+            readers[k] = transactions.owner(step)
             del shortest[k]
             if not shortest:
                 break
     return readers
 
 
-def _seen(given: Transactions, t: int) -> int:
+def _seen(transactions: Transactions, t: int) -> int:
     """Return a transaction that read one of the writes of `t`."""
-    written = {k: {*versions} - {0} for k, versions in _last_writes(given, t).items()}
-    readers = _readers(given, written)
+    written = {k: {*versions} - {0} for k, versions in _last_writes(transactions, t).items()}
+    readers = _readers(transactions, written)
     return next(readers[k] for k in written if k in readers)
 
 
-def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomaly:
+def _problem(transactions: Transactions, problem: Problem, t: int, step: int) -> Anomaly:
     """Build the anomaly for a problem. For DUPLICATE, `step` is a key number instead of a step."""
     if problem == Problem.DUPLICATE:
-        elements = given.elements_of(step)
+        elements = transactions.elements_of(step)
         first = {canonical(value): at for at, value in reversed([*enumerate(elements)])}
         twice = next(value for at, value in enumerate(elements) if first[canonical(value)] < at)
-        reader = _reader(given, step, len(elements))
+        reader = _reader(transactions, step, len(elements))
         return Anomaly(
-            NAMES[problem], problem=problem, reader=reader, key=given.key_named(step), value=twice, others=(t,)
+            NAMES[problem], problem=problem, reader=reader, key=transactions.key_named(step), value=twice, others=(t,)
         )
-    k, at = given.key[step], given.place[step]
-    key = given.key_named(k)
-    elements = given.elements_of(k)
-    base = given.versions[k]
+    k, at = transactions.key[step], transactions.place[step]
+    key = transactions.key_named(k)
+    elements = transactions.elements_of(k)
+    base = transactions.versions[k]
     value = elements[at - 1] if at > 0 else None
     others: tuple[int, ...] = ()
     if problem == Problem.INCOMPATIBLE:
-        others = (_reader(given, k, len(elements)),)
+        others = (_reader(transactions, k, len(elements)),)
     elif problem in (Problem.UNWRITTEN, Problem.ABORTED, Problem.INTERMEDIATE):
-        for version in range(1 if given.ordered[k] == LIST else at, at + 1):
-            writer = given.writers[base + version - 1]
+        for version in range(1 if transactions.ordered[k] == LIST else at, at + 1):
+            writer = transactions.writers[base + version - 1]
             is_culprit = (
-                writer == UNWRITTEN if problem == Problem.UNWRITTEN else writer >= 0 and given.outcome[writer] == FAIL
+                writer == UNWRITTEN
+                if problem == Problem.UNWRITTEN
+                else writer >= 0 and transactions.outcome[writer] == FAIL
             )
             if is_culprit or (problem == Problem.INTERMEDIATE and version == at):
                 value = elements[version - 1]
                 others = (writer,) if writer >= 0 else ()
                 break
     elif problem == Problem.MISPLACED:
-        others = (_reader(given, k, at),)
+        others = (_reader(transactions, k, at),)
     if isinstance(value, Impossible):
         return Anomaly(value.anomaly, problem=problem, reader=t, key=key, value=value)
     also = COMMON_NAMES.get(problem, "")
     if problem == Problem.INTERNAL and all(
-        given.kind[s] == READ for s in range(given.first[t], step) if given.key[s] == k
+        transactions.kind[s] == READ for s in range(transactions.first[t], step) if transactions.key[s] == k
     ):
         also = "non-repeatable read"
-        if any(f == LEFT_OUT and same(on, key) for f, on, *_ in given.steps_of(t)):
+        if any(f == LEFT_OUT and same(on, key) for f, on, *_ in transactions.steps_of(t)):
             return Anomaly("PMP", "phantom", problem=problem, reader=t, key=key, value=value)
     return Anomaly(NAMES[problem], also, problem=problem, reader=t, key=key, value=value, others=others)

@@ -68,37 +68,52 @@ class Isolation:
     def _with_unknown_outcomes(self, history: History, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
         """Check the history, counting either all or none of the reads and writes of each indeterminate transaction."""
         with without_collector():
-            given = transactions_of(history, clock.spent)
-        if not given.unsure or self.level == UNCOMMITTED:
-            return self._decided(history, given, clock)
+            transactions = transactions_of(history, clock.spent)
+        if not transactions.unsure or self.level == UNCOMMITTED:
+            return self._decided(history, transactions, clock)
         from .unknown_outcomes import cases, with_seen_commits
 
-        history, given = with_seen_commits(history, given, clock.spent)
-        result, verdict = self._decided(history, given, clock)
+        history, transactions = with_seen_commits(history, transactions, clock.spent)
+        result, verdict = self._decided(history, transactions, clock)
         if verdict.validity is not Validity.VALID:
             return result, verdict
-        for case in cases(history, given):
+        for case in cases(history, transactions):
             case_result, case_verdict = self._decided(case, transactions_of(case, clock.spent), clock)
             if case_verdict.validity is Validity.VALID:
                 return case_result, case_verdict
             verdict = Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_UNSURE}")
         return result, verdict
 
-    def _decided(self, history: History, given: Transactions, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
+    def _decided(
+        self, history: History, transactions: Transactions, clock: Deadline
+    ) -> tuple[IsolationVerdict, Verdict]:
         """Decide by dependency graphs, and fall back to slower methods if needed, as with repeated values."""
         levels = [level for level in (*LEVELS, self.level) if history.labels.times != "none" or not keeps_time(level)]
         with without_collector():
-            result = judge(given, levels, self.level, clock.spent)
+            result = judge(transactions, levels, self.level, clock.spent)
             verdict = verdict_of(result, self.level)
-        if verdict.validity is Validity.UNKNOWN and OK in given.outcome and not result.anomalies and not clock.spent():
-            verdict = _by_linearizability(history, given, verdict, clock.left())
-        if verdict.validity is Validity.UNKNOWN and given.omitted and not given.expanded and not clock.spent():
+        if (
+            verdict.validity is Validity.UNKNOWN
+            and OK in transactions.outcome
+            and not result.anomalies
+            and not clock.spent()
+        ):
+            verdict = _by_linearizability(history, transactions, verdict, clock.left())
+        if (
+            verdict.validity is Validity.UNKNOWN
+            and transactions.omitted
+            and not transactions.expanded
+            and not clock.spent()
+        ):
             with without_collector():
                 opened = judge(with_open_reads(history), levels, self.level, clock.spent)
             if opened.levels[self.level].validity is not Validity.UNKNOWN:
-                result, verdict = opened, verdict_of(opened, self.level)
-        if verdict.validity is Validity.UNKNOWN and given.omitted and clock.spent():  # the slower methods might decide
-            verdict = replace(verdict, reason=verdict.reason.replace(given.omitted, "the time ran out"))
+                result = opened
+                verdict = verdict_of(opened, self.level)
+        if (
+            verdict.validity is Validity.UNKNOWN and transactions.omitted and clock.spent()
+        ):  # the slower methods might decide
+            verdict = replace(verdict, reason=verdict.reason.replace(transactions.omitted, "the time ran out"))
         return result, verdict
 
 
@@ -109,8 +124,9 @@ def isolation(level: str = STRICT) -> Checker:
 
 def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
     """Convert the results for all levels to the checker's verdict on one level."""
-    given, own = found.transactions, found.levels[level]
-    count = given.outcome.count(OK)
+    transactions = found.transactions
+    own = found.levels[level]
+    count = transactions.outcome.count(OK)
     validity, reason = own.validity, found.headline
     if validity is Validity.VALID:
         reason = f"{in_words(level)} holds for {count:,} transactions"
@@ -121,16 +137,19 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
     elif validity is Validity.UNKNOWN or level in OF_ITEMS or found.weakest_violated not in (level, *weaker(level)):
         reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
     if not count:
-        validity, reason = Validity.UNKNOWN, "no transaction committed"
-    elif not any(given.steps_of(t) for t, outcome in enumerate(given.outcome) if outcome == OK):
+        validity = Validity.UNKNOWN
+        reason = "no transaction committed"
+    elif not any(transactions.steps_of(t) for t, outcome in enumerate(transactions.outcome) if outcome == OK):
         return Verdict(level, Validity.UNKNOWN, "all committed transactions are empty", judged=0)
-    elif validity is Validity.VALID and not given.omitted and not _has_reads(given):
+    elif validity is Validity.VALID and not transactions.omitted and not _has_reads(transactions):
         reason += ", but none of them read anything, so no violation was possible"
     return Verdict(level, validity, reason, details=_details(found))
 
 
-def _has_reads(given: Transactions) -> bool:
-    steps = (step for t, outcome in enumerate(given.outcome) if outcome == OK for step in given.steps_of(t))
+def _has_reads(transactions: Transactions) -> bool:
+    steps = (
+        step for t, outcome in enumerate(transactions.outcome) if outcome == OK for step in transactions.steps_of(t)
+    )
     return any(step[0] not in ("w", "append") for step in steps)
 
 
@@ -145,29 +164,29 @@ def _with_timed_levels(verdict: Verdict) -> Verdict:
     return replace(verdict, details={**verdict.details, "levels": {**levels, **timed}})
 
 
-def _by_linearizability(history: History, given: Transactions, unknown: Verdict, budget: Budget) -> Verdict:
+def _by_linearizability(history: History, transactions: Transactions, unknown: Verdict, budget: Budget) -> Verdict:
     """Decide by a search through states, which needs no unique values but knows only strict serializability."""
     from ..linearizability import linearizable
     from ..models.multi_register import multi_register
 
-    if given.expanded:  # the model knows neither deletes nor scans
+    if transactions.expanded:  # the model knows neither deletes nor scans
         return unknown
     operations = []
-    for t, operation in enumerate(operations_at(history, given.rows)):
-        steps = tuple(step[:3] for step in given.steps_of(t))
+    for t, operation in enumerate(operations_at(history, transactions.rows)):
+        steps = tuple(step[:3] for step in transactions.steps_of(t))
         if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
             return unknown
         operations.append(structs.replace(operation, f="txn", input=steps, output=operation.output and steps))
     model = multi_register()
     proven = without_time(STRICT) if history.labels.times == "none" else STRICT
     result = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
-    if result.validity is Validity.VALID and not given.revisions:
+    if result.validity is Validity.VALID and not transactions.revisions:
         held = (name for name in LEVELS if name in (proven, *weaker(proven)))
         levels = {name: {"verdict": result.validity, "reason": "", "anomaly": None} for name in held}
         return Verdict(
             unknown.checker,
             result.validity,
-            f"{in_words(proven)} holds for {given.outcome.count(OK):,} transactions",
+            f"{in_words(proven)} holds for {transactions.outcome.count(OK):,} transactions",
             details={"levels": levels},
         )
     if result.validity is Validity.INVALID and unknown.checker == proven:
@@ -175,9 +194,9 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
         return replace(
             result, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
         )
-    if result.validity is Validity.UNKNOWN and given.omitted:
+    if result.validity is Validity.UNKNOWN and transactions.omitted:
         limit = "the search reached its limit: increase --time or --memory, or write each value only once"
-        return replace(unknown, reason=unknown.reason.replace(given.omitted, limit))
+        return replace(unknown, reason=unknown.reason.replace(transactions.omitted, limit))
     return unknown
 
 

@@ -62,23 +62,23 @@ class Dependencies(Struct, frozen=True):
     unread: Sequence[Sequence[int]]
 
 
-def dependencies(given: Transactions) -> Dependencies:
+def dependencies(transactions: Transactions) -> Dependencies:
     """Find the dependencies of transactions in linear time."""
-    return _Search(given).found()
+    return _Search(transactions).found()
 
 
 class _Search:
-    def __init__(self, given: Transactions) -> None:
-        self.given = given
-        self.problems = array("i", given.odd)
-        self.happened = _happened(given)
-        self.replaced = bytearray(len(given.writers))
+    def __init__(self, transactions: Transactions) -> None:
+        self.transactions = transactions
+        self.problems = array("i", transactions.odd)
+        self.happened = _happened(transactions)
+        self.replaced = bytearray(len(transactions.writers))
         """For each version, whether the same transaction wrote the key again."""
         self.unread: dict[int, list[int]] = {}
         """For each list, the writers of appends that were never read."""
         self.full: dict[int, list[int]] = {}
         """For each list with unread appends, the readers of its longest version."""
-        self.dirty = [NEVER] * len(given.ordered)
+        self.dirty = [NEVER] * len(transactions.ordered)
         """For each list, the number of elements before the first aborted or unwritten one."""
         self.before: tuple[list[int], list[int]] = [], []
         self.seen: tuple[list[int], list[int]] = [], []
@@ -88,7 +88,7 @@ class _Search:
         self._order_writes()
         self._own_writes()
         self._follow_reads()
-        nodes = len(self.given)
+        nodes = len(self.transactions)
         for k, writers in self.unread.items():
             nodes = self._link(self.full.get(k, []), writers, nodes)
         writes, reads, overwrites = (
@@ -99,10 +99,10 @@ class _Search:
 
     def _order_writes(self) -> None:
         """Add a `ww` edge between the writers of consecutive versions of each list."""
-        versions, writers, happened = self.given.versions, self.given.writers, self.happened
+        versions, writers, happened = self.transactions.versions, self.transactions.writers, self.happened
         source, target = self.before
         for k, (first, last) in enumerate(pairwise(versions)):
-            if self.given.ordered[k] == UNORDERED:
+            if self.transactions.ordered[k] == UNORDERED:
                 continue
             has_dirty = False
             before = -1
@@ -119,10 +119,13 @@ class _Search:
 
     def _own_writes(self) -> None:
         """Find intermediate versions and misordered appends, and order unread appends after each list's last writer."""
-        given, happened = self.given, self.happened
-        kind, key, step_versions, versions = given.kind, given.key, given.place, given.versions
-        writer, latest = [-1] * len(given.ordered), [0] * len(given.ordered)
-        for t, (first, last) in enumerate(zip(given.first, given.last, strict=True)):
+        transactions, happened = self.transactions, self.happened
+        kind = transactions.kind
+        key = transactions.key
+        step_versions = transactions.place
+        versions = transactions.versions
+        writer, latest = [-1] * len(transactions.ordered), [0] * len(transactions.ordered)
+        for t, (first, last) in enumerate(zip(transactions.first, transactions.last, strict=True)):
             for step in range(first, last):
                 if kind[step] == READ:
                     continue
@@ -131,7 +134,12 @@ class _Search:
                     before = latest[k]
                     if before and happened[t]:
                         self.replaced[versions[k] + before - 1] = 1
-                    if version and (not before or version <= before) and happened[t] and given.ordered[k] != UNORDERED:
+                    if (
+                        version
+                        and (not before or version <= before)
+                        and happened[t]
+                        and transactions.ordered[k] != UNORDERED
+                    ):
                         self.problems.extend((Problem.MISPLACED, t, step))
                 writer[k], latest[k] = t, version
                 if not version and happened[t]:
@@ -140,7 +148,7 @@ class _Search:
                         unread_writers.append(t)
         source, target = self.before
         for k, unread_writers in self.unread.items():
-            own = reversed(given.writers[versions[k] : versions[k + 1]])
+            own = reversed(transactions.writers[versions[k] : versions[k + 1]])
             end = next((writer for writer in own if writer >= 0 and happened[writer]), -1)
             if end < 0:
                 continue
@@ -151,18 +159,18 @@ class _Search:
 
     def _follow_reads(self) -> None:
         """Add the `wr` and `rw` edges of each committed read, and record its problems."""
-        given, happened, replaced, dirty = self.given, self.happened, self.replaced, self.dirty
-        kind, key, step_versions = given.kind, given.key, given.place
-        versions, ordered = given.versions, given.ordered
-        writers, problems = given.writers, self.problems
+        transactions, happened, replaced, dirty = self.transactions, self.happened, self.replaced, self.dirty
+        kind, key, step_versions = transactions.kind, transactions.key, transactions.place
+        versions, ordered = transactions.versions, transactions.ordered
+        writers, problems = transactions.writers, self.problems
         wr_source, wr_target = self.seen
         rw_source, rw_target = self.after
         keys = len(ordered)
         # Per key, for the transaction in `used_by`: the version that it saw apart from its own writes (or -1), the
         # number of these writes, and their first and last version.
         used_by, snapshot, own_count, own_first, own_last = ([-1] * keys for _ in range(5))
-        for t, (first, last) in enumerate(zip(given.first, given.last, strict=True)):
-            if given.outcome[t] != OK:
+        for t, (first, last) in enumerate(zip(transactions.first, transactions.last, strict=True)):
+            if transactions.outcome[t] != OK:
                 continue
             # A transaction that uses each key once cannot contradict itself.
             keys_are_distinct = last - first == 1 or len({*key[first:last]}) == last - first
@@ -219,9 +227,9 @@ class _Search:
 
     def _find_dirty(self, t: int, step: int, k: int, version: int) -> None:
         """Record a problem if the read returned an unwritten or aborted value."""
-        base = self.given.versions[k]
-        begin = self.dirty[k] if self.given.ordered[k] == LIST else version - 1
-        writers = {self.given.writers[base + index] for index in range(begin, version)}
+        base = self.transactions.versions[k]
+        begin = self.dirty[k] if self.transactions.ordered[k] == LIST else version - 1
+        writers = {self.transactions.writers[base + index] for index in range(begin, version)}
         if UNWRITTEN in writers:
             self.problems.extend((Problem.UNWRITTEN, t, step))
         if any(writer >= 0 and writer != t and not self.happened[writer] for writer in writers):
@@ -251,20 +259,20 @@ def _sorted(problems: "array[int]") -> "array[int]":
     return array("i", [number for triple in triples for number in triple])
 
 
-def _happened(given: Transactions) -> "array[int]":
+def _happened(transactions: Transactions) -> "array[int]":
     """Mark the transactions that took effect: the acknowledged ones, and indeterminate ones whose writes were read."""
-    happened = array("B", [outcome == OK for outcome in given.outcome])
-    if INFO not in given.outcome:
+    happened = array("B", [outcome == OK for outcome in transactions.outcome])
+    if INFO not in transactions.outcome:
         return happened
-    for k, (first, last) in enumerate(pairwise(given.versions)):
-        if given.ordered[k] != LIST:
+    for k, (first, last) in enumerate(pairwise(transactions.versions)):
+        if transactions.ordered[k] != LIST:
             continue
-        for writer in given.writers[first:last]:
-            if writer >= 0 and given.outcome[writer] == INFO:
+        for writer in transactions.writers[first:last]:
+            if writer >= 0 and transactions.outcome[writer] == INFO:
                 happened[writer] = 1
-    for kind, k, version in zip(given.kind, given.key, given.place, strict=True):
-        if kind == READ and version > 0 and given.ordered[k] != LIST:
-            writer = given.writers[given.versions[k] + version - 1]
-            if writer >= 0 and given.outcome[writer] == INFO:
+    for kind, k, version in zip(transactions.kind, transactions.key, transactions.place, strict=True):
+        if kind == READ and version > 0 and transactions.ordered[k] != LIST:
+            writer = transactions.writers[transactions.versions[k] + version - 1]
+            if writer >= 0 and transactions.outcome[writer] == INFO:
                 happened[writer] = 1
     return happened

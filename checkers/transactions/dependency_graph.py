@@ -35,52 +35,53 @@ def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
     """
     if not isinstance(history, History):
         raise argument_error("dependency_graph() takes a History", history, as_history(history))
-    given = transactions_of(history)
-    found, rows = dependencies(given), given.rows
+    transactions = transactions_of(history)
+    found = dependencies(transactions)
+    rows = transactions.rows
     graph: nx.MultiDiGraph[int] = nx.MultiDiGraph()
     for t, operation in enumerate(history.at(rows)):
         if found.happened[t]:
-            steps = tuple(given.steps_of(t))
+            steps = tuple(transactions.steps_of(t))
             graph.add_node(rows[t], process=operation.process, outcome=str(operation.outcome), steps=steps)
     keys_by_edge: dict[tuple[int, int, str], set[int]] = defaultdict(set)
-    for a, b, kind, k in (*_of_lists(given, found), *_of_registers(given, found)):
+    for a, b, kind, k in (*_of_lists(transactions, found), *_of_registers(transactions, found)):
         if a != b and min(a, b) >= 0 and found.happened[a] and found.happened[b]:
             keys_by_edge[a, b, kind].add(k)
     for (a, b, kind), keys in sorted(keys_by_edge.items()):
-        graph.add_edge(rows[a], rows[b], kind, kind=kind, keys=tuple(map(given.key_named, sorted(keys))))
+        graph.add_edge(rows[a], rows[b], kind, kind=kind, keys=tuple(map(transactions.key_named, sorted(keys))))
     return graph
 
 
-def _of_lists(given: Transactions, found: Dependencies) -> Iterator[_Edge]:
+def _of_lists(transactions: Transactions, found: Dependencies) -> Iterator[_Edge]:
     """The `wr` edges of all keys, and the other edges of lists.
 
     The checker keeps fewer edges with the same cycles, and does not keep their keys.
     """
-    writers = [given.writers[first:last] for first, last in pairwise(given.versions)]
+    writers = [transactions.writers[first:last] for first, last in pairwise(transactions.versions)]
     unread: dict[int, set[int]] = defaultdict(set)
     reads = []
-    for t in range(len(given)):
-        for step in range(given.first[t], given.last[t]):
-            k, version = given.key[step], given.place[step]
-            if given.kind[step] != READ and not version:
+    for t in range(len(transactions)):
+        for step in range(transactions.first[t], transactions.last[t]):
+            k, version = transactions.key[step], transactions.place[step]
+            if transactions.kind[step] != READ and not version:
                 unread[k].add(t)
-            elif given.kind[step] == READ and version >= 0 and given.outcome[t] == OK:
+            elif transactions.kind[step] == READ and version >= 0 and transactions.outcome[t] == OK:
                 reads.append((t, k, version))
     for t, k, version in reads:
         if version:
             yield writers[k][version - 1], t, WR, k
-        if given.ordered[k] == LIST:
+        if transactions.ordered[k] == LIST:
             yield from ((t, later, RW, k) for later in writers[k][version : version + 1] or unread[k])
     for k, key_writers in enumerate(writers):
-        if given.ordered[k] == LIST:
+        if transactions.ordered[k] == LIST:
             order = [t for t in key_writers if t >= 0 and found.happened[t]]
             yield from ((a, b, WW, k) for a, b in pairwise(order))
             yield from ((last, later, WW, k) for last in order[-1:] for later in unread[k])
 
 
-def _of_registers(given: Transactions, found: Dependencies) -> Iterator[_Edge]:
+def _of_registers(transactions: Transactions, found: Dependencies) -> Iterator[_Edge]:
     """Yield register edges. A write follows the initial value, its transaction's read, and lower reported versions."""
-    registers = Registers(given, found)
+    registers = Registers(transactions, found)
     orders = [*registers.reported]
     orders += [(k, INITIAL, t) for k, writers in registers.writers.items() for t in writers]
     orders += [

@@ -33,12 +33,13 @@ def evidence_of(found: IsolationVerdict, level: str, history: History) -> tuple[
     return tuple(_evidence(found.transactions, anomaly, history) for anomaly in anomalies.values())
 
 
-def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Evidence:
-    explanation, rows = Explanation(given, anomaly), given.rows
+def _evidence(transactions: Transactions, anomaly: Anomaly, history: History) -> Evidence:
+    explanation = Explanation(transactions, anomaly)
+    rows = transactions.rows
     reasons = explanation.shown
-    stale_reader = next((each.before for each in reasons if each.kind == RW), next(iter(explanation.names)))
-    keys = {canonical(each.key): each.key for each in reasons if each.key is not None}
-    cycle = [Dependency(rows[each.before], rows[each.after], why(each), each.kind) for each in reasons]
+    stale_reader = next((reason.before for reason in reasons if reason.kind == RW), next(iter(explanation.names)))
+    keys = {canonical(reason.key): reason.key for reason in reasons if reason.key is not None}
+    cycle = [Dependency(rows[reason.before], rows[reason.after], why(reason), reason.kind) for reason in reasons]
     if explanation.left_out:
         cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
     operations = operations_at(history, (rows[t] for t in explanation.names))

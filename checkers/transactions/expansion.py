@@ -135,7 +135,8 @@ class Expansion:
         if self.initial is None:
             return keys
         keys |= {step[1] for steps in plain for step in steps if step[0] != SCAN}
-        has_texts, known = any(isinstance(key, str) for key in keys), {*map(str, keys)}
+        has_texts = any(isinstance(key, str) for key in keys)
+        known = {*map(str, keys)}
         others = (name for name in self.initial_of or () if name not in known)
         return keys | {int(name) if name.removeprefix("-").isdecimal() and not has_texts else name for name in others}
 
@@ -192,10 +193,10 @@ class Expansion:
         return type(result) in _VAGUE or (key, canonical(result)) in self.repeated
 
     def _known(self, steps: Sequence[Any], positions: Sequence[int], index: int) -> tuple[list[Any], list[Any]]:
-        """Return the values that a transaction wrote to a key before this step, and the values read before any write."""
+        """Return the values that a transaction wrote to a key before this step, and those read before any write."""
         writes = [each for each in positions if steps[each][0] not in READS]
         reads = [steps[each] for each in positions if not writes or each < writes[0]]
-        return [steps[each][2] for each in writes if each < index], [s[2] for s in reads if not self._is_doubtful(s)]
+        return [steps[write][2] for write in writes if write < index], [s[2] for s in reads if not self._is_doubtful(s)]
 
     def _explains(self, written: object, observed: object) -> bool:
         """Whether a read of this write gives this result."""

@@ -64,18 +64,21 @@ _Trees: TypeAlias = dict[int, dict[int, int]]
 
 class _Inference:
     def __init__(self, registers: Registers, graph: Graph, some: Sequence[int], *, sessions: bool) -> None:
-        self.registers, self.graph, self.commit = registers, graph, graph.commit
+        self.registers = registers
+        self.graph = graph
+        self.commit = graph.commit
         self.after: dict[int, dict[int, _Rule | _Miss | None]] = {
             node: {} for t in some for node in (t, t + self.commit)
         }
         """The successors of each node, with the rule behind the edge; None for a certain edge."""
-        certain, given = successors(graph), registers.given
+        certain = successors(graph)
+        transactions = registers.transactions
         for node, edges in self.after.items():
             for other in certain[node]:
                 ends = certain[other] if graph.transaction(other) < 0 else (other,)
                 edges.update(dict.fromkeys(end for end in ends if end in self.after))
         for a, b in permutations(some, 2):
-            if (graph.call and given.precedes(a, b)) or (sessions and given.in_session(a, b)):
+            if (graph.call and transactions.precedes(a, b)) or (sessions and transactions.in_session(a, b)):
                 self.after[a + self.commit][b] = None
         keys = sorted({k for t in some for k in registers.keys[t]})
         writers = {k: [t for t in registers.writers.get(k, ()) if t in self.after] for k in keys}
@@ -129,7 +132,7 @@ class _Inference:
             pairs = (rival, writer), (reader, rival)
             if paths := [_path(trees[a], a, b + self.commit) for a, b in pairs if b + self.commit in trees.get(a, ())]:
                 miss.paths.append(min(paths, key=len))
-            elif self.graph.call and (timed := [pair for pair in pairs if self.registers.given.precedes(*pair)]):
+            elif self.graph.call and (timed := [pair for pair in pairs if self.registers.transactions.precedes(*pair)]):
                 miss.by_time.append(timed[0])
             else:
                 return None
@@ -149,17 +152,19 @@ class _Inference:
         return tuple(self.explained[edge] for edge in edges)
 
     def _reason(self, source: int, target: int) -> Reason:
-        given, rule = self.registers.given, self.after[source][target]
+        transactions = self.registers.transactions
+        rule = self.after[source][target]
         before, after = self.graph.transaction(source), self.graph.transaction(target)
         if rule is None:
-            return reason_between(given, before, after, source == before if self.commit else None)
+            return reason_between(transactions, before, after, source == before if self.commit else None)
         if isinstance(rule, _Miss):
-            key = given.key_named(rule.key)
+            key = transactions.key_named(rule.key)
             rivals = (*map(self.reasons, rule.paths), *((Reason(*pair, REALTIME),) for pair in rule.by_time))
-            return Reason(before, after, RW, key, later=last_written(given, after, key), rivals=rivals)
+            return Reason(before, after, RW, key, later=last_written(transactions, after, key), rivals=rivals)
         k, first, _ = rule.order
-        key, via = given.key_named(k), self.reasons(rule.path)
-        old, new = last_written(given, first, key), last_written(given, after, key)
+        key, via = transactions.key_named(k), self.reasons(rule.path)
+        old = last_written(transactions, first, key)
+        new = last_written(transactions, after, key)
         writes = Reason(first, after, WW, key, old, new, rule.reader, via)
         if before == first:
             return writes
@@ -174,4 +179,4 @@ def _path(parents: dict[int, int], root: int, end: int) -> list[int]:
 
 
 def _size(reasons: Sequence[Reason]) -> int:
-    return sum(1 + _size(each.via) + sum(map(_size, each.rivals)) for each in reasons)
+    return sum(1 + _size(reason.via) + sum(map(_size, reason.rivals)) for reason in reasons)

@@ -25,11 +25,11 @@ else:
 """Whether native code is used."""
 
 
-def dependencies(given: Transactions) -> Dependencies:
+def dependencies(transactions: Transactions) -> Dependencies:
     """Find the dependency edges between transactions."""
     if not NATIVE:
-        return finding.dependencies(given)
-    nodes, happened, *edges, problems, unread, ends = _transactions.dependencies(_columns(given))
+        return finding.dependencies(transactions)
+    nodes, happened, *edges, problems, unread, ends = _transactions.dependencies(_columns(transactions))
     writes, reads, overwrites = (Edges(*map(_numbers, edges[offset : offset + 2])) for offset in (0, 2, 4))
     groups = _numbers(unread)
     return Dependencies(
@@ -71,24 +71,39 @@ def chronological(graph: Graph, return_: "array[int]") -> "array[int]":
 
 
 def missed(
-    given: Transactions, found: Dependencies, order: "array[int]", previous: "array[int]", *, closed: bool
+    transactions: Transactions, found: Dependencies, order: "array[int]", previous: "array[int]", *, closed: bool
 ) -> "array[int]":
     """Return a path in which each transaction sees the previous one, but the last misses a write of the first.
 
     The path is empty if there is no violation. Raise TooLongError at the step limit.
     """
     if not NATIVE:
-        return array("i", visibility.Visibility(given, found, order, previous, closed=closed).missed())
-    path = _transactions.missed(_columns(given), found.happened, order, previous, closed, visibility.STEPS)
+        return array("i", visibility.Visibility(transactions, found, order, previous, closed=closed).missed())
+    path = _transactions.missed(_columns(transactions), found.happened, order, previous, closed, visibility.STEPS)
     if path is None:
         raise TooLongError
     return _numbers(path)
 
 
-def _columns(given: Transactions) -> tuple[Any, ...]:
+def _columns(transactions: Transactions) -> tuple[Any, ...]:
     return (
-        *(given.process, given.outcome, given.call, given.return_, given.first, given.last),
-        *(given.kind, given.key, given.place, given.versions, given.writers, given.ordered, given.odd),
+        *(
+            transactions.process,
+            transactions.outcome,
+            transactions.call,
+            transactions.return_,
+            transactions.first,
+            transactions.last,
+        ),
+        *(
+            transactions.kind,
+            transactions.key,
+            transactions.place,
+            transactions.versions,
+            transactions.writers,
+            transactions.ordered,
+            transactions.odd,
+        ),
     )
 
 

@@ -38,8 +38,9 @@ class Explanation:
     For a long cycle, `shown` has the first edges and the last one, and `left_out` counts the edges between them.
     """
 
-    def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
-        self.given, self.anomaly = given, anomaly
+    def __init__(self, transactions: Transactions, anomaly: Anomaly) -> None:
+        self.transactions = transactions
+        self.anomaly = anomaly
         reasons = anomaly.reasons
         self.more_rivals: dict[Reason, int] = {}
         self.shown = self._abridged(reasons if len(reasons) <= SHOWN + 1 else (*reasons[: SHOWN - 1], reasons[-1]))
@@ -52,10 +53,10 @@ class Explanation:
 
     def _abridged(self, reasons: Sequence[Reason]) -> tuple[Reason, ...]:
         abridged = []
-        for each in reasons:
-            rivals = tuple(map(self._abridged, each.rivals[:RIVALS]))
-            abridged.append(replace(each, via=self._abridged(each.via), rivals=rivals))
-            self.more_rivals[abridged[-1]] = len(each.rivals) - len(rivals)
+        for reason in reasons:
+            rivals = tuple(map(self._abridged, reason.rivals[:RIVALS]))
+            abridged.append(replace(reason, via=self._abridged(reason.via), rivals=rivals))
+            self.more_rivals[abridged[-1]] = len(reason.rivals) - len(rivals)
         return tuple(abridged)
 
     @property
@@ -68,7 +69,7 @@ class Explanation:
         count = len(self.anomaly.reasons)
         if count > FEW:
             return f"{count:,} transactions form a dependency cycle"
-        first, *others = [self.names[each.before] for each in self.anomaly.reasons]
+        first, *others = [self.names[reason.before] for reason in self.anomaly.reasons]
         return f"{first} comes before {', which comes before '.join((*others, first))}"
 
     def steps(self) -> Iterator[str]:
@@ -95,7 +96,7 @@ class Explanation:
     def who(self) -> str:
         """Return the legend that maps each label to its operation and process."""
         named = (
-            f"{name} is operation {self.given.rows[t]}, process {self.given.process[t]}"
+            f"{name} is operation {self.transactions.rows[t]}, process {self.transactions.process[t]}"
             for t, name in self.names.items()
         )
         return f"{'; '.join(named)}."
@@ -122,7 +123,7 @@ class Explanation:
             is_late = path[0].before == reason.before
             rival = path[-1].after if is_late else path[0].before
             when = f"too late for {self.names[reason.before]}" if is_late else f"before {self.names[reason.after]}"
-            yield f"{self._write(rival, reason.key, last_written(self.given, rival, reason.key))}, but {when}:"
+            yield f"{self._write(rival, reason.key, last_written(self.transactions, rival, reason.key))}, but {when}:"
             yield from (f"  {self._line(each)}" for each in path)
         if more := self.more_rivals[reason]:
             yield f"{more:,} more such writes are too early or too late as well."
@@ -141,13 +142,13 @@ class Explanation:
     def _done(self, t: int, keys: Sequence[Value] = ()) -> str:
         """Describe a transaction's steps, restricted to `keys` unless that is empty."""
         phrases = []
-        for f, key, *rest in self.given.steps_of(t):
+        for f, key, *rest in self.transactions.steps_of(t):
             result: object = rest[0] if rest else None
             value = recorded(result)
             if keys and not any(same(key, each) for each in keys):
                 continue
             if f not in READS:
-                is_delete = value is None and self.given.expanded
+                is_delete = value is None and self.transactions.expanded
                 phrases.append(f"deleted {named(key)}" if is_delete else f"{_wrote(f)} {_value(value)} to {named(key)}")
             elif isinstance(result, Impossible):
                 phrases.append(f"{result.verb} {named(key)} {result.rest}")
@@ -155,7 +156,7 @@ class Explanation:
                 phrases.append(f"found a row of {named(key)}")
             elif f == LEFT_OUT:
                 phrases.append(f"scanned without finding {named(key)}")
-            elif self.given.outcome[t] == OK:
+            elif self.transactions.outcome[t] == OK:
                 phrases.append(f"read {_value(value)} from {named(key)}")
         if len(phrases) > LONGEST:
             phrases[LONGEST // 2 : -LONGEST // 2] = [f"took {len(phrases) - LONGEST:,} more steps"]
@@ -169,7 +170,7 @@ class Explanation:
             return f"{before} completed before {after} was invoked"
         if reason.kind == WR:
             wrote = self._write(reason.before, reason.key, reason.value)
-            if is_left_out(self.given, reason.after, reason.key):
+            if is_left_out(self.transactions, reason.after, reason.key):
                 return f"{wrote}. A scan by {after} did not return {named(reason.key)}, so it saw that write"
             return f"{wrote}. {after} {'found it absent' if _shown(reason.value) == DELETION else 'read it'}"
 
@@ -186,7 +187,7 @@ class Explanation:
         key = named(reason.key)
         verb = self._verb(reason.after, reason.key)
         wrote = f"{writer} deleted {key}" if later == DELETION else f"{writer} {verb} {later} to {key}"
-        if is_left_out(self.given, reason.before, reason.key) and not reason.via:
+        if is_left_out(self.transactions, reason.before, reason.key) and not reason.via:
             return f"{wrote}. A scan by {reader} did not return {key}"
         if reason.rivals:
             return f"{wrote}. {reader} {self._open_read(reason.before, reason.key)}"
@@ -221,18 +222,20 @@ class Explanation:
         return f"{self.names[t]} {what} {named(key)}"
 
     def _open_read(self, t: int, key: Value) -> str:
-        reads: Iterator[object] = (step[2] for step in self.given.steps_of(t) if same(step[1], key))
+        reads: Iterator[object] = (step[2] for step in self.transactions.steps_of(t) if same(step[1], key))
         read = next(each for each in reads if isinstance(each, AmbiguousRead))
         if read.exists:
             return f"found a matching row of {named(key)}"
         return f"found {named(key)} absent" if read.value is None else f"read {format_model_value(read.value)}"
 
     def _verb(self, t: int, key: Value) -> str:
-        return _wrote(next(f for f, on, *_ in self.given.steps_of(t) if f not in READS and same(on, key)))
+        return _wrote(next(f for f, on, *_ in self.transactions.steps_of(t) if f not in READS and same(on, key)))
 
     def _problem(self) -> str:
         anomaly = self.anomaly
-        reader, key, value = self.names[anomaly.reader], named(anomaly.key), _shown(anomaly.value)
+        reader = self.names[anomaly.reader]
+        key = named(anomaly.key)
+        value = _shown(anomaly.value)
         if isinstance(anomaly.value, Impossible):
             return f"{reader} {anomaly.value.verb} {key} {anomaly.value.rest}"
         if anomaly.name == "PMP":

@@ -76,7 +76,9 @@ class _Unexplained(NamedTuple):
 
 class _Search:
     def __init__(self, registers: Registers, graph: Graph) -> None:
-        self.registers, self.graph, self.commit = registers, graph, graph.commit
+        self.registers = registers
+        self.graph = graph
+        self.commit = graph.commit
         after = successors(graph)
         if graph.call:
             add_time(graph, after)
@@ -100,7 +102,7 @@ class _Search:
             conflicts += [(k, a, b) for a, b in pairwise(writers) if self._distance((k, a, b)) >= 0]
             if k in self.registers.open:
                 conflicts += self._unexplained(k, writers)
-        self.changed = {each[0] for each in conflicts}
+        self.changed = {conflict[0] for conflict in conflicts}
         return sorted(conflicts, key=lambda each: position[each[1] + commit])
 
     def settle(self, order: WriteOrder) -> _Proof | None:
@@ -139,7 +141,7 @@ class _Search:
 
     def _in_time(self, read: _Unexplained) -> Iterator[int]:
         """Yield the other writers that would explain the read, unless real time rules them out."""
-        precedes = self.registers.given.precedes
+        precedes = self.registers.transactions.precedes
         for t in read.writers:
             is_timed = self.graph.call and INITIAL not in (t, read.writer)
             if t not in read.near and not (is_timed and (precedes(t, read.writer) or precedes(read.reader, t))):
@@ -147,7 +149,9 @@ class _Search:
 
     def _moves(self, read: _Unexplained, writers: Iterable[int]) -> list[WriteOrder] | None:
         """Return the alternative edges that could explain the read, or None if the order has changed in its favor."""
-        position, reader, last = self.order.place, read.reader, read.writer + self.commit
+        position = self.order.place
+        reader = read.reader
+        last = read.writer + self.commit
 
         def before(a: int, b: int) -> bool:
             return (position[a], a) < (position[b], b)
@@ -214,7 +218,7 @@ class _Search:
             if path := self.order.add(*edge):
                 premises = [proof, *(self.proofs[each][0] for each in pairwise(path) if self.proofs.get(each))]
                 self._retract(order)
-                return _Proof(frozenset().union(*(each.guesses for each in premises)), path, premises)
+                return _Proof(frozenset().union(*(premise.guesses for premise in premises)), path, premises)
             added.append(edge)
             self.proofs[edge].append(proof)
             for t in self.transactions(self.order.moved):

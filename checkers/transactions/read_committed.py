@@ -49,7 +49,7 @@ class _ReadCommitted:
         return {"txn": Signature(REQUEST, ANSWER, mismatch=invented)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        transactions = [each for each in history.operations if each.f == "txn"]
+        transactions = [operation for operation in history.operations if operation.f == "txn"]
         plain = history.with_operations(map(_without_abort, transactions))
         columns = transactions_of(plain)
         result = judge(columns, (LEVEL,))
@@ -100,12 +100,12 @@ def settled(transactions: Iterable[Operation], finals: Finals) -> Finals:
     """Keep only the keys whose acknowledged writes all preceded their final reads."""
     written_late = {
         canonical(written)
-        for each in transactions
-        if each.outcome == "ok"
-        for f, written, _ in steps(each.input)
+        for operation in transactions
+        if operation.outcome == "ok"
+        for f, written, _ in steps(operation.input)
         if f == "write"
         for (_, key), (read, _) in finals.items()
-        if canonical(key) == canonical(written) and not each.precedes(read)
+        if canonical(key) == canonical(written) and not operation.precedes(read)
     }
     return {
         server_and_key: final
@@ -129,11 +129,11 @@ def disagreements(finals: Finals) -> list[ValueAnomaly]:
     return anomalies
 
 
-def cycles(transactions: Sequence[Operation], given: Transactions, finals: Finals) -> list[ValueAnomaly]:
+def cycles(transactions: Sequence[Operation], columns: Transactions, finals: Finals) -> list[ValueAnomaly]:
     """Find a dependency cycle, given that the writer of each final value follows the key's other writers."""
-    analysis = IsolationAnalysis(given)
+    analysis = IsolationAnalysis(columns)
     last = {canonical(key): canonical(value) for (_, key), (_, value) in finals.items() if value is not None}
-    edges = Edges.of(list(_replaced(given, last, analysis.found.happened)))
+    edges = Edges.of(list(_replaced(columns, last, analysis.found.happened)))
     graph = analysis.graph(LEVEL)
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
         cycle = short_cycle(replace(graph, before=before))
@@ -142,14 +142,16 @@ def cycles(transactions: Sequence[Operation], given: Transactions, finals: Final
     return []
 
 
-def _replaced(given: Transactions, last: Mapping[object, object], happened: Sequence[int]) -> Iterator[tuple[int, int]]:
+def _replaced(
+    columns: Transactions, last: Mapping[object, object], happened: Sequence[int]
+) -> Iterator[tuple[int, int]]:
     """Yield a `ww` edge from each other writer of a key to the writer of its final value."""
-    for k, (first, end) in enumerate(zip(given.versions, given.versions[1:], strict=False)):
-        values = [canonical(value) for value in given.elements_of(k)]
-        final_value = last.get(canonical(given.key_named(k)))
+    for k, (first, end) in enumerate(zip(columns.versions, columns.versions[1:], strict=False)):
+        values = [canonical(value) for value in columns.elements_of(k)]
+        final_value = last.get(canonical(columns.key_named(k)))
         if final_value in values:
-            final = given.writers[first + values.index(final_value)]
-            own = {writer for writer in given.writers[first:end] if writer >= 0 and happened[writer]}
+            final = columns.writers[first + values.index(final_value)]
+            own = {writer for writer in columns.writers[first:end] if writer >= 0 and happened[writer]}
             yield from ((writer, final) for writer in sorted(own - {final}))
 
 

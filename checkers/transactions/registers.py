@@ -39,8 +39,8 @@ class Read(Struct, frozen=True, gc=False):
 class Registers:
     """The reads and writes of registers. Appends that were never read count as writes, since they have no order."""
 
-    def __init__(self, given: Transactions, found: Dependencies) -> None:
-        self.given = given
+    def __init__(self, transactions: Transactions, found: Dependencies) -> None:
+        self.transactions = transactions
         self.writers: dict[int, dict[int, int]] = defaultdict(dict)
         """For each key, its writers and the last version that each wrote."""
         self.readers: dict[tuple[int, int], list[int]] = defaultdict(list)
@@ -49,20 +49,22 @@ class Registers:
         """The keys that each transaction used."""
         self.open: dict[int, list[tuple[int, Collection[int]]]] = defaultdict(list)
         """The open reads of each key: the reader, and the writers that it may have seen."""
-        for t, step, read in given.open:
-            self.open[given.key[step]].append((t, read.writers))
-            self.keys[t].append(given.key[step])
+        for t, step, read in transactions.open:
+            self.open[transactions.key[step]].append((t, read.writers))
+            self.keys[t].append(transactions.key[step])
         rivals = sorted({t for group in found.unread for t in group})
-        relevant = range(len(given)) if UNORDERED in given.ordered else rivals
+        relevant = range(len(transactions)) if UNORDERED in transactions.ordered else rivals
         for t in relevant:
             if found.happened[t]:
-                self._look_at(t, slice(given.first[t], given.last[t]))
+                self._look_at(t, slice(transactions.first[t], transactions.last[t]))
 
     def _look_at(self, t: int, steps: slice) -> None:
-        given, readers = self.given, self.readers
+        transactions, readers = self.transactions, self.readers
         used = set()
-        ordered, writers, versions = given.ordered, given.writers, given.versions
-        for kind, k, version in zip(given.kind[steps], given.key[steps], given.place[steps], strict=True):
+        ordered, writers, versions = transactions.ordered, transactions.writers, transactions.versions
+        for kind, k, version in zip(
+            transactions.kind[steps], transactions.key[steps], transactions.place[steps], strict=True
+        ):
             if version < 0 or (ordered[k] != UNORDERED and (version or kind == READ)):
                 continue
             if kind != READ:
@@ -91,20 +93,20 @@ class Registers:
     @cached_property
     def by_time(self) -> list[int]:
         """The transactions in return order. A transaction that never returned is sorted by its call."""
-        call, return_ = self.given.call, self.given.return_
+        call, return_ = self.transactions.call, self.transactions.return_
         return sorted(range(len(call)), key=lambda t: call[t] if return_[t] == NEVER else return_[t])
 
     @cached_property
     def reported(self) -> list[WriteOrder]:
         """The orders of consecutive writes, according to the versions that the database reported."""
-        if not self.given.revisions:
+        if not self.transactions.revisions:
             return []
         orders = []
         for k, writers in self.writers.items():
             groups = defaultdict(list)
             for t, version in writers.items():
-                if (k, version) in self.given.revisions:
-                    groups[rank(self.given.revisions[k, version])].append(t)
+                if (k, version) in self.transactions.revisions:
+                    groups[rank(self.transactions.revisions[k, version])].append(t)
             for earlier, later in pairwise(sorted(groups)):
                 orders += [(k, a, b) for a, b in product(groups[earlier], groups[later])]
         return orders

@@ -110,12 +110,12 @@ class Scans:
 
     def _narrowed(self, begin: int, end: int, comparisons: Sequence[Comparison]) -> tuple[int, int]:
         """Narrow an index range to the keys that can match, so that `key = 5` does not visit every key."""
-        for each in comparisons:
-            if not each.modulus and all(type(constant) in (int, float) for constant in each.constants):
-                orders = [*map(_order, each.constants)]
-                if each.sign in ("=", ">", ">="):
+        for comparison in comparisons:
+            if not comparison.modulus and all(type(constant) in (int, float) for constant in comparison.constants):
+                orders = [*map(_order, comparison.constants)]
+                if comparison.sign in ("=", ">", ">="):
                     begin = max(begin, bisect_left(self.orders, min(orders)))
-                if each.sign in ("=", "<", "<="):
+                if comparison.sign in ("=", "<", "<="):
                     end = min(end, bisect_right(self.orders, max(orders)))
         return begin, end
 

@@ -57,7 +57,7 @@ def signatures_in(history: History) -> Signatures:
     names = {f for f, _ in history.counts}
     if names <= {"txn"}:
         return {"txn": Signature()}
-    others = {each.f for each in history if are_steps(each.input)} - {"txn"}
+    others = {operation.f for operation in history if are_steps(operation.input)} - {"txn"}
     if not others and "txn" not in names:  # Only the responses contain the steps.
         return dict.fromkeys(
             {"txn", *(each.f for each in history if each.output and are_steps(each.output))}, Signature()
@@ -107,12 +107,12 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
             for key, value, version in reader.versions(t):
                 assembly.give(key, value, version)
     if not history.is_whole:  # A partial history keeps its original operation indexes.
-        rows = [each.index for each in history.at(rows)]
-    given = assembly.transactions(reader.steps.__getitem__, rows)
+        rows = [operation.index for operation in history.at(rows)]
+    transactions = assembly.transactions(reader.steps.__getitem__, rows)
     has_predicates = phantoms and reader.kinds & {SCAN, EXISTS}
     items = partial(_assembled, history, lambda: False, phantoms=False) if has_predicates else None
     return replace(
-        given,
+        transactions,
         omitted=reader.omitted,
         coarse=history.coarse,
         expanded=reader.expanded,
@@ -125,19 +125,19 @@ def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...
     """Return the operations for entries of `Transactions.rows`."""
     if history.is_whole:
         return history.at(rows)
-    return tuple(map({each.index: each for each in history}.__getitem__, rows))
+    return tuple(map({operation.index: operation for operation in history}.__getitem__, rows))
 
 
-def orders_only(given: Transactions) -> Transactions:
+def orders_only(transactions: Transactions) -> Transactions:
     """The transactions with only the longest read of each list, without appends that are not known to be committed."""
     dirty: set[Hashable] = set()
     longest: dict[Hashable, tuple[Value, ...]] = {}
-    lists = {canonical(given.key_named(k)) for k, kind in enumerate(given.ordered) if kind == LIST}
-    for t in range(len(given)):
-        for f, key, value, *_ in given.steps_of(t):
-            if f == APPEND and given.outcome[t] != OK:
+    lists = {canonical(transactions.key_named(k)) for k, kind in enumerate(transactions.ordered) if kind == LIST}
+    for t in range(len(transactions)):
+        for f, key, value, *_ in transactions.steps_of(t):
+            if f == APPEND and transactions.outcome[t] != OK:
                 dirty.add(canonical((key, value)))
-            elif f in READS and given.outcome[t] == OK and isinstance(value, tuple):
+            elif f in READS and transactions.outcome[t] == OK and isinstance(value, tuple):
                 longest[canonical(key)] = max(longest.get(canonical(key), ()), value, key=len)
 
     def cleaned(steps: Sequence[Sequence[Value]]) -> Iterator[Sequence[Value]]:
@@ -149,30 +149,30 @@ def orders_only(given: Transactions) -> Transactions:
             elif value == longest.get(canonical(key)):
                 yield f, key, tuple(each for each in value if canonical((key, each)) not in dirty), *rest
 
-    history = history_with(given, lambda t: cleaned(given.steps_of(t)))
-    return replace(transactions_of(history), rows=given.rows, omitted=given.omitted)
+    history = history_with(transactions, lambda t: cleaned(transactions.steps_of(t)))
+    return replace(transactions_of(history), rows=transactions.rows, omitted=transactions.omitted)
 
 
-def history_with(given: Transactions, steps_of: Callable[[int], Any]) -> History:
+def history_with(transactions: Transactions, steps_of: Callable[[int], Any]) -> History:
     """Convert the transactions to a history with the steps from `steps_of`. Event positions serve as times."""
 
     def operation(t: int) -> Operation:
         steps = tuple(steps_of(t))
-        end = None if given.return_[t] == NEVER else given.return_[t]
+        end = None if transactions.return_[t] == NEVER else transactions.return_[t]
         return Operation(
             index=t,
-            process=t if given.coarse else given.process[t],
+            process=t if transactions.coarse else transactions.process[t],
             f="txn",
             input=tuple((step[0], step[1], None) if step[0] in READS else step for step in steps),
-            output=steps if given.outcome[t] == OK else None,
-            outcome=OUTCOMES[given.outcome[t]],
-            call=given.call[t],
+            output=steps if transactions.outcome[t] == OK else None,
+            outcome=OUTCOMES[transactions.outcome[t]],
+            call=transactions.call[t],
             return_=end,
-            invoked=given.call[t],
+            invoked=transactions.call[t],
             completed=end,
         )
 
-    return History().with_operations(map(operation, range(len(given))))
+    return History().with_operations(map(operation, range(len(transactions))))
 
 
 def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
@@ -267,7 +267,8 @@ class _Reader:
     def _recorded(self, row: int) -> Sequence[Step]:
         """Return a transaction's normalized steps, with the read results if they are known."""
         columns = self.columns
-        request, response = columns.values[columns.input[row]], columns.values[columns.output[row]]
+        request = columns.values[columns.input[row]]
+        response = columns.values[columns.output[row]]
         known = columns.outcome[row] == OK and response is not None
         steps = response if known else request
         if not are_steps(steps):
@@ -318,7 +319,8 @@ class _Reader:
             if is_unique and type(key) in _PLAIN and type(value) in _PLAIN and key in self.registers:
                 yield step
                 continue
-            key_id, result = canonical(key), None if value == () else value
+            key_id = canonical(key)
+            result = None if value == () else value
             if key_id in self.opaque:
                 self.omitted = self.omitted or self.opaque[key_id]
             elif f not in READS:

@@ -52,7 +52,9 @@ class TopologicalOrder:
 
     def _reorder(self, source: int, target: int) -> list[int]:
         """Search backwards from the source and forwards from the target in turns, and move the side that ends first."""
-        position, low, high = self.place, self.place[target], self.place[source]
+        position = self.place
+        low = self.place[target]
+        high = self.place[source]
         ancestors, descendants = {source: source}, {target: target}
         sides = (
             ([source], ancestors, descendants, self.before, target, -1),

@@ -22,24 +22,26 @@ CASES: Final = 16
 """How many combinations of outcomes are tried at most."""
 
 
-def with_seen_commits(history: History, given: Transactions, spent: Callable[[], bool]) -> tuple[History, Transactions]:
+def with_seen_commits(
+    history: History, transactions: Transactions, spent: Callable[[], bool]
+) -> tuple[History, Transactions]:
     """Mark each unsure transaction as committed if a read requires its write, and repeat until nothing changes."""
     while True:
-        happened = dependencies(given).happened
-        seen = {given.rows[t] for t in given.unsure if happened[t]}
+        happened = dependencies(transactions).happened
+        seen = {transactions.rows[t] for t in transactions.unsure if happened[t]}
         if not seen:
-            return history, given
+            return history, transactions
         history = _settled(history, committed=seen)
-        given = transactions_of(history, spent)
+        transactions = transactions_of(history, spent)
 
 
-def cases(history: History, given: Transactions) -> Iterator[History]:
+def cases(history: History, transactions: Transactions) -> Iterator[History]:
     """Yield histories with definite outcomes for the unsure transactions that could explain a read.
 
     Yield nothing if there are none, because an unsure transaction that no read needs may simply have failed.
     """
-    explaining = {writer for read in {read for _, _, read in given.open} for writer in read.writers}
-    unsure = [given.rows[t] for t in given.unsure if t in explaining or given.omitted]
+    explaining = {writer for read in {read for _, _, read in transactions.open} for writer in read.writers}
+    unsure = [transactions.rows[t] for t in transactions.unsure if t in explaining or transactions.omitted]
     sizes = (0, len(unsure), *range(1, len(unsure))) if unsure else ()
     for committed in islice(chain.from_iterable(combinations(unsure, size) for size in sizes), CASES):
         yield _settled(history, committed={*committed}, failed={*unsure}.difference(committed))
@@ -47,7 +49,7 @@ def cases(history: History, given: Transactions) -> Iterator[History]:
 
 def _settled(history: History, committed: Collection[int], failed: Collection[int] = ()) -> History:
     """Set the outcomes of the operations with these indexes. The committed ones return after all other events."""
-    last = max(max(each.call, each.return_ or 0) for each in history)
+    last = max(max(operation.call, operation.return_ or 0) for operation in history)
     time = history.span[1]
     operations = []
     for each in history:

@@ -141,24 +141,29 @@ def _with_items(
     result: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool
 ) -> IsolationVerdict:
     """Add the verdict on a level in `OF_ITEMS`. Apart from read committed, scans count only for the rows returned."""
-    given = result.transactions
+    transactions = result.transactions
     own = result.levels["serializable"]
     further = result.further
-    if own.validity is not Validity.VALID and given.items and len(given) > SMALL and spent():
+    if own.validity is not Validity.VALID and transactions.items and len(transactions) > SMALL and spent():
         own = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
     elif own.validity is not Validity.VALID:
         checked_level = "serializable" if level == REPEATABLE else level
         of_items = _judge(
-            given.items() if given.items else given, (checked_level,), checked_level if is_needed else "", spent
+            transactions.items() if transactions.items else transactions,
+            (checked_level,),
+            checked_level if is_needed else "",
+            spent,
         )
         own, committed = of_items.levels[checked_level], result.levels["read-committed"]
         own = own if own.anomaly or committed.validity is Validity.VALID else committed
         further = of_items.further if is_needed else further
-    return IsolationVerdict(given, {**result.levels, level: replace(own, level=level)}, further)
+    return IsolationVerdict(transactions, {**result.levels, level: replace(own, level=level)}, further)
 
 
-def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Callable[[], bool]) -> IsolationVerdict:
-    analysis = IsolationAnalysis(given, spent)
+def _judge(
+    transactions: Transactions, levels: Sequence[str], needed: str, spent: Callable[[], bool]
+) -> IsolationVerdict:
+    analysis = IsolationAnalysis(transactions, spent)
     analysis.judge(levels, needed)
 
     @cache
@@ -172,7 +177,9 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
         if holds and analysis.ignores_open_reads(level):
             return LevelVerdict(level, Validity.UNKNOWN, OPEN)
         if holds:
-            return LevelVerdict(level, Validity.UNKNOWN if given.omitted else Validity.VALID, given.omitted)
+            return LevelVerdict(
+                level, Validity.UNKNOWN if transactions.omitted else Validity.VALID, transactions.omitted
+            )
         if confirmed := next(filter(None, map(anomaly, analysis.causes(level))), None):
             return LevelVerdict(level, Validity.INVALID, anomaly=confirmed)
         how = "ran out of time before it confirmed" if spent() else "could not confirm"
@@ -180,18 +187,18 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
 
     verdicts = {level: verdict(level) for level in levels}
     if undecided := [level for level in levels if verdicts[level].reason == OPEN]:
-        for level, each in _by_cases(given, undecided, spent).items():
+        for level, each in _by_cases(transactions, undecided, spent).items():
             implied = [name for name in levels if each.anomaly and level in weaker(name) and not verdicts[name].anomaly]
             verdicts |= {name: replace(each, level=name) for name in (level, *implied)}
     further = (_confirmed(analysis, *each) for each in analysis.further(needed or levels[-1]) if not spent())
-    return IsolationVerdict(given, verdicts, tuple(filter(None, further)))
+    return IsolationVerdict(transactions, verdicts, tuple(filter(None, further)))
 
 
-def _by_cases(given: Transactions, levels: Sequence[str], spent: Callable[[], bool]) -> dict[str, LevelVerdict]:
+def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable[[], bool]) -> dict[str, LevelVerdict]:
     """Decide the levels that hold for some assignment of writers to open reads, or that all assignments violate."""
     from .ambiguous_reads import Cases
 
-    cases = Cases(given)
+    cases = Cases(transactions)
     decided: dict[str, LevelVerdict] = {}
     violations: dict[str, list[Anomaly | None]] = {level: [] for level in levels}
     for case in cases:
@@ -199,7 +206,7 @@ def _by_cases(given: Transactions, levels: Sequence[str], spent: Callable[[], bo
             return decided
         for level, each in _judge(case, [*violations], "", spent).levels.items():
             violations[level].append(each.anomaly)
-            if each.validity is Validity.VALID or (given.omitted and each.reason == given.omitted):
+            if each.validity is Validity.VALID or (transactions.omitted and each.reason == transactions.omitted):
                 decided[level] = each
                 del violations[level]
         if not violations:
@@ -217,9 +224,9 @@ def _confirmed(analysis: IsolationAnalysis, level: str, violation: Violation) ->
     from .inference import inferred_cycle
     from .verification import is_confirmed
 
-    given, tangle, spent = analysis.given, violation.tangle, analysis.spent
+    transactions, tangle, spent = analysis.transactions, violation.tangle, analysis.spent
     cycle: tuple[Reason, ...] = ()
     if tangle:
         cycle = inferred_cycle(analysis.registers, analysis.graph(level), tangle, spent, sessions=keeps_sessions(level))
-    anomaly = violation.anomaly or (anomaly_in(given, cycle) if cycle else anomaly_of(given, violation))
-    return anomaly if is_confirmed(given, anomaly, level, spent) else None
+    anomaly = violation.anomaly or (anomaly_in(transactions, cycle) if cycle else anomaly_of(transactions, violation))
+    return anomaly if is_confirmed(transactions, anomaly, level, spent) else None

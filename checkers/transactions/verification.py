@@ -17,21 +17,24 @@ from .refutation import Choice, Edges, is_refuted
 from .versions import rank
 
 
-def is_confirmed(given: Transactions, anomaly: Anomaly, level: str, spent: Callable[[], bool] = lambda: False) -> bool:
+def is_confirmed(
+    transactions: Transactions, anomaly: Anomaly, level: str, spent: Callable[[], bool] = lambda: False
+) -> bool:
     """Whether the recorded steps show every part of the anomaly, and the level forbids such a cycle.
 
     Only a tangle needs a search. That search gives up once `spent()` is true.
     """
     if anomaly.problem is not None:
-        return _Steps(given).shows_problem(anomaly)
+        return _Steps(transactions).shows_problem(anomaly)
     if anomaly.tangle:
-        return _Tangle(given, anomaly).has_no_order(spent)
-    reasons, steps = anomaly.reasons, _Steps(given)
+        return _Tangle(transactions, anomaly).has_no_order(spent)
+    reasons = anomaly.reasons
+    steps = _Steps(transactions)
     ends = [each.after for each in reasons[-1:] + reasons[:-1]]
     seen = dict(anomaly.seen)
     return (
         len(reasons) > 1
-        and ends == [each.before for each in reasons]
+        and ends == [reason.before for reason in reasons]
         and all(_forbids(level, kinds) for kinds in shapes(reasons))
         and all(steps.happened(each.before, seen) for each in flattened(reasons))
         and all(map(steps.shows, reasons))
@@ -50,31 +53,37 @@ def _forbids(level: str, kinds: Sequence[str]) -> bool:
 
 
 class _Steps:
-    def __init__(self, given: Transactions) -> None:
-        self.given = given
+    def __init__(self, transactions: Transactions) -> None:
+        self.transactions = transactions
         self._by_key: dict[int, dict[object, list[Step]]] = {}
 
     def on(self, t: int, key: Value) -> Sequence[Step]:
         """The steps of a transaction on one key. Its text is decoded once, however many keys are asked for."""
         if t not in self._by_key:
             self._by_key[t] = {}
-            for step in self.given.steps_of(t):
+            for step in self.transactions.steps_of(t):
                 self._by_key[t].setdefault(canonical(step[1]), []).append(step)
         return self._by_key[t].get(canonical(key), ())
 
     @cached_property
     def registers(self) -> set[object]:
         """The keys that are written whole, although their values may be lists."""
-        return {canonical(self.given.key_named(k)) for k, kind in enumerate(self.given.ordered) if kind == UNORDERED}
+        return {
+            canonical(self.transactions.key_named(k))
+            for k, kind in enumerate(self.transactions.ordered)
+            if kind == UNORDERED
+        }
 
     @cached_property
     def versions(self) -> dict[tuple[object, object], Value]:
         """The versions that the database reported, by key and value."""
-        given = self.given
+        transactions = self.transactions
         steps: Iterator[Sequence[Value]] = (
-            s for t in given.standing if given.outcome[t] == OK for s in given.steps_of(t)
+            s for t in transactions.standing if transactions.outcome[t] == OK for s in transactions.steps_of(t)
         )
-        versioned_steps = [step for step in steps if len(step) > 3 and step[3] is not None] if given.revisions else []
+        versioned_steps = (
+            [step for step in steps if len(step) > 3 and step[3] is not None] if transactions.revisions else []
+        )
         return {(canonical(key), canonical(value)): version for _, key, value, version in reversed(versioned_steps)}
 
     def is_older(self, key: Value, value: object, later: object) -> bool:
@@ -94,32 +103,32 @@ class _Steps:
 
     def found(self, t: int, key: Value) -> list[list[object]]:
         """Return the `elements` of each committed read of the key by the transaction, excluding open reads."""
-        if self.given.outcome[t] != OK:
+        if self.transactions.outcome[t] != OK:
             return []
         reads = [rest[0] if rest else None for f, _, *rest in self.on(t, key) if f in READS]
-        return [self.elements(key, each) for each in reads if not isinstance(each, AmbiguousRead)]
+        return [self.elements(key, read) for read in reads if not isinstance(read, AmbiguousRead)]
 
     def open(self, t: int, key: Value) -> list[AmbiguousRead]:
         """The reads of a key by a transaction that several writes would explain."""
-        values: list[object] = [step[2] for step in self.on(t, key)] if self.given.open else []
-        return [each for each in values if isinstance(each, AmbiguousRead)]
+        values: list[object] = [step[2] for step in self.on(t, key)] if self.transactions.open else []
+        return [value for value in values if isinstance(value, AmbiguousRead)]
 
     def happened(self, t: int, seen: dict[int, int]) -> bool:
         """Return whether the transaction was acknowledged, or its reader in `seen` observed one of its writes."""
-        if self.given.outcome[t] == OK:
+        if self.transactions.outcome[t] == OK:
             return True
-        if self.given.outcome[t] == FAIL or t not in seen:
+        if self.transactions.outcome[t] == FAIL or t not in seen:
             return False
-        keys = {canonical(key): key for f, key, *_ in self.given.steps_of(t) if f not in READS}.values()
+        keys = {canonical(key): key for f, key, *_ in self.transactions.steps_of(t) if f not in READS}.values()
         return any(not {*self.written(t, key)}.isdisjoint(chain(*self.found(seen[t], key))) for key in keys)
 
     def shows(self, reason: Reason) -> bool:
         """Return whether the recorded steps prove the edge."""
         before, after, key = reason.before, reason.after, reason.key
         if reason.kind == PROCESS:
-            return self.given.in_session(before, after)
+            return self.transactions.in_session(before, after)
         if reason.kind == REALTIME:
-            return self.given.precedes(before, after)
+            return self.transactions.precedes(before, after)
         value, later = canonical(reason.value), canonical(reason.later)
         if reason.kind == WR:
             return value in self.written(before, key) and any(value in result for result in self.found(after, key))
@@ -161,7 +170,7 @@ class _Steps:
         """Whether each transaction that missed a write had seen its writer in an earlier step."""
 
         def reads_of(t: int, key: Value) -> list[tuple[int, list[object]]]:
-            steps = enumerate(self.given.steps_of(t))
+            steps = enumerate(self.transactions.steps_of(t))
             return [(index, self.elements(key, s[2])) for index, s in steps if s[0] in READS and same(s[1], key)]
 
         for before, each in zip((cycle[-1], *cycle), cycle, strict=False):
@@ -183,17 +192,19 @@ class _Steps:
 
     def _lead(self, reasons: Sequence[Reason], begin: int, end: int) -> bool:
         """Return whether the reasons form a proven path from `begin` to `end`."""
-        path = [begin, *(each.after for each in reasons)]
-        return path[-1] == end and path[:-1] == [each.before for each in reasons] and all(map(self.shows, reasons))
+        path = [begin, *(reason.after for reason in reasons)]
+        return path[-1] == end and path[:-1] == [reason.before for reason in reasons] and all(map(self.shows, reasons))
 
     def shows_problem(self, anomaly: Anomaly) -> bool:
         """Return whether the recorded steps have the problem that the anomaly claims."""
-        key, value, reader = anomaly.key, canonical(anomaly.value), anomaly.reader
+        key = anomaly.key
+        value = canonical(anomaly.value)
+        reader = anomaly.reader
         reads = self.found(reader, key)
         if anomaly.problem == Problem.UNWRITTEN:
-            given = self.given
-            keys = {*given.key[given.first[reader] : given.last[reader]]}
-            possible_writers = {given.owner(step) for step, k in enumerate(given.key) if k in keys}
+            transactions = self.transactions
+            keys = {*transactions.key[transactions.first[reader] : transactions.last[reader]]}
+            possible_writers = {transactions.owner(step) for step, k in enumerate(transactions.key) if k in keys}
             return any(value in result for result in reads) and not any(
                 value in self.written(t, key) for t in possible_writers
             )
@@ -205,7 +216,7 @@ class _Steps:
         if anomaly.problem == Problem.ABORTED:
             writer = anomaly.others[0]
             seen = any(value in result for result in reads)
-            return seen and self.given.outcome[writer] == FAIL and value in self.written(writer, key)
+            return seen and self.transactions.outcome[writer] == FAIL and value in self.written(writer, key)
         if anomaly.problem == Problem.INTERMEDIATE:
             own = self.written(anomaly.others[0], key)
             return value in own[:-1] and any(result and result[-1] == value for result in reads)
@@ -249,8 +260,9 @@ def _in_order(elements: Sequence[object], value: object, later: object) -> bool:
 class _Tangle:
     """The constraints that the recorded steps put on the starts and commits of a few transactions."""
 
-    def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
-        self.steps, self.anomaly = _Steps(given), anomaly
+    def __init__(self, transactions: Transactions, anomaly: Anomaly) -> None:
+        self.steps = _Steps(transactions)
+        self.anomaly = anomaly
         self.start = {t: node for node, t in enumerate(anomaly.tangle)}
         offset = len(self.start) if anomaly.level.endswith("snapshot-isolation") else 0
         self.commit = {t: node + offset for t, node in self.start.items()}
@@ -259,11 +271,13 @@ class _Tangle:
 
     def has_no_order(self, spent: Callable[[], bool]) -> bool:
         """Whether the constraints contradict each other."""
-        given, level = self.steps.given, self.anomaly.level
+        transactions, level = self.steps.transactions, self.anomaly.level
         for a, b in permutations(self.start, 2):
-            if (keeps_sessions(level) and given.in_session(a, b)) or (keeps_time(level) and given.precedes(a, b)):
+            if (keeps_sessions(level) and transactions.in_session(a, b)) or (
+                keeps_time(level) and transactions.precedes(a, b)
+            ):
                 self.certain.append((self.commit[a], self.start[b]))
-        keys = {canonical(key): key for t in self.start for _, key, *_ in given.steps_of(t)}
+        keys = {canonical(key): key for t in self.start for _, key, *_ in transactions.steps_of(t)}
         for key in keys.values():
             self._constrain(key)
         choices = dict.fromkeys(tuple(map(tuple, sides)) for sides in self.choices)  # keys often repeat them
@@ -304,7 +318,7 @@ class _Tangle:
 
     def _explain(self, t: int, read: AmbiguousRead, writer: int) -> None:
         """Add a choice: the open read precedes `writer`, which cannot explain it, or a rival lies between the two."""
-        start, commit, precedes = self.start, self.commit, self.steps.given.precedes
+        start, commit, precedes = self.start, self.commit, self.steps.transactions.precedes
         rivals = sorted(read.writers.keys() - {INITIAL, t})
         if keeps_time(self.anomaly.level):
             rivals = [r for r in rivals if not (precedes(t, r) or (writer != INITIAL and precedes(r, writer)))]

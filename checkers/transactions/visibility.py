@@ -21,7 +21,7 @@ class Visibility:
 
     def __init__(
         self,
-        given: Transactions,
+        transactions: Transactions,
         found: Dependencies,
         order: Sequence[int],
         previous: Sequence[int],
@@ -32,18 +32,18 @@ class Visibility:
 
         `previous` has each transaction's predecessor in its process, or -1. It is empty if the level ignores sessions.
         """
-        self.given = given
+        self.transactions = transactions
         self.happened = found.happened
         self.previous = previous
         self.closed = closed
-        self.rank = [-1] * len(given)
+        self.rank = [-1] * len(transactions)
         for rank, t in enumerate(order):
             self.rank[t] = rank
         self.unread: dict[int, list[int]] = {}
-        for t, (first, last) in enumerate(zip(given.first, given.last, strict=True)):
+        for t, (first, last) in enumerate(zip(transactions.first, transactions.last, strict=True)):
             for step in range(first, last):
-                if given.kind[step] == WRITE and not given.place[step] and found.happened[t]:
-                    self.unread.setdefault(given.key[step], []).append(t)
+                if transactions.kind[step] == WRITE and not transactions.place[step] and found.happened[t]:
+                    self.unread.setdefault(transactions.key[step], []).append(t)
         self.steps = 0
 
     def missed(self) -> tuple[int, ...]:
@@ -51,8 +51,8 @@ class Visibility:
 
         The path is empty if there is no violation.
         """
-        for t in range(len(self.given)):
-            if self.given.outcome[t] == OK:
+        for t in range(len(self.transactions)):
+            if self.transactions.outcome[t] == OK:
                 suspects = self._later_writers(t)
                 if suspects and (path := self._path(t, suspects)):
                     return path
@@ -60,14 +60,14 @@ class Visibility:
 
     def _later_writers(self, t: int) -> set[int]:
         """Return the transactions that precede `t` in the order, but wrote a version that `t` missed."""
-        given, rank = self.given, self.rank
+        transactions, rank = self.transactions, self.rank
         suspects = set()
-        for step in range(given.first[t], given.last[t]):
-            k, read_version = given.key[step], given.place[step]
-            if given.kind[step] != READ or read_version < 0 or given.ordered[k] == UNORDERED:
+        for step in range(transactions.first[t], transactions.last[t]):
+            k, read_version = transactions.key[step], transactions.place[step]
+            if transactions.kind[step] != READ or read_version < 0 or transactions.ordered[k] == UNORDERED:
                 continue
-            for version in range(given.versions[k] + read_version, given.versions[k + 1]):
-                writer = given.writers[version]
+            for version in range(transactions.versions[k] + read_version, transactions.versions[k + 1]):
+                writer = transactions.writers[version]
                 if writer >= 0 and self.happened[writer] and writer != t:
                     if rank[writer] > rank[t]:
                         break
@@ -98,22 +98,22 @@ class Visibility:
 
     def _seen(self, t: int, min_rank: int) -> list[int]:
         """Return the transactions that `t` sees directly and whose rank is at least `min_rank`."""
-        given, rank = self.given, self.rank
+        transactions, rank = self.transactions, self.rank
         visible = []
         before = self.previous[t] if self.previous else -1
         while before >= 0 and rank[before] >= min_rank:
             visible.append(before)
             before = -1 if self.closed else self.previous[before]
-        acknowledged_steps = range(given.first[t], given.last[t]) if given.outcome[t] == OK else ()
+        acknowledged_steps = range(transactions.first[t], transactions.last[t]) if transactions.outcome[t] == OK else ()
         for step in acknowledged_steps:
-            k, read_version = given.key[step], given.place[step]
-            if given.kind[step] != READ or read_version <= 0:
+            k, read_version = transactions.key[step], transactions.place[step]
+            if transactions.kind[step] != READ or read_version <= 0:
                 continue
-            base = given.versions[k]
+            base = transactions.versions[k]
             newest = base + read_version - 1
-            oldest = base if given.ordered[k] == LIST else newest
+            oldest = base if transactions.ordered[k] == LIST else newest
             for version in range(newest, oldest - 1, -1):
-                writer = given.writers[version]
+                writer = transactions.writers[version]
                 self.steps += 1
                 if writer >= 0 and self.happened[writer]:
                     if rank[writer] < min_rank:

@@ -100,15 +100,16 @@ def with_answers_at_ties(
     """Recompute the allowed responses over every order of equal timestamps that preserves each client's order."""
     if not evidence.answers:
         return evidence
-    key = next(model.partition(each) for each in operations if each.index == evidence.culprit)
-    loose, previous = loosened(model, [each for each in operations if model.partition(each) == key])
-    culprit = next(each for each in loose if each.index == evidence.culprit)
+    key = next(model.partition(operation) for operation in operations if operation.index == evidence.culprit)
+    loose, previous = loosened(model, [operation for operation in operations if model.partition(operation) == key])
+    culprit = next(operation for operation in loose if operation.index == evidence.culprit)
     return replace(evidence, answers=allowed_answers(model, loose, culprit, clock, previous))
 
 
 def _next(operations: Sequence[Operation], done: int) -> Iterator[int]:
     """Yield the list indices of the operations that real time allows next. `done` is a bit mask of linearized ones."""
-    remaining, deadline = ~done & ((1 << len(operations)) - 1), float("inf")
+    remaining = ~done & ((1 << len(operations)) - 1)
+    deadline = float("inf")
     while remaining:
         i = (remaining & -remaining).bit_length() - 1
         operation = operations[i]

@@ -55,6 +55,6 @@ def _has_order(model: Model, operations: Sequence[Operation], clock: Deadline) -
 
 def when(evidence: Evidence) -> int:
     """Return the position of the culprit's return, by which counterexamples are sorted."""
-    culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
+    culprit = next(operation for operation in evidence.operations if operation.index == evidence.culprit)
     assert culprit.return_ is not None
     return culprit.return_

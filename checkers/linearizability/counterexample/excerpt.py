@@ -100,7 +100,7 @@ def windows(model: Model, operations: Sequence[Operation], culprit: Operation) -
             first_reads = first_reads or _finders(model, before)
             extended = {form.index: form for form in (*forms, *first_reads(forms))}
             if len(extended) > len(forms):
-                yield Part(tuple(sorted(extended.values(), key=lambda each: each.index)), cut, certain)
+                yield Part(tuple(sorted(extended.values(), key=lambda operation: operation.index)), cut, certain)
 
 
 def _certain(model: Model, operations: Sequence[Operation], size: int) -> Operation | None:

@@ -106,7 +106,7 @@ def from_stale_read(model: Model, operations: Sequence[Operation], clock: Deadli
     other, reader = pair
     assert reader.return_ is not None, "who found something has returned"
     certain = model.blind(other) or other
-    forms = tuple(sorted((certain, reader), key=lambda each: each.index))
+    forms = tuple(sorted((certain, reader), key=lambda operation: operation.index))
     part = Part(forms, reader.return_ + 1, certain)
     evidence = _confirmed(model, operations, present, part, reader, clock)
     return None if evidence is None else with_anomaly(model, operations, evidence, clock)
@@ -122,7 +122,7 @@ def from_elements(
     others = _elements(before[-MOST_ELEMENTS:])
     disputed = [value for key, value in (others | own).items() if (key in others) != (key in own)]
     for element in disputed:
-        part = _narrowed(model, present, {each.index for each in present}, (element,))
+        part = _narrowed(model, present, {operation.index for operation in present}, (element,))
         if fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, None, clock)
             if evidence is not None:
@@ -140,7 +140,7 @@ def from_where_it_stopped(
     model: Model, operations: Sequence[Operation], result: EngineResult, clock: Deadline
 ) -> Evidence | None:
     """Find a counterexample in the windows before the operation at which a search gave up."""
-    reached = next((each for each in operations if each.index == result.reached), None)
+    reached = next((operation for operation in operations if operation.index == result.reached), None)
     if reached is None or reached.return_ is None:
         return None
     model = model.knowing(operations)
@@ -211,8 +211,8 @@ def from_named_conflict(
 ) -> Evidence | None:
     """Build a counterexample from a conflict that an engine reported, and from the operations that it depends on."""
     culprit = max(
-        (each for each in conflict.operations if each.return_ is not None),
-        key=lambda each: each.return_ or 0,
+        (operation for operation in conflict.operations if operation.return_ is not None),
+        key=lambda operation: operation.return_ or 0,
         default=None,
     )
     for part in _around(model, present, conflict, culprit, clock):
@@ -253,7 +253,7 @@ def _narrowed(model: Model, present: Sequence[Operation], indexes: Set[int], ele
     """Return the operations in `indexes` and all mutators, narrowed to `elements`."""
     assert model.narrowed is not None
     only = {*map(canonical, elements)}
-    selected = (each for each in present if each.index in indexes or not model.is_read(each))
+    selected = (operation for operation in present if operation.index in indexes or not model.is_read(operation))
     forms = (model.narrowed(each, only) for each in selected)
     return Part(tuple(form for form in forms if form is not None), elements=elements)
 
@@ -272,7 +272,7 @@ def _depended_on(
     while work and others and len(closure) <= limit and not clock.spent():
         resets += [each for each in observed if each.outcome == "ok" and model.is_reset(each)]
         observer = work.pop()
-        hidden_until = max((each.call for each in resets if each.precedes(observer)), default=-1)
+        hidden_until = max((reset.call for reset in resets if reset.precedes(observer)), default=-1)
         visible = (each for each in others if each.return_ is None or each.return_ >= hidden_until)
         if observed := [each for each in visible if model.observes(observer, each)]:
             closure.update((each.index, each) for each in observed)

@@ -43,8 +43,8 @@ def counterexample(
     if proof and len(proof.operations) <= (SHORT if proof.anomaly == UNNAMED else LONG):
         return proof
     if result.conflict is not None and len(result.conflict.operations) <= SHORT and culprit and not proof:
-        conflicting = tuple(sorted(result.conflict.operations, key=lambda each: each.index))
-        last = max(conflicting, key=lambda each: each.return_ or 0)
+        conflicting = tuple(sorted(result.conflict.operations, key=lambda operation: operation.index))
+        last = max(conflicting, key=lambda operation: operation.return_ or 0)
         return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)
     return _from_dead_end(model, operations, result, culprit, proof, overall)
 
@@ -60,7 +60,7 @@ def _from_dead_end(
     """Add the dead end to a long `proof`, or use it instead. Return `proof` unchanged if that does not help."""
     if overall.spent():
         return proof
-    suspect = next(each for each in operations if each.index == proof.culprit) if proof else culprit
+    suspect = next(operation for operation in operations if operation.index == proof.culprit) if proof else culprit
     try:
         order = longest_order(model, operations, overall, suspect, partial=result.partial)
     except Exception:  # A user's model meets states here that the verdict did not need.
@@ -81,7 +81,7 @@ def _from_dead_end(
         stuck.operations,
         model.anomaly(rejected, begun, operations)[0] if len(operations) <= MANY else UNNAMED,
         rejected.index,
-        states=tuple(each.state for each in stuck.states),
+        states=tuple(state.state for state in stuck.states),
         answers=allowed_answers(model, operations, rejected, overall),
         stuck=stuck,
         is_proof=False,
@@ -94,7 +94,7 @@ def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
         end.operation,
         *(each for refusal in refusals for each in (refusal.left_by, refusal.displaces) if each is not None),
     ]
-    selected = {each.index: each for each in involved}
+    selected = {operation.index: operation for operation in involved}
     for point in reversed(order.points):
         if len(selected) < OPERATIONS and point.before != point.after:
             selected.setdefault(point.operation.index, point.operation)
@@ -102,7 +102,7 @@ def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
         linearized=len(order.operations),
         states=tuple(_possible_state(model, each, end.operation) for each in refusals),
         operations=tuple(selected[index] for index in sorted(selected)),
-        order=[each.index for each in order.operations],
+        order=[operation.index for operation in order.operations],
     )
 
 

@@ -108,18 +108,18 @@ def _with_returned_input(
         return ()
     end = when(evidence)
     inserts = [each for each in operations if each.f in INSERTS and each.outcome != "fail" and each.call < end]
-    supplied = {canonical(each.input) for each in inserts if not model.is_read(each)}
+    supplied = {canonical(insert.input) for insert in inserts if not model.is_read(insert)}
 
     def shows(operation: Operation, element: Value) -> bool:
         if isinstance(operation.output, bool) and operation.f in ("add", "contains", "remove"):
             return same(operation.input, element) and operation.output is (operation.f != "add")
         if kind_of(model) == "string":
-            is_unique = not any(str(element) in str(each.input) for each in inserts)
+            is_unique = not any(str(element) in str(insert.input) for insert in inserts)
             return is_unique and str(element) in str(operation.output or "")
         elements = operation.output if isinstance(operation.output, tuple) else ()
         return any(same(each, element) for each in (operation.output, *elements))
 
-    unsupplied = (each for each in failures if each.f in INSERTS and canonical(each.input) not in supplied)
+    unsupplied = (failure for failure in failures if failure.f in INSERTS and canonical(failure.input) not in supplied)
     return tuple(each for each in unsupplied if any(shows(other, each.input) for other in evidence.operations))
 
 

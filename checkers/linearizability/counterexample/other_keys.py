@@ -27,12 +27,12 @@ def write_to_another_key(history: History, evidence: Evidence) -> Operation | No
     All writes of the value must have that one key. A value that is written to several keys, or an empty one such as 0,
     may match by chance.
     """
-    culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
+    culprit = next(operation for operation in evidence.operations if operation.index == evidence.culprit)
     observed = _pair(culprit)[0] if culprit.f == "cas" else culprit.output
     if not observed or culprit.return_ is None:
         return None
     writes = [each for each in given(history, observed) if same(_written(each), observed)]
-    keys = {each.key for each in writes}
+    keys = {write.key for write in writes}
     if len(keys) != 1 or culprit.key in keys:
         return None
     return next((each for each in reversed(writes) if each.call < culprit.return_ and each.outcome != "fail"), None)

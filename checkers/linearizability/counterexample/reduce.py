@@ -111,7 +111,8 @@ class Reduction:
 
     def _omit(self, i: int, omitted: dict[Hashable, float]) -> None:
         """Update `omitted`, which maps each label and `everything` to the latest return of an omitted mutator."""
-        label, return_ = self._observation.label[i], self.operations[i].return_
+        label = self._observation.label[i]
+        return_ = self.operations[i].return_
         if label is not None:
             for each in (label, self._observation.everything):
                 omitted[each] = max(inf if return_ is None else return_, omitted.get(each, -1))

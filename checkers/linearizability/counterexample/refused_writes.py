@@ -32,21 +32,21 @@ def explaining_refusals(
     assert culprit.return_ is not None
     access, end = model.access, culprit.return_
     changes = [each for each in operations if each.outcome == "ok" and access(each).writes is not ANY]
-    last_change_call = max((each.call for each in changes if each.precedes(culprit)), default=-1)
+    last_change_call = max((operation.call for operation in changes if operation.precedes(culprit)), default=-1)
     suspects = [
-        each
-        for each in operations
-        if each.outcome == "fail" and each.call < end and last_change_call < (each.return_ or 0)
-        if access(each).writes is not ANY
+        operation
+        for operation in operations
+        if operation.outcome == "fail" and operation.call < end and last_change_call < (operation.return_ or 0)
+        if access(operation).writes is not ANY
     ]
     overwrite_returns = (each.return_ or 0 for each in changes if culprit.precedes(each) and access(each).reads is ANY)
-    cut = min(overwrite_returns, default=max(each.return_ or each.call for each in operations)) + 1
+    cut = min(overwrite_returns, default=max(operation.return_ or operation.call for operation in operations)) + 1
     checked_prefix = prefix(model, relevant(model, operations), cut) if 0 < len(suspects) <= MOST_SUSPECTS else []
     if not 0 < len(checked_prefix) <= LONGEST:
         return ()
     explaining = []
     for write in suspects:
-        together = sorted((*checked_prefix, weakened(write)), key=lambda each: each.index)
+        together = sorted((*checked_prefix, weakened(write)), key=lambda operation: operation.index)
         validity = choose.decide(model, together, clock.within(LOOK)).validity
         if validity is Validity.UNKNOWN:
             return ()

@@ -68,8 +68,8 @@ def _search(model: Model, history: History, keys: Collection[Value], clock: Dead
     else:
         return None
     objects: dict[Value, list[Operation]] = {key: [] for key in keys}
-    for each in history.operations:
-        objects.get(model.partition(each), []).append(each)
+    for operation in history.operations:
+        objects.get(model.partition(operation), []).append(operation)
     for operations in objects.values():
         for witnesses in islice(losses(model, operations, clock), MAX_ATTEMPTS):
             if evidence := evidence_of_loss(model, operations, witnesses, clock):
@@ -83,14 +83,14 @@ def _losses_in_register(
     """Yield (lost write, witness) pairs. The witness is a later compare-and-set that replaced an older value."""
     access = model.access
     assert access is not None
-    completed = [each for each in operations if each.outcome == "ok"]
+    completed = [operation for operation in operations if operation.outcome == "ok"]
     writes = [each for each in completed if access(each).writes is not ANY]
     readers: defaultdict[Hashable, list[Operation]] = defaultdict(list)
     for each in completed:
         readers[access(each).reads].append(each)
     sources: defaultdict[Hashable, list[Operation]] = defaultdict(list)
-    for each in operations:  # A failed write counts too, because it would be another explanation.
-        sources[access(weakened(each) if each.outcome == "fail" else each).writes].append(each)
+    for operation in operations:  # A failed write counts too, because it would be another explanation.
+        sources[access(weakened(operation) if operation.outcome == "fail" else operation).writes].append(operation)
 
     updates = (write for write in writes if access(write).reads is not ANY)
     for update in updates:
@@ -112,16 +112,16 @@ def _losses_in_string(
     model: Model, operations: Sequence[Operation], clock: Deadline
 ) -> Iterator[tuple[Operation, ...]]:
     """Yield (lost write, witness) pairs. The witness is a read that lacks the write but contains a later append."""
-    attempts = [each for each in operations if each.f != "get" and each.outcome != "fail"]
-    writers = {str(each.input): each for each in attempts}
+    attempts = [operation for operation in operations if operation.f != "get" and operation.outcome != "fail"]
+    writers = {str(operation.input): operation for operation in attempts}
     if len(writers) < len(attempts) or "" in writers:
         return
     try:
         cut, _ = cutter(writers)
     except InapplicableError:
         return
-    writes = [each for each in attempts if each.outcome == "ok"]
-    reads = [each for each in operations if each.f != "put" and isinstance(each.output, str)]
+    writes = [operation for operation in attempts if operation.outcome == "ok"]
+    reads = [operation for operation in operations if operation.f != "put" and isinstance(operation.output, str)]
     first_reader: dict[str, Operation] = {}
     last_reader: dict[str, Operation] = {}
     for read in sorted(reads, key=_end):
@@ -155,7 +155,7 @@ def _losses_in_string(
 def _between(writes: Sequence[Operation], start: float, end: Operation) -> list[Operation]:
     """Return the writes that began after the position `start`, and returned before `end` began."""
     first, last = (bisect_right(writes, position, key=attrgetter("call")) for position in (start, end.call))
-    return [each for each in writes[first:last] if each.precedes(end)]
+    return [operation for operation in writes[first:last] if operation.precedes(end)]
 
 
 def _end(operation: Operation) -> float:

@@ -59,7 +59,7 @@ def decide(
 def with_conflict(model: Model, operations: Sequence[Operation], refuted: EngineResult) -> EngineResult:
     """Rerun an invalid object with its specialized engine to name the anomaly. Return `refuted` if that fails."""
     kind = kind_of(model)
-    specialist = next((each for each in ENGINES if kind and each.decides == kind), None)
+    specialist = next((engine for engine in ENGINES if kind and engine.decides == kind), None)
     with suppress(InapplicableError):
         if specialist and (result := _by(specialist, Problem(model, operations), NO_LIMITS)).conflict is not None:
             return replace(result, choice=_why(specialist.name))
@@ -79,7 +79,8 @@ def decide_columns(register: Register, limits: Limits) -> EngineResult:
     elif result.valid:
         candidate = result.order if engine == "zones" else array("i", map(numbers.__getitem__, result.order))
         if kernel.is_linearization(register.columns, candidate, limits):
-            validity, order = Validity.VALID, tuple(map(register.rows.__getitem__, candidate))
+            validity = Validity.VALID
+            order = tuple(map(register.rows.__getitem__, candidate))
     native = kernel.NATIVE and validity is not Validity.UNKNOWN
     return EngineResult(validity, order, "", result.configurations, engine, _why(engine), native=native)
 

@@ -158,7 +158,8 @@ class Table(Struct):
 
     def step(self, state: int, code: int) -> int:
         """Return the number of the set of successor states, or NOWHERE if it is empty."""
-        operation, after = self.operations[code], self.model.after
+        operation = self.operations[code]
+        after = self.model.after
         successors = {canonical(each): each for before in self.states[state] for each in after(before, operation)}
         return self._number(frozenset(successors), tuple(successors.values())) if successors else NOWHERE
 

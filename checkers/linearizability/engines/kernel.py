@@ -161,7 +161,8 @@ def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Reg
 
     numbers, call, return_ = tighten.tightened(columns, Meter(limits))
     kind = array("B", map(columns.kind.__getitem__, numbers))
-    a, b = array("i", map(columns.a.__getitem__, numbers)), array("i", map(columns.b.__getitem__, numbers))
+    a = array("i", map(columns.a.__getitem__, numbers))
+    b = array("i", map(columns.b.__getitem__, numbers))
     return replace(columns, times=Times(array("i", call), array("i", return_)), kind=kind, a=a, b=b), numbers
 
 
@@ -259,7 +260,8 @@ def _decisions(*raw: bytes) -> Iterator[Decision]:
 
 
 def _programs(columns: CellColumns) -> "tuple[array[int], ...]":
-    times, lists = columns.times, (columns.elements, columns.list_ends)
+    times = columns.times
+    lists = (columns.elements, columns.list_ends)
     return columns.code, times.call, times.return_, columns.ends, columns.instructions, columns.row, *lists
 
 

@@ -103,8 +103,10 @@ class Numbers:
         if bool in present:
             for index in _places(types, bool):
                 truth[index] = bool(values[index])
-        self.kind, self.truth = bytes(kind), bytes(truth)
-        self.first, self.second = array("i", [NOWHERE]) * size, array("i", [NOWHERE]) * size
+        self.kind = bytes(kind)
+        self.truth = bytes(truth)
+        self.first = array("i", [NOWHERE]) * size
+        self.second = array("i", [NOWHERE]) * size
         # Fast path: all values are distinct, and None has number 0.
         if present <= SIMPLE and initial is None and len({*values}) == size:
             # 0, 1, 2, … without creating int objects
@@ -116,7 +118,8 @@ class Numbers:
         forms = keys_of([initial, *values, *itertools.chain.from_iterable(map(listed.__getitem__, pair_indices))])
         # A canonical number is the index of the value's first occurrence in `forms`.
         numbers = array("i", map(dict[Hashable, int]().setdefault, forms, itertools.count()))
-        self.same, self.count = numbers[1 : size + 1], len(numbers)
+        self.same = numbers[1 : size + 1]
+        self.count = len(numbers)
         for index, first, second in zip(pair_indices, numbers[size + 1 :: 2], numbers[size + 2 :: 2], strict=True):
             self.first[index], self.second[index] = first, second
 
@@ -152,7 +155,7 @@ def _python(history: Columns, values: Numbers, limits: Limits) -> Sequence[Regis
         accesses = list(_accesses(history, values, rows, meter))
         if None in accesses:
             return ()
-        registers.append(_register(history, rows, [each for each in accesses if each is not None]))
+        registers.append(_register(history, rows, [access for access in accesses if access is not None]))
     return registers
 
 

@@ -35,7 +35,8 @@ def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | No
     if not rows.are_regular:
         return None
     tagged, untagged = rows.split(rows.with_content)
-    key, content = take_rows(rows.key, tagged + untagged), take_rows(rows.content, tagged + untagged)
+    key = take_rows(rows.key, tagged + untagged)
+    content = take_rows(rows.content, tagged + untagged)
     new_tags = array("i", range(numbers.count, numbers.count + len(untagged)))
     # Group by key and content. Tagged rows come first, so a group's first member has a recorded tag if any member has.
     group_of, first_members = kinds(key, content)

@@ -93,7 +93,8 @@ class Search:
         known: Sequence[Operation],
         clock: Deadline,
     ) -> None:
-        self._model, self.stuck = model, stuck
+        self._model = model
+        self.stuck = stuck
         # Sorted by return, so that a path's lowest clear bit is the operation that is due next.
         self._operations = sorted((each for each in operations if each.call < return_of(stuck)), key=return_of)
         self._bits = {each.index: 1 << i for i, each in enumerate(self._operations)}
@@ -140,7 +141,7 @@ class Search:
     def _next(self, path: _Path) -> Iterator[Operation]:
         """Return the operations that real time and `before` allow next."""
         due = self._operations[_reach(path) :]
-        left = (each for each in due if not path.done & self._bits[each.index])
+        left = (operation for operation in due if not path.done & self._bits[operation.index])
         return (each for each in left if not due[0].precedes(each) and not self._awaited[each.index] & ~path.done)
 
     def _extended(self, path: _Path, operation: Operation) -> Iterator[_Path]:

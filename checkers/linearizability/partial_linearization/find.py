@@ -76,7 +76,7 @@ def longest_order(
 def _resumed(model: Model, operations: Sequence[Operation], partial: Sequence[int], clock: Deadline) -> Order | None:
     """Keep the beginning of `partial`, and search only the rest, starting from the state at that point."""
     model = model.specialised(operations) if model.specialised else model
-    remaining = {each.index: each for each in operations}
+    remaining = {operation.index: operation for operation in operations}
     start = _followed(model, [remaining.pop(index) for index in partial[: -2 * WINDOW]], clock)
     if not start.points or len(start.points[-1].after) > 1:
         return None
@@ -84,7 +84,7 @@ def _resumed(model: Model, operations: Sequence[Operation], partial: Sequence[in
     hints: dict[str, Any] = {"is_read": model.is_read, "agrees": model.agrees, "beside": model.beside}
     later = Model(model.name, model.functions, start.points[-1].after[0], model.step, **hints)
     linearized = set(partial[-2 * WINDOW :])
-    suspect = min((each for each in remaining.values() if each.index not in linearized), key=return_of)
+    suspect = min((operation for operation in remaining.values() if operation.index not in linearized), key=return_of)
     rest = longest_order(later, [*remaining.values()], clock, suspect)
     if rest is None or rest.dead_end is None:
         return None
@@ -96,8 +96,8 @@ def _until_first_failure(
     model: Model, operations: Sequence[Operation], before: Mapping[int, int], clock: Deadline, suspect: Operation | None
 ) -> tuple[Sequence[Operation], Operation | None]:
     """Return a linearization up to the first failing return, and the operation that returns there, if any."""
-    by_index = {each.index: each for each in operations}
-    returns = sorted((each for each in operations if each.return_ is not None), key=return_of)
+    by_index = {operation.index: operation for operation in operations}
+    returns = sorted((operation for operation in operations if operation.return_ is not None), key=return_of)
 
     @cache
     def order_with(responses: int) -> Sequence[int] | None:
@@ -105,12 +105,12 @@ def _until_first_failure(
         if not responses:
             return ()
         cut = return_of(returns[responses - 1])
-        begun = (each for each in operations if each.call <= cut)
+        begun = (operation for operation in operations if operation.call <= cut)
         part = relevant(model, [each if return_of(each) <= cut else weakened(each) for each in begun])
         fitted = model.specialised(part) if model.specialised else model
         result = decide(fitted, part, clock.left())
         if len(_in_turn(result.order, before)) < len(result.order):
-            present = {each.index for each in part}
+            present = {operation.index for operation in part}
             awaited = {later: earlier for later, earlier in before.items() if earlier in present}
             result = decide(remembering(fitted, awaited), part, clock.left())
         if result.validity is Validity.UNKNOWN or clock.spent():
@@ -174,8 +174,8 @@ def _to_dead_end(
     """Search for the best ending among the order's last operations, and attach the dead end."""
     fixed = order.operations[: len(order.operations) - len(order.points)]
     states = order.points[0].before if order.points else (model.initial,)
-    placed = {each.index for each in fixed}
-    free = [each for each in operations if each.index not in placed]
+    placed = {operation.index for operation in fixed}
+    free = [operation for operation in operations if operation.index not in placed]
     search = Search(model, free, before, stuck, states, order.operations[len(fixed) :], clock)
     dead_end = DeadEnd(stuck, search.unplaced, search.refusals, search.is_complete and not fixed)
     return Order((*fixed, *search.longest), tuple(_points(model, states, search.longest))[-WINDOW:], dead_end)
@@ -183,9 +183,9 @@ def _to_dead_end(
 
 def _is_verified(model: Model, operations: Sequence[Operation], order: Order) -> bool:
     """Verify the order as a linearization, treating operations that are still open at its dead end as optional."""
-    indexes = [each.index for each in order.operations]
+    indexes = [operation.index for operation in order.operations]
     if order.dead_end is not None:
         end, placed = return_of(order.dead_end.unplaced), set(indexes)
-        begun = (each for each in operations if each.call < end)
+        begun = (operation for operation in operations if operation.call < end)
         operations = [each if each.index in placed or return_of(each) < end else weakened(each) for each in begun]
     return is_linearization(model, operations, indexes)

@@ -26,7 +26,7 @@ def expected_text(model: Model, state: State, operation: Operation) -> str:
     outputs = expected_outputs(model, state, operation)
     if outputs == [state]:
         return state_text(model, state)
-    if model.agrees is values.same or all(isinstance(each, int | str | None) for each in outputs):
+    if model.agrees is values.same or all(isinstance(output, int | str | None) for output in outputs):
         return " or ".join(dict.fromkeys(map(value_text, outputs)))
     return ""
 

@@ -140,7 +140,8 @@ class _Search:
         writes = {each for each in self.open_updates if columns.kind[each] == WRITE}
         tried = set()
         for operation in (*self.open_updates, *self.timed_out.values()):
-            kind, value = columns.kind[operation], columns.step(current.value, operation)
+            kind = columns.kind[operation]
+            value = columns.step(current.value, operation)
             if value == NOWHERE or operation in current.applied or (kind, value) in tried:
                 continue
             applied, used = current.applied, current.used

@@ -27,7 +27,8 @@ def ranked(columns: RegisterColumns, meter: Meter) -> tuple[RegisterColumns, "ar
     by_return = sorted(
         (returns[operation], number) for number, operation in enumerate(order) if returns[operation] != NO_TIME
     )
-    call, return_ = array("i"), array("i", [NEVER]) * len(order)
+    call = array("i")
+    return_ = array("i", [NEVER]) * len(order)
     position = returned = 0
     for operation in order:
         meter.tick()
@@ -41,5 +42,6 @@ def ranked(columns: RegisterColumns, meter: Meter) -> tuple[RegisterColumns, "ar
         return_[number] = position
         position += 1
     kind = array("B", map(columns.kind.__getitem__, order))
-    a, b = array("i", map(columns.a.__getitem__, order)), array("i", map(columns.b.__getitem__, order))
+    a = array("i", map(columns.a.__getitem__, order))
+    b = array("i", map(columns.b.__getitem__, order))
     return replace(columns, times=Times(call, return_), kind=kind, a=a, b=b), order

@@ -24,7 +24,9 @@ class Repair:
     """The state of a repair search. `configurations` counts the returns at which the target was not yet taken."""
 
     def __init__(self, columns: RegisterColumns, events: Sequence[int], meter: Meter) -> None:
-        self.columns, self.events, self.meter = columns, events, meter
+        self.columns = columns
+        self.events = events
+        self.meter = meter
         self.configurations = 0
         self._plans = [_Plan() for _ in columns.kind]
         for position, event in enumerate(events):

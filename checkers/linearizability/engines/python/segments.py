@@ -49,7 +49,8 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
     calls = array("i", [0] * len(before) + [positions[each] for each in inside])
     returns = array("i", [NEVER] * len(before) + [positions.get(~each, NEVER) for each in inside])
     kind = array("B", map(columns.kind.__getitem__, numbers))
-    a, b = array("i", map(columns.a.__getitem__, numbers)), array("i", map(columns.b.__getitem__, numbers))
+    a = array("i", map(columns.a.__getitem__, numbers))
+    b = array("i", map(columns.b.__getitem__, numbers))
     if begin == 0:
         starts = {columns.initial}
     else:

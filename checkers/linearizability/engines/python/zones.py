@@ -49,7 +49,8 @@ class _Blocks:
     """Indexes each value's writer and readers, with -1 for none. Its readers form a linked list in call order."""
 
     def __init__(self, columns: RegisterColumns, meter: Meter) -> None:
-        self.columns, self.meter = columns, meter
+        self.columns = columns
+        self.meter = meter
         self.writer = [_NOBODY] * columns.values
         self.reader = [_NOBODY] * columns.values
         self.next_reader = [_NOBODY] * len(columns.kind)

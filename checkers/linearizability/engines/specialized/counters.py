@@ -55,14 +55,14 @@ def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], l
 
     Raise InapplicableError if the counter is set, or if a step returns the new value.
     """
-    if any(each.f == "set" for each in operations):
+    if any(operation.f == "set" for operation in operations):
         raise InapplicableError("the counter is overwritten")
-    reads = [each for each in operations if each.f == "read" and each.return_ is not None]
-    steps = [each for each in operations if each.f != "read"]
+    reads = [operation for operation in operations if operation.f == "read" and operation.return_ is not None]
+    steps = [operation for operation in operations if operation.f != "read"]
     for read in reads:
         if type(read.output) is not int:
             return Conflict("not a number", (read,))
-    if any(each.return_ is not None and each.output is not None for each in steps):
+    if any(step.return_ is not None and step.output is not None for step in steps):
         raise InapplicableError("an update returns the new value")
     return reads, steps
 

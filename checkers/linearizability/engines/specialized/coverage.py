@@ -13,7 +13,8 @@ class Coverage:
 
     def __init__(self, size: int, intervals: Iterable[range], tolerated: int = 0) -> None:
         self.free = bytearray(size)
-        self._size, self._cap = size, tolerated + 1
+        self._size = size
+        self._cap = tolerated + 1
         self._counts = [0] * (2 * size)
         self._depths = [0] + [self._cap] * (2 * size - 1)
         self._has_free = bytearray(2 * size)

@@ -48,7 +48,7 @@ class Part(Struct, frozen=True):
 
     @property
     def operations(self) -> tuple[Operation, ...]:
-        return (*(each for element in self.elements for each in element.operations), *self.empties)
+        return (*(operation for element in self.elements for operation in element.operations), *self.empties)
 
 
 Monitor: TypeAlias = Callable[[Part], list[Operation] | Part]
@@ -68,7 +68,8 @@ def stack(part: Part) -> list[Operation] | Part:
     unmet = {number: life.windows if life.pushed_by < life.stays_until else [] for number, life in enumerate(lives)}
 
     def can_be_bottom(number: int) -> bool:
-        windows, critical = unmet[number], lives[number].critical
+        windows = unmet[number]
+        critical = lives[number].critical
         while windows:
             first, last = windows[-1]
             if coverage.free.find(1, first, last + 1) < 0:
@@ -195,16 +196,16 @@ class _Timeline:
 
     def __init__(self, part: Part) -> None:
         operations = part.operations
-        calls = sorted(each.call for each in operations)
+        calls = sorted(operation.call for operation in operations)
         self._limits: list[int] = []  # for each instant, the first return in it
         called = 0
-        for position in sorted(each.return_ for each in operations if each.return_ is not None):
+        for position in sorted(operation.return_ for operation in operations if operation.return_ is not None):
             if called < len(calls) and calls[called] <= position:
                 self._limits.append(position)
                 called = bisect_left(calls, position + 1, called)
         self.end = len(self._limits)
         self.lives = [*map(self._life, part.elements)]
-        self.coverage = Coverage(self.end + 1, (each.critical for each in self.lives))
+        self.coverage = Coverage(self.end + 1, (life.critical for life in self.lives))
         self._empties = part.empties
         self._placed: list[tuple[int, int, Operation]] = []  # (instant, rank within it, operation)
 

@@ -74,7 +74,7 @@ def assign(
     enqueued after it (only if `in_order`), and before any later empty response. The gap of each empty response can be
     chosen independently: a later gap requires more values to have left, but none to leave sooner.
     """
-    calls = sorted(each.call for each in pending)
+    calls = sorted(operation.call for operation in pending)
     received = [item for item in items if item.dequeue is not None]
     unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.came)[: len(calls) + 1]
     overtaken = sorted((item.enqueue.call, item.left) for item in received) if in_order else []
@@ -90,7 +90,7 @@ def assign(
             if item.came <= gap:
                 deadlines[i] = min(deadlines[i], gap)
     by_deadline = sorted((i for i in range(len(unreceived)) if deadlines[i] < inf), key=deadlines.__getitem__)
-    for i, dequeue in zip(by_deadline, sorted(pending, key=lambda each: each.call), strict=False):
+    for i, dequeue in zip(by_deadline, sorted(pending, key=lambda operation: operation.call), strict=False):
         unreceived[i].dequeue = dequeue
 
 

@@ -50,7 +50,7 @@ def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> 
     if isinstance(contents, Conflict):
         return contents
     items, empties = contents.items, contents.empties
-    if any(each.index in turns for each in contents.pending):
+    if any(operation.index in turns for operation in contents.pending):
         raise InapplicableError("the values that a drain took are unknown")
     drained = drains(turns, items, empties)
     conflict = narrow(drained, empties, in_order=in_order)
@@ -66,8 +66,8 @@ def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> 
             settle(drained, gaps)
             return items, empties, gaps
         conflict = false_empty(items, wrong)
-    recorded = {each.index: each for each in operations}
-    return replace(conflict, operations=tuple(recorded[each.index] for each in conflict.operations))
+    recorded = {operation.index: operation for operation in operations}
+    return replace(conflict, operations=tuple(recorded[operation.index] for operation in conflict.operations))
 
 
 class Contents(Struct):
@@ -169,7 +169,8 @@ def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
     items, which `_overtaking` has ruled out.
     """
     indices = range(len(items))
-    enqueued_by, dequeued_by = [item.came for item in items], [item.left for item in items]
+    enqueued_by = [item.came for item in items]
+    dequeued_by = [item.left for item in items]
     enqueue_blocked = sorted(indices, key=lambda i: items[i].enqueue.call, reverse=True)
     dequeue_blocked = sorted(indices, key=lambda i: items[i].leaves, reverse=True)
     by_enqueue, by_dequeue = (sorted(indices, key=key.__getitem__, reverse=True) for key in (enqueued_by, dequeued_by))

@@ -41,18 +41,18 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     initial, turns = plain(model)
     if initial != ():
         raise InapplicableError("the queue is not initially empty")
-    if any(each.f == "peek" for each in operations):
+    if any(operation.f == "peek" for operation in operations):
         raise InapplicableError("the history has peeks")
-    enqueues = [(each, canonical(each.input)) for each in operations if each.f == "enqueue"]
+    enqueues = [(operation, canonical(operation.input)) for operation in operations if operation.f == "enqueue"]
     if any(value is None for _, value in enqueues):
         raise InapplicableError("nil is enqueued")
-    dequeues = [each for each in operations if each.f == "dequeue"]
-    if any(each.outcome != "ok" and each.return_ is not None for each in dequeues):
+    dequeues = [operation for operation in operations if operation.f == "dequeue"]
+    if any(dequeue.outcome != "ok" and dequeue.return_ is not None for dequeue in dequeues):
         raise InapplicableError("a dequeue took an unknown value")
     pairing = _Search(
         _Side(enqueues),
         _Side([(each, _got(each)) for each in dequeues if each.outcome != "ok" or each.output is not None], turns),
-        sorted((each for each in dequeues if each.outcome == "ok" and each.output is None), key=end_of),
+        sorted((dequeue for dequeue in dequeues if dequeue.outcome == "ok" and dequeue.output is None), key=end_of),
         limits,
     )
     return pairing.order(), len(pairing.seen)
@@ -183,7 +183,8 @@ class _Search:
             else:  # The next empty response's return is a deadline too.
                 until = min(dequeue_deadline, end_of(self._empties[empties]))
             for enqueue in enqueues:
-                value, enqueued_at = producer.values[enqueue], max(since, producer.calls[enqueue])
+                value = producer.values[enqueue]
+                enqueued_at = max(since, producer.calls[enqueue])
                 for dequeue in dequeues:
                     dequeued_at = max(state.left, enqueued_at, consumer.calls[dequeue])
                     if (
@@ -201,7 +202,8 @@ class _Search:
         They are used in return order, because taking the one with the earlier return first never hurts.
         """
         yield state.empties, state.came, ()
-        enqueued_at, points = state.came, list[tuple[int, Operation]]()
+        enqueued_at = state.came
+        points = list[tuple[int, Operation]]()
         for number in range(state.empties, len(self._empties)):
             empty = self._empties[number]
             point = max(empty.call, state.left)

@@ -30,9 +30,9 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 
 def _shown(conflict: Conflict, operations: Sequence[Operation]) -> tuple[Value, ...]:
     """Return the elements that the conflict adds, and examples of unexpected or differing elements in its reads."""
-    added = {canonical(each.input) for each in operations if each.f == "add"}
+    added = {canonical(operation.input) for operation in operations if operation.f == "add"}
     selected = {canonical(each.input): each.input for each in conflict.operations if each.f == "add"}
-    reads = [each.output for each in conflict.operations if isinstance(each.output, tuple)]
+    reads = [operation.output for operation in conflict.operations if isinstance(operation.output, tuple)]
     for output in reads:
         counts = Counter(map(canonical, output))
         unexpected = (each for each in output if canonical(each) not in added or counts[canonical(each)] > 1)

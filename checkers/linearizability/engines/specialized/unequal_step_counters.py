@@ -49,7 +49,7 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     if isinstance(parted, Conflict):
         return None, 0
     reads, steps = parted[0], by_call(parted[1])
-    sizes = [change(each) for each in steps]
+    sizes = [change(step) for step in steps]
     if any(size >= 0 for size in sizes) and any(size <= 0 for size in sizes):
         raise InapplicableError("the counter goes both up and down")
     sign = 1 if not sizes or sizes[0] > 0 else -1
@@ -67,10 +67,12 @@ class _Search:
     def __init__(
         self, steps: list[Operation], sizes: list[int], groups: dict[int, list[Operation]], limits: Limits
     ) -> None:
-        self._steps, self._sizes = steps, sizes
+        self._steps = steps
+        self._sizes = sizes
         self._sums = sorted(groups)
         self._reads = [by_call(groups[value]) for value in self._sums]
-        self._calls, self._ends = [*map(call_of, steps)], [*map(end_of, steps)]
+        self._calls = [*map(call_of, steps)]
+        self._ends = [*map(end_of, steps)]
         self._windows = windows_of(steps, self._reads)
         self._most = inf if limits.configurations is None else limits.configurations
         self._meter = Meter(limits)

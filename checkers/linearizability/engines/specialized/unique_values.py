@@ -43,7 +43,7 @@ def priority_queues(problem: Problem, limits: Limits) -> EngineResult:
 
 def peeked_queues(problem: Problem, limits: Limits) -> EngineResult:
     """The engine for queues with peeks. queues.py decides the others, and needs no search for their timeouts."""
-    if not any(each.f == "peek" for each in problem.operations):
+    if not any(operation.f == "peek" for operation in problem.operations):
         raise InapplicableError("the history has no peeks")
     result = _decide(monitors.queue, problem, limits)
     if (conflict := result.conflict) is None:
@@ -64,7 +64,7 @@ def _decide(monitor: Monitor, problem: Problem, limits: Limits) -> EngineResult:
 def _by_value(operations: Sequence[Operation]) -> Part | Conflict:
     """Group operations by value, or return a conflict. A timed-out push counts only if its value was seen."""
     pushes = [each for each in operations if each.f in _PUSHES]
-    elements = {canonical(each.input): Element(each) for each in pushes}
+    elements = {canonical(push.input): Element(push) for push in pushes}
     if None in elements or len(elements) < len(pushes):
         raise InapplicableError("nil is pushed" if None in elements else "a value is pushed twice")
     empties = []
@@ -104,7 +104,9 @@ class _Search:
     """
 
     def __init__(self, monitor: Monitor, whole: Part, timeouts: Sequence[Operation]) -> None:
-        self._monitor, self._whole, self._timeouts = monitor, whole, timeouts
+        self._monitor = monitor
+        self._whole = whole
+        self._timeouts = timeouts
         self._work = 0
 
     def run(self, limits: Limits) -> EngineResult:
@@ -153,7 +155,7 @@ class _Search:
 
     def _earliest(self, part: Part) -> _Deadlines:
         """Return the most permissive deadlines, in which the first timed-out pop takes every unreceived value."""
-        return {each.push.index: 0 for each in part.elements if each.pop is None and self._timeouts}
+        return {element.push.index: 0 for element in part.elements if element.pop is None and self._timeouts}
 
     def _tightened(self, violation: Part, deadlines: _Deadlines) -> Iterator[_Deadlines]:
         """For each value, yield its next deadline that could resolve the violation if all other values left early."""

@@ -11,7 +11,8 @@ class Used(NamedTuple):
 
     def and_(self, place: int) -> "Used":
         """Return the set with one more index."""
-        first, others = self.first, self.others | 1 << (place - self.first)
+        first = self.first
+        others = self.others | 1 << (place - self.first)
         while others & 1:
             first, others = first + 1, others >> 1
         return Used(first, others)
