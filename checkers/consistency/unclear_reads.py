@@ -28,7 +28,7 @@ CASES: Final = 3
 
 
 class Finding(Struct, frozen=True):
-    """The result of checking a guarantee. `why` is the reason for the verdict, or a remark on it.
+    """The result of checking a guarantee. `reason` explains or qualifies the verdict.
 
     `lacks_premise` means that no violation was found, but a guarantee that the check assumes is violated.
     """

@@ -91,7 +91,7 @@ class Log(Node):
         return len(log) - 1
 
     def commit(self, ctx: Context, key: Data, offset: int) -> None:
-        """Store the offset, if it is further than what is stored."""
+        """Persist the consumer offset if it is greater than the stored one."""
         if offset > self.commits.get(key, 0):
             self.commits[key] = offset
             ctx.storage.put(f"commit/{key}", (key, offset))

@@ -19,7 +19,7 @@ class Nodes:
 
 
 class CountsTwice(Worker):
-    """Adds every piece that arrives, copies too."""
+    """Appends every piece that arrives, including duplicates."""
 
     def take(self, map_task: int, pairs: Pairs) -> None:
         self.pieces[map_task] = self.pieces.get(map_task, ()) + pairs

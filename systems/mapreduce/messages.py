@@ -46,7 +46,7 @@ class Idle(Message):
 
 
 class MapTask(Message):
-    """Apply the map function to a document, and keep what it emits, in `buckets` parts."""
+    """Apply the map function to a document, and store its output locally, partitioned into `buckets` parts."""
 
     job: Job
     task: int
@@ -113,7 +113,7 @@ class Fetch(Message):
 
 
 class Piece(Message):
-    """A bucket of a map task's output; `pairs` is None if it is not kept here (any more)."""
+    """One bucket of a map task's output. `pairs` is None if the worker does not have that output."""
 
     job: Job
     map_task: int

@@ -40,7 +40,7 @@ class KeepsSnapshot(Client):
 
 
 class IgnoresOwnWrites(Client):
-    """Reads past its buffer."""
+    """Ignores its own buffered writes when it reads."""
 
     def with_own_writes(self, key: int, content: Content) -> Content:
         return content

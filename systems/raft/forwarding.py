@@ -1,4 +1,4 @@
-"""A correct variant in the manner of etcd: each client has its own member, which forwards reads to the leader."""
+"""A correct variant modeled on etcd: each client uses its own member, which forwards reads to the leader."""
 
 from collections.abc import Sequence
 
@@ -16,7 +16,7 @@ REPEATS = 4
 
 
 class ReadIndex(Message):
-    """A read that a follower forwards. If the client repeats it, it may come from several followers."""
+    """A read that a follower forwards. If the client retries it, it may come from several followers."""
 
     command: Command
 
@@ -70,7 +70,7 @@ class Forwarder(Server):
 
 
 class MemberClient(KeyValueClient):
-    """Begins each operation at its own member, and repeats a read there a few times before it asks another one."""
+    """Begins each operation at its own member, and retries a read there REPEATS times before it tries another one."""
 
     repeats = 0
 

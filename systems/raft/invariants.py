@@ -93,7 +93,7 @@ Known: TypeAlias = dict[tuple[int, int], tuple[int, Entry]]
 
 
 class LogMatching:
-    """Two logs that have an entry of the same index and term are the same up to there. `state` are all entries."""
+    """Logs with an entry of the same index and term are equal up to that entry. `state` has the observed entries."""
 
     name = "log-matching"
     initial: ClassVar[Known] = {}

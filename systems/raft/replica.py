@@ -1,4 +1,4 @@
-"""A Raft replica, whole. Each section of the paper is a module, and builds on the one before:
+"""The complete Raft replica. Each part of the protocol is a module, whose class extends that of the previous one:
 
 state ◀ snapshots ◀ replication ◀ election ◀ transfer ◀ membership ◀ reads
 """

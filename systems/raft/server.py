@@ -28,7 +28,7 @@ class RaftStore(Store):
 
 
 class Server(KeyValueServer):
-    """The store, replicated by Raft. `peers` are the first members of the group."""
+    """The store, replicated by Raft. `peers` are the initial members of the group."""
 
     def __init__(
         self, peers: Sequence[str], replica: type[RaftReplica] = RaftReplica, store: Callable[[], Store] = RaftStore

@@ -29,7 +29,7 @@ def executed(log: Log) -> int:
 
 
 def proposed(log: Log) -> int:
-    """The last slot, or index, that a leader has proposed something for."""
+    """The last slot or log index in which the leader has proposed a command."""
     return log.next - 1 if isinstance(log, PaxosReplica) else log.log.last
 
 

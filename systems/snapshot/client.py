@@ -25,5 +25,5 @@ class Client(ClientNode):
 
 
 def plain(part: Part) -> Value:
-    """The part as a value."""
+    """Convert a node's part of a snapshot to plain tuples for the history."""
     return part.node, part.tokens, part.sent, part.received, part.channels

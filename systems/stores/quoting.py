@@ -28,7 +28,7 @@ def unmasked(line: str) -> str:
         return line
     try:
         words = shlex.split(line)
-    except ValueError:  # `words_of` reports it.
+    except ValueError:  # `split_command` reports it.
         return _MASK.sub(_path, line)
     restored = []
     for index, word in enumerate(words):

@@ -81,7 +81,7 @@ def matching(pattern: Pattern, response: Response) -> list[Pattern]:
 
 
 def affirming(pattern: Pattern, response: Response) -> list[Pattern]:
-    """Like `matching`, without negated phrases: `NOT_STORED` is not "stored", nor `{"success": false}` "success"."""
+    """Return matches that are not negated: `NOT_STORED` is not "stored", nor `{"success": false}` "success"."""
 
     def is_negated(alternative: Pattern) -> bool:
         if not isinstance(alternative, str) or not alternative:

@@ -34,7 +34,7 @@ class Begin(Message):
 
 
 class Conflict(Message):
-    """Not all keys could be locked, in all groups, in time. Nothing was done."""
+    """The transaction aborted without effect, because some group could not lock its keys in time."""
 
     number: int
 

@@ -94,7 +94,7 @@ class TransactionManager(Node):
                 ctx.send(participant, Prepare(transaction, changes, self.oldest()))
 
     def oldest(self) -> Transaction:
-        """The oldest transaction that is not over."""
+        """The oldest transaction that is undecided, or whose commit some participant has not acknowledged."""
         return min((*self.voting, *self.deciding), key=lambda each: (each.epoch, each.number))
 
     def on_Vote(self, ctx: Context, src: str, msg: Vote) -> None:
