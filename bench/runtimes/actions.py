@@ -47,7 +47,7 @@ class Inject(Struct, frozen=True):
 
 
 class Follow(Struct, frozen=True):
-    """Count the servers' disk events until the heal. `aimer` may choose a fault at each crash point."""
+    """Count the servers' disk events until the heal. The selector may choose a fault at each crash point."""
 
     aimer: CrashPointSelector | None
     staller: ThreadSuspender | None = None
@@ -107,7 +107,7 @@ class FaultsOver(Struct, frozen=True):
 
 
 class PacketArrived(Struct, frozen=True):
-    """The packet that a `Listen` action waits for has arrived."""
+    """The packet that a `CountPackets` action waits for has arrived."""
 
 
 class Healed(Struct, frozen=True):

@@ -57,8 +57,8 @@ class BaseRuntime(Generic[AnyInjector]):
                 self._injector.inject(fault)
             case Arm(fault):
                 self._injector.arm(fault)
-            case Follow(aimer, staller):
-                self._follow_points(aimer, staller)
+            case Follow(selector, suspender):
+                self._follow_points(selector, suspender)
             case Listen(count):
                 self._listen(count)
             case Undo(unit):
@@ -71,13 +71,13 @@ class BaseRuntime(Generic[AnyInjector]):
         if error is not None and self._assertions is not None:
             self._assertions.note_on(error)
 
-    def _follow_points(self, aimer: CrashPointSelector | None, staller: ThreadSuspender | None) -> None:
-        """Handle `Follow`, which only runtimes with traced servers receive."""
+    def _follow_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
+        """Handle `TrackCrashPoints`, which only runtimes with traced servers receive."""
         assert isinstance(self._injector, FaultInjector)
-        self._injector.follow(aimer, staller)
+        self._injector.follow(selector, suspender)
 
     def _listen(self, count: PacketCount) -> None:
-        raise NotImplementedError("only simulated worlds are asked for this")
+        raise NotImplementedError("only simulated runtimes count packets")
 
     def _heal(self) -> None:
         """End all faults. The runtime reports `Healed` once the restarted servers are ready."""

@@ -65,72 +65,74 @@ def networks_with(families: Collection[str]) -> list[str]:
     return [name for name, carried in CARRIED.items() if carried.issuperset(families)]
 
 
-def require_world(able: Capabilities, test: Test, advise: NetworkAdvice, *, capture: bool, keep_data: bool) -> None:
+def require_world(runtime: Capabilities, test: Test, advise: NetworkAdvice, *, capture: bool, keep_data: bool) -> None:
     """Raise UsageError unless the runtime supports this platform, the test's network and the requested options."""
-    if keep_data and not able.directories:
+    if keep_data and not runtime.directories:
         raise UsageError(
             f"--keep-data applies only to external programs: the servers of {test.system} have no data directories"
         )
     if keep_data and test.remote is not None:
         raise UsageError("--keep-data applies only to servers on this machine: remove the option")
-    require_platform(able, test)
+
+    require_platform(runtime, test)
     if (test.world == "remote") != (test.remote is not None):
         raise UsageError("--mode remote and --host (or --hosts) must be used together")
     if test.network not in NETWORKS:
         raise UsageError(f"unknown network {test.network!r}: choose from {', '.join(NETWORKS)}")
-    if test.network not in able.networks:
-        raise UsageError(f"--network {test.network} requires --mode real: {able.name} has its own network")
-    if test.upgrade and not (able.database and able.local):
+    if test.network not in runtime.networks:
+        raise UsageError(f"--network {test.network} requires --mode real: {runtime.name} has its own network")
+    if test.upgrade and not (runtime.database and runtime.local):
         raise UsageError(
             "--upgrade applies only to external servers that Splitbrain starts on this machine: remove the option"
         )
-    if capture and not able.traced and not (able.local and test.network in CAPTURING):
-        advice = advise(CAPTURING, able.database)
-        raise UsageError(f"--pcap: {able.name} does not support packet capture: {advice}")
+    if capture and not runtime.traced and not (runtime.local and test.network in CAPTURING):
+        advice = advise(CAPTURING, runtime.database)
+        raise UsageError(f"--pcap: {runtime.name} does not support packet capture: {advice}")
 
 
-def require_platform(able: Capabilities, test: Test) -> None:
+def require_platform(runtime: Capabilities, test: Test) -> None:
     """Raise UsageError if the runtime needs Linux and this is another platform."""
-    if able.needs_linux and not sys.platform.startswith("linux"):
-        advice = f"{ELSEWHERE}; {ON_APPLE_SILICON}" if sys.platform == "darwin" and able.database else ELSEWHERE
+    if runtime.needs_linux and not sys.platform.startswith("linux"):
+        advice = f"{ELSEWHERE}; {ON_APPLE_SILICON}" if sys.platform == "darwin" and runtime.database else ELSEWHERE
         raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
 
 
-def require_families(able: Capabilities, test: Test, families: Collection[str], advise: NetworkAdvice) -> None:
+def require_families(runtime: Capabilities, test: Test, families: Collection[str], advise: NetworkAdvice) -> None:
     """Raise UsageError unless the runtime has the packets, processes or programs that these fault types act on."""
-    packets = [family for family in PACKETS if family in families and family not in able.carried]
+    packets = [family for family in PACKETS if family in families and family not in runtime.carried]
     if packets:
-        advice = advise(networks_with(packets), able.database)
-        raise UsageError(f"faults: {able.name} does not support {', '.join(packets)}: {advice}")
+        advice = advise(networks_with(packets), runtime.database)
+        raise UsageError(f"faults: {runtime.name} does not support {', '.join(packets)}: {advice}")
+
     processes = [family for family in PROCESSES if family in families]
-    if processes and not able.local:
-        raise UsageError(f"faults: {able.name} has no local processes: use --mode real for {', '.join(processes)}")
-    if able.database and "links.hold" in families and "links.hold" not in able.carried:
-        advice = advise(networks_with(["links.hold"]), able.database)
-        raise UsageError(f"faults: {able.name} does not support links.hold: {advice}")
-    if "members" in families and not (able.database and able.local):
+    if processes and not runtime.local:
+        raise UsageError(f"faults: {runtime.name} has no local processes: use --mode real for {', '.join(processes)}")
+    if runtime.database and "links.hold" in families and "links.hold" not in runtime.carried:
+        advice = advise(networks_with(["links.hold"]), runtime.database)
+        raise UsageError(f"faults: {runtime.name} does not support links.hold: {advice}")
+    if "members" in families and not (runtime.database and runtime.local):
         raise UsageError(
             "faults: members applies only to external servers that Splitbrain starts on this machine: remove it"
         )
     if "upgrade" in families and not test.upgrade:
         raise UsageError("faults: upgrade needs two versions: pass --upgrade OLD:NEW")
     disks = [family for family in (*DISKS, "power", "corruption") if family in families]
-    if disks and not able.database:
+    if disks and not runtime.database:
         raise UsageError(f"faults: {', '.join(disks)} applies only to external servers: use the disk.* faults instead")
 
 
-def require_rejections(able: Capabilities, faults: Collection[Fault]) -> None:
+def require_rejections(runtime: Capabilities, faults: Collection[Fault]) -> None:
     """Raise UsageError for a rejecting partition, unless the runtime can reset connections."""
-    if not able.can_reset and any(fault.reject for fault in faults):
+    if not runtime.can_reset and any(fault.reject for fault in faults):
         raise UsageError(
             "faults: `reject` needs external servers, in simulated mode or with --network namespaces or proxies: "
             "choose one of these, or remove it"
         )
 
 
-def require_not_lacking(able: Capabilities, names: Collection[str]) -> None:
+def require_not_lacking(runtime: Capabilities, names: Collection[str]) -> None:
     """Raise UsageError for an unsupported fault type or pattern, listing all that share the first one's reason."""
-    lacking = [name for name in able.lacks if name in names]
+    lacking = [name for name in runtime.lacks if name in names]
     if lacking:
-        reason = able.lacks[lacking[0]]
-        raise UsageError(f"faults: {', '.join(name for name in lacking if able.lacks[name] == reason)}: {reason}")
+        reason = runtime.lacks[lacking[0]]
+        raise UsageError(f"faults: {', '.join(name for name in lacking if runtime.lacks[name] == reason)}: {reason}")

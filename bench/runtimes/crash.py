@@ -1,4 +1,16 @@
-"""Describes a failure in the code of a system under test: what went wrong, and in which line."""
+"""Describes a crash of the system under test, from a Python exception or from the log of a process that exited.
+
+A crash gets a message for the user, and an `Origin`, by which failures of different runs are compared. For example, a
+Go server's log may end like this:
+
+    panic: index out of range
+    goroutine 1 [running]:
+    main.apply(...)
+        /src/store.go:42 +0x1d
+
+`error_in` returns `panic: index out of range (store.go:42)`. `origin_of_exit` returns the exit status, that location,
+and the error with its keys, numbers and paths masked, because those differ between runs.
+"""
 
 import linecache
 import re
@@ -89,7 +101,8 @@ class NodeError(ContractError):
 def handler_error(node: str, handler: str, time: int, error: Exception) -> NodeError:
     """Wrap a handler's exception. `time` is in nanoseconds, and `handler` is "" for Splitbrain's own handlers."""
     reason = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}"
-    where, details = f"{node}: {handler}" if handler else node, f": {reason}"
+    where = f"{node}: {handler}" if handler else node
+    details = f": {reason}"
     return NodeError(with_time(where, time, details), node, (where, details))
 
 
@@ -126,8 +139,12 @@ def error_and_tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
 
     Both are shown, because a server also logs errors that it survives.
     """
-    error, tail = error_in(log, since), tail_lines(log, since)
-    return tail if not error or error.partition(" (")[0] in quoted_log(tail) else (error, "…", *tail)
+    error = error_in(log, since)
+    tail = tail_lines(log, since)
+    without_location = error.partition(" (")[0]
+    if not error or without_location in quoted_log(tail):
+        return tail
+    return (error, "…", *tail)
 
 
 def cause_of(log: Path) -> str:
@@ -137,11 +154,18 @@ def cause_of(log: Path) -> str:
         return f"see {log}"
     if error := _named(lines):
         return error
-    last = _alike(lines[-1]) if lines else ""
-    ends_in_trace = len(lines) > LAST_LINES and all(_alike(line) == last for line in lines[-LAST_LINES:])
-    while lines and (_FRAME.match(lines[-1]) or (ends_in_trace and _alike(lines[-1]) == last)):
+
+    # A stack trace of an unknown format shows as lines that differ only in their digits.
+    last_pattern = _alike(lines[-1]) if lines else ""
+    ends_in_trace = len(lines) > LAST_LINES and all(_alike(line) == last_pattern for line in lines[-LAST_LINES:])
+
+    def is_trace_line(line: str) -> bool:
+        return bool(_FRAME.match(line)) or (ends_in_trace and _alike(line) == last_pattern)
+
+    while lines and is_trace_line(lines[-1]):
         lines.pop()
-    return " | ".join(line.strip() for line in lines[-LAST_LINES:])[-TAIL:] or tail_of(log)
+    summary = " | ".join(line.strip() for line in lines[-LAST_LINES:])
+    return summary[-TAIL:] or tail_of(log)
 
 
 def error_in(log: Path, since: int = 0) -> str:
@@ -179,7 +203,8 @@ def _last_error(lines: Sequence[str]) -> int | None:
 def _is_error(lines: Sequence[str], number: int) -> bool:
     if traceback := traceback_ending_at(lines, number):
         return not traceback.is_ignored
-    line, with_next_line = lines[number], "\n".join(lines[number : number + 2])
+    line = lines[number]
+    with_next_line = "\n".join(lines[number : number + 2])
     return bool(_CAUSE.match(line) or _failed_assertion(line) or _CLASS_AND_FRAME.match(with_next_line))
 
 
@@ -190,22 +215,21 @@ def _failed_assertion(line: str) -> str:
 
 
 def _error_at(lines: Sequence[str], number: int) -> str:
-    cause = _failed_assertion(lines[number]) or lines[number].strip()
-    if cause.endswith(":") and len(lines) > number + 1:  # Rust prints the panic message on the next line.
-        cause += f" {lines[number + 1].strip()}"
-    return cause[:TAIL]
+    error = _failed_assertion(lines[number]) or lines[number].strip()
+    if error.endswith(":") and len(lines) > number + 1:  # Rust prints the panic message on the next line.
+        error += f" {lines[number + 1].strip()}"
+    return error[:TAIL]
 
 
-def _place(lines: Sequence[str], cause: int) -> re.Match[str] | None:
+def _place(lines: Sequence[str], error_index: int) -> re.Match[str] | None:
     """Find the program's innermost stack frame. Python prints frames before the error, other languages after it."""
-    trace = [
-        *takewhile(
-            lambda line: not line.startswith(("Traceback", "Exception Group Traceback")), reversed(lines[:cause])
-        )
-    ]
-    if len(trace) == cause:
-        trace = [*takewhile(_is_frame, lines[cause + 1 :])]
-    return next(filter(None, (_PLACE.search(line) for line in trace if not _OTHERS.search(line))), None)
+    python_headers = ("Traceback", "Exception Group Traceback")
+    trace = list(takewhile(lambda line: not line.startswith(python_headers), reversed(lines[:error_index])))
+    has_python_header = len(trace) < error_index
+    if not has_python_header:
+        trace = list(takewhile(_is_frame, lines[error_index + 1 :]))
+    locations = (_PLACE.search(line) for line in trace if not _OTHERS.search(line))
+    return next(filter(None, locations), None)
 
 
 def _is_frame(line: str) -> bool:
@@ -221,7 +245,8 @@ def crash_of(error: BaseException) -> Crashed:
     """Build the `Crashed` event for an exception that ended the run."""
     from .traceback_lines import traceback_lines  # Imported lazily: a passing run does not need it.
 
-    frames, origin = traceback_lines(error), origin_of(error)
+    frames = traceback_lines(error)
+    origin = origin_of(error)
     if isinstance(error, NodeError) and error.parts:
         where, details = error.parts
         return Crashed(error.node, where, "", frames, _with_line(details, error), origin)
@@ -236,10 +261,11 @@ def origin_of(error: BaseException) -> Origin:
     Without such a frame, the Splitbrain function that raised the exception distinguishes contract violations.
     """
     first = first_cause(error)
-    for each in (error, first):
-        if isinstance(each, CrashError) and each.origin is not None:
-            return each.origin
-    name, frames = type(first).__name__, own_frames(error)
+    for candidate in (error, first):
+        if isinstance(candidate, CrashError) and candidate.origin is not None:
+            return candidate.origin
+    name = type(first).__name__
+    frames = own_frames(error)
     if not frames:
         raisers = [frame.f_code.co_name for frame, _ in walk_tb(first.__traceback__)]
         return Origin(CRASH, error=name, function=raisers[-1] if raisers else "")
@@ -257,36 +283,45 @@ def _raises_for_caller(frame: FrameType, error: BaseException) -> bool:
     Such a helper raises for many different bugs. A single word is more likely a key than a message.
     """
     arguments = (frame.f_locals.get(name) for name in frame.f_code.co_varnames[: frame.f_code.co_argcount])
-    messages = [each for each in arguments if isinstance(each, str) and " " in each]
-    return not isinstance(error, KeyError) and any(each in str(error) for each in messages)
+    messages = [value for value in arguments if isinstance(value, str) and " " in value]
+    return not isinstance(error, KeyError) and any(value in str(error) for value in messages)
 
 
 def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
     """Identify a process exit by its signal or exit code and the error in its log. Other log lines are ignored."""
     status = "closed output" if code is None else exit_name(code)
     lines = _end_of(log, since) or []
-    number = _last_error(lines)
-    if status in _SUDDEN and (number is None or not _failed_assertion(lines[number])):
+    index = _last_error(lines)
+    if status in _SUDDEN and (index is None or not _failed_assertion(lines[index])):
         return Origin(CRASH, error=status)
-    fatal = next(filter(None, map(FATAL_LEVEL.search, reversed(lines[-_SHUTDOWN_LINES:]))), None)
-    if number is None or _was_survived(lines, number):
-        last_words = fatal or (_LAST_WORDS.search(lines[-1]) if lines else None)
-        return Origin(CRASH, _logged_reason(last_words) if last_words else "", status)
-    error = _error_at(lines, number)
-    location = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, number)
+    if index is None or _was_survived(lines, index):
+        return Origin(CRASH, _final_message(lines), status)
+
+    error = _error_at(lines, index)
     reason = _without_values(error)
-    if traceback := traceback_ending_at(lines, number):
+    if traceback := traceback_ending_at(lines, index):
         reason = traceback.without_variable_words(reason)
+
+    location = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, index)
     if location is None:
         return Origin(CRASH, reason, status)
-    return Origin(CRASH, reason, status, file=location[1], function=location[3] or "", line=int(location[2]))
+    file, line, function = location.groups(default="")
+    return Origin(CRASH, reason, status, file=file, function=function, line=int(line))
 
 
-def _was_survived(lines: Sequence[str], error: int) -> bool:
-    later_lines = sum(not _is_frame(line) for line in lines[error + 1 :])
-    return later_lines >= _SHUTDOWN_LINES and not (
-        _failed_assertion(lines[error]) or _UNRECOVERABLE.match(lines[error])
-    )
+def _final_message(lines: Sequence[str]) -> str:
+    """Return a fatal log record near the end, or else an error in the last line, or ""."""
+    for line in reversed(lines[-_SHUTDOWN_LINES:]):
+        if fatal := FATAL_LEVEL.search(line):
+            return _logged_reason(fatal)
+    error = _LAST_WORDS.search(lines[-1]) if lines else None
+    return _logged_reason(error) if error else ""
+
+
+def _was_survived(lines: Sequence[str], index: int) -> bool:
+    later_lines = sum(not _is_frame(line) for line in lines[index + 1 :])
+    is_always_fatal = _failed_assertion(lines[index]) or _UNRECOVERABLE.match(lines[index])
+    return later_lines >= _SHUTDOWN_LINES and not is_always_fatal
 
 
 def _logged_reason(error: re.Match[str]) -> str:
@@ -312,4 +347,5 @@ def _with_line(text: str, error: BaseException) -> str:
 
 def named_sentence_of(error: BaseException) -> str:
     """Return the error's class, message and source line, as in `KeyError: 'x' (store.py:42)`."""
-    return f"{type(error).__name__}{':' * bool(str(error))} {sentence_of(error).strip()}".strip()
+    colon = ":" if str(error) else ""
+    return f"{type(error).__name__}{colon} {sentence_of(error).strip()}".strip()

@@ -22,7 +22,7 @@ class RuntimeConfig:
 
     test: Test
     system: System
-    """The result of `RuntimeKind.fit`."""
+    """The result of `RuntimeKind.adapt_system`."""
     deployment: Deployment
     logs: Path | None = None
     """An existing directory for server logs. If None, the logs are discarded."""

@@ -23,6 +23,7 @@ def remedy(obstacle: str, root: Path = Path("/")) -> str:
         return ""
     if "ptrace" in obstacle and _setting(root, "kernel.yama.ptrace_scope") == "3":
         return "set `kernel.yama.ptrace_scope=1` in /etc/sysctl.d, and restart the machine"
+
     assignments = [
         f"{name}={good}" for word, name, bad, good in _SETTINGS if word in obstacle and _setting(root, name) == bad
     ]
@@ -31,6 +32,7 @@ def remedy(obstacle: str, root: Path = Path("/")) -> str:
         if os.environ.get("GITLAB_CI"):  # Its runners cannot pass `systempaths`.
             return "use a GitLab runner with `privileged = true`, or a shell runner" + (sysctl and f", and {sysctl}")
         return f"start the container with `{options}`" + (sysctl and f", and on its host {sysctl}")
+
     in_docker = f"in Docker, start the container with `{DOCKER}`"
     if "ptrace" in obstacle:
         return sysctl or f"do not run it under a debugger or strace; {in_docker}"

@@ -54,13 +54,15 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
     """Return the current provenance of the system in this module. `programs` maps program names to versions."""
     commits = commits_of(())
-    if not system_module.startswith(f"{PACKAGE}.") and (path := _file(system_module)) and (commit := _commit(path)):
+    is_bundled = system_module.startswith(f"{PACKAGE}.")
+    path = None if is_bundled else _file(system_module)
+    if path and (commit := _commit(path)):
         commits["system"] = commit
     return Provenance(
         splitbrain=__version__,
         python=platform.python_version(),
         commits=commits,
-        dependencies={each.__name__: each.__version__ for each in DEPENDENCIES},
+        dependencies={library.__name__: library.__version__ for library in DEPENDENCIES},
         programs=dict(programs),
         kernel=kernel,
     )
@@ -90,12 +92,15 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
         changes.append(f"simulated kernel {recorded.kernel}, now {current.kernel}")
     if _minor(recorded.python) != _minor(current.python):
         changes.append(f"Python {_minor(recorded.python)}, now {_minor(current.python)}")
+
     for name in sorted({*recorded.commits, *current.commits} - {"project"}):
-        before, now = recorded.commits.get(name), current.commits.get(name)
+        before = recorded.commits.get(name)
+        now = current.commits.get(name)
         if before != now:
             changes.append(f"{name} at commit {_short(before)}, now {_short(now)}")
         elif now and now.endswith("-dirty"):
             changes.append(f"{name} at commit {_short(now)}, which may differ")
+
     for name, version in current.dependencies.items():
         if recorded.dependencies.get(name) != version:
             changes.append(f"{name} {recorded.dependencies.get(name)}, now {version}")
@@ -113,8 +118,10 @@ def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
         return []
     if "isolation" in current.host:
         host = {"isolation": "namespaces"} | host  # Releases up to 0.8 had no other.
+
     for name in host | current.host:
-        before, now = host.get(name, "none"), current.host.get(name, "none")
+        before = host.get(name, "none")
+        now = current.host.get(name, "none")
         if before == now:
             continue
         if name.endswith("features"):
@@ -190,7 +197,8 @@ def _manifest_above(path: Path) -> Path | None:
 
 def _head(path: Path) -> str | None:
     commit = _git(path, "rev-parse", "--verify", "HEAD")
-    return commit and commit + ("-dirty" if _git(path, "status", "--porcelain", "--untracked-files=no") else "")
+    is_dirty = commit and _git(path, "status", "--porcelain", "--untracked-files=no")
+    return f"{commit}-dirty" if is_dirty else commit
 
 
 def _git(path: Path, *arguments: str) -> str | None:

@@ -25,14 +25,16 @@ KINDS: Final[Mapping[str, str]] = {
 
 
 def kind_of(system: System | None, test: Test) -> RuntimeKind:
-    """Return the runtime kind for a system, before or after `fit`. If `system` is None, the test alone decides.
+    """Return the runtime kind for a system, whether or not it is adapted. If it is None, the test alone decides.
 
-    Raises UsageError for an unknown mode. The kind's `fit` rejects a system that does not support the mode.
+    Raises UsageError for an unknown mode. The kind's `adapt_system` rejects a system that does not support the mode.
     """
     if test.world not in (*WORLDS, RUNNING):
         raise UsageError(f"unknown mode {test.world!r}: choose from {', '.join(MODES)}")
     simulated = test.world == "simulated"
-    servers = system if system is None or simulated else system.processes or system
+    servers = system
+    if system is not None and not simulated:
+        servers = system.processes or system  # A system may have a variant for real processes.
     if test.world == RUNNING or test.probe is not None or (system and system.cluster):
         name = "running"
     elif catalogue.is_simulated_compose_file(test.system, test.world):  # even if the file is gone

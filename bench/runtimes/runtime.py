@@ -64,7 +64,7 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     objection: tuple[Grade, str] | None = None
     """The verdict and reason if the run cannot pass despite correct responses, as when a command fails."""
     doubts: tuple[Doubt, ...] = ()
-    """The run's doubts, if `objection` decides its verdict."""
+    """The run's doubts, if `inconclusive_reason` decides its verdict."""
     caveats: tuple[Caveat, ...] = ()
     """The faults that the runtime had to omit."""
     remark: str = ""
@@ -130,7 +130,7 @@ class StoppedProcess(Struct, frozen=True):
 
 
 class TracedWorld(Runtime, Protocol):
-    """A runtime with the `traced` capability."""
+    """A runtime whose servers run under the tracer."""
 
     def release(self) -> Mapping[str, Sequence[StoppedProcess]]:
         """Stop the servers permanently, so that a debugger can attach. Return each server's processes."""

@@ -26,10 +26,13 @@ def traceback_lines(error: BaseException) -> tuple[str, ...]:
     if not frames:
         return ()
     lines = [
-        f"{file_of(at)}:{line} in {at.f_code.co_name}: {truncate_text(_source(at, line), 110)}" for at, line in frames
+        f"{file_of(frame)}:{line} in {frame.f_code.co_name}: {truncate_text(_source(frame, line), 110)}"
+        for frame, line in frames
     ]
     values = [*dict.fromkeys(_values(*frames[-1]))][:VALUES]
-    return tuple(map(encodable, (*lines, *([f"where {', '.join(values)}"] if values else []))))
+    if values:
+        lines.append(f"where {', '.join(values)}")
+    return tuple(map(encodable, lines))
 
 
 def _source(frame: FrameType, line: int) -> str:
@@ -44,7 +47,8 @@ def _values(frame: FrameType, line: int) -> Iterator[str]:
         for attribute in attributes:
             if (inner := _attribute(value, attribute)) is _MISSING:
                 break
-            name, value = f"{name}.{attribute}", inner
+            name = f"{name}.{attribute}"
+            value = inner
         if _is_data(value):
             size = f" ({len(value)} elements)" if isinstance(value, list | tuple) and len(value) > 1 else ""
             yield f"{name} = {text(encode(value, depth=4), 50)}{size}"
@@ -61,5 +65,5 @@ def _is_data(value: object, depth: int = 3) -> bool:
     if type(value) in (list, tuple, dict) and depth:
         assert isinstance(value, list | tuple | dict)
         parts = (*value, *value.values()) if isinstance(value, dict) else value
-        return all(_is_data(each, depth - 1) for each in parts)
+        return all(_is_data(part, depth - 1) for part in parts)
     return type(value) in (bool, int, float, str, bytes, type(None)) or hasattr(type(value), "__struct_fields__")

@@ -67,8 +67,8 @@ def request_join(database: Database, site: Site) -> str:
 
 def set_up(database: Database, site: Site) -> str:
     """Set up the cluster. Return "" on success, or the reason to retry."""
-    adapter, its_site = clients_adapter_of(database, site)
-    reason = "" if adapter is database else _attempt("set_up", adapter, its_site)
+    adapter, client_site = clients_adapter_of(database, site)
+    reason = "" if adapter is database else _attempt("set_up", adapter, client_site)
     return reason or _attempt("set_up", database, site)
 
 
@@ -79,7 +79,7 @@ def differences(database: Database, sites: Sequence[Site]) -> str:
 
 def check(database: Database, site: Site, name: str) -> str:
     """Run the named check. Return its failure message, or "" if it passes."""
-    run = next(each.run for each in database.checks() if each.name == name)
+    run = next(candidate.run for candidate in database.checks() if candidate.name == name)
     return _complaint(lambda: _text(run(site)))
 
 
@@ -92,11 +92,11 @@ def add_member(database: Database, site: Site, member: Site) -> None:
 
 
 def _attempt(method: str, database: Database, site: Site) -> str:
-    not_yet: tuple[type[Exception], ...] = (Refused, Unknown, OSError, *database.refused, *database.unknown)
+    retryable_errors: tuple[type[Exception], ...] = (Refused, Unknown, OSError, *database.refused, *database.unknown)
     with calling(method, site.name):
         try:
             getattr(database, method)(site)
-        except not_yet as error:
+        except retryable_errors as error:
             return str(database.translated(error)) or type(error).__name__
     return ""
 

@@ -1,4 +1,14 @@
-"""The adapter runtime for a simulated application. Adds request faults, deployments and quiet periods."""
+"""Runs an application, such as the web server, worker and database of a Compose file, in the simulator.
+
+It adds these features to `AdapterRuntime`:
+
+- Request faults. An `Interceptor` decodes the traffic between services, and drops or delays single messages.
+- Kills during the first start, for example in a migration (first_start.py). If the application then fails to start or
+  serve, it may simply be broken. So the record requests a *control run*, which starts it without faults.
+- Rolling deploys. A server that is shutting down when fault injection ends still gets its grace period.
+- Quiet periods. A program can request a time without faults through `QUIET_FILE`.
+- Checks with `needs_finished_work`, which are skipped if work may be unfinished.
+"""
 
 import re
 from collections.abc import Callable, Sequence
@@ -10,6 +20,7 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.effects import detail
 from splitbrain.nemesis.family import REQUESTS
+from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.injection.application_injector import ApplicationInjector
 from splitbrain.nemesis.selection import limit
 from splitbrain.reports.model.record import Finding
@@ -39,28 +50,27 @@ class ApplicationWorld(AdapterRuntime):
 
     def __init__(self, setting: RuntimeConfig) -> None:
         super().__init__(setting, VirtualTime, ApplicationInjector)
-        groups, faults = setting.deployment.groups, setting.plan.faults if setting.plan else ()
-        self._traced = {name: each for name, each in self._servers.items() if isinstance(each, TracedServer)}
-        self._interceptor = self._injector.requests = Interceptor(self._backend.simulator, groups)
-        self._interceptor.caught = partial(self._soon, self._injector.caught)
-        self._interceptor.finished = partial(self._soon, self._injector.undo)
-        self._injector.is_shutting_down = lambda name: self._traced[name].is_shutting_down
-        if any(each.family in REQUESTS or each.in_first_start for each in faults):  # Decoding costs time.
-            self._backend.network.interceptor = self._interceptor
-        model = setting.system.fault_model.among(groups)
+        faults = setting.plan.faults if setting.plan else ()
+        self._traced = {name: server for name, server in self._servers.items() if isinstance(server, TracedServer)}
+        self._interceptor = Interceptor(self._backend.simulator, setting.deployment.groups)
+        self._connect_injector(faults)
         self._first_start = FirstStart(
             faults,
-            {name: each for name, each in self._traced.items() if limit("kill", model.tolerance(groups[name]))},
-            lambda call: all(each.machine.number != call.machine for each in self._traced.values()),
-            self._workspace.path,
-            lambda name: self._clock.spawn(self._servers[name].start),
+            servers=self._killable_servers(setting),
+            is_job=lambda call: all(server.machine.number != call.machine for server in self._traced.values()),
+            workspace=self._workspace.path,
+            restart=lambda name: self._clock.spawn(self._servers[name].start),
         )
         if is_compose_file(setting.test.system):
             advice = ". Correct its `ports`, or increase the `start_period` of its `healthcheck`"
             self._diagnostics.readiness_advice = advice
+
         self._failed_start: CrashError | None = None
-        self._has_served = self._needs_start_control = False
+        """Set if the first start failed after a kill. `advance` raises it once the runner has recorded the kills."""
+        self._has_served = False
+        self._needs_start_control = False
         self._ends_with_checks = bool(setting.plan and setting.plan.outline.ends_with_checks)
+        """Whether the checks follow fault injection immediately, without further requests."""
         self._unfinished: dict[int, str] = {}
         """The name of each operation that is still pending or was aborted, by operation number."""
 
@@ -76,37 +86,57 @@ class ApplicationWorld(AdapterRuntime):
             if self._reports:
                 return self._reports.take()
             raise self._failed_start
-        reports = super().advance(until)
-        for each in reports:
-            if isinstance(each, Completed) and CUT_SHORT not in (each.error or ""):
-                self._unfinished.pop(each.operation, None)
-                self._has_served |= each.outcome == "ok"
-        return reports
+        events = super().advance(until)
+        for event in events:
+            if isinstance(event, Completed) and CUT_SHORT not in (event.error or ""):
+                self._unfinished.pop(event.operation, None)
+                self._has_served |= event.outcome == "ok"
+        return events
 
     def record(self) -> RuntimeRecord:
         return replace(super().record(), needs_start_control=self._needs_start_control)
 
+    def _connect_injector(self, faults: Sequence[Fault]) -> None:
+        """Let the injector and the interceptor call each other, and intercept the traffic if a fault needs that."""
+        self._injector.requests = self._interceptor
+        self._injector.is_shutting_down = lambda name: self._traced[name].is_shutting_down
+        self._interceptor.caught = partial(self._soon, self._injector.caught)
+        self._interceptor.finished = partial(self._soon, self._injector.undo)
+        if any(fault.family in REQUESTS or fault.in_first_start for fault in faults):  # Decoding costs time.
+            self._backend.network.interceptor = self._interceptor
+
+    def _killable_servers(self, setting: RuntimeConfig) -> dict[str, TracedServer]:
+        groups = setting.deployment.groups
+        model = setting.system.fault_model.among(groups)
+        return {name: server for name, server in self._traced.items() if limit("kill", model.tolerance(groups[name]))}
+
     def _start(self) -> None:
+        """Start the servers with first-start kills enabled, then record those kills as past faults."""
         self._interceptor.interrupts = self._first_start.interrupts
         try:
             super()._start()
         except ContractError as error:
-            if not self._first_start.units:
+            kills = self._first_start.units
+            if not kills:
                 raise
-            sentence = f"the start failed after a kill of {detail(self._first_start.units[-1])}: {error}"
-            self._failed_start = CrashError(sentence, origin_of(error))
-            self._clock.origin += self._clock.now
+            message = f"the start failed after a kill of {detail(kills[-1])}: {error}"
+            self._failed_start = CrashError(message, origin_of(error))
+            self._clock.origin += self._clock.now  # Reset the run's clock to 0, as a successful start does.
             self._needs_start_control = True
         self._interceptor.interrupts = None
-        for unit in self._first_start.units:
-            self._injector.add_past(unit)
+
+        for kill in self._first_start.units:
+            self._injector.add_past(kill)
         self._grant_quiet_periods()
 
     def _grant_quiet_periods(self) -> None:
+        """Poll `QUIET_FILE`, and suspend fault injection for the longest requested period plus one second."""
         file = self._workspace.path / QUIET_FILE
-        if file.exists() and (requested_seconds := re.findall(r"\d+(?:\.\d+)?", file.read_text())):
+        requests = re.findall(r"\d+(?:\.\d+)?", file.read_text()) if file.exists() else []
+        if requests:
             file.unlink()
-            self._injector.be_quiet(round(max(map(float, requested_seconds)) * SECOND) + SECOND)
+            longest_seconds = max(map(float, requests))
+            self._injector.be_quiet(round(longest_seconds * SECOND) + SECOND)
         self._timers.call(round(2 * POLL_INTERVAL * SECOND), self._grant_quiet_periods)
 
     def _heal(self) -> None:
@@ -114,26 +144,27 @@ class ApplicationWorld(AdapterRuntime):
         if self._first_start.units and not self._has_served:
             self._needs_start_control = True
         self._injector.heal()
-        while any(each.is_shutting_down for each in self._traced.values()):
+        while any(server.is_shutting_down for server in self._traced.values()):
             self._clock.sleep(POLL_INTERVAL)
         super()._heal()
 
     def _failed_check(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Skip the checks that need finished work if some is unfinished. If all are skipped, the run cannot pass."""
         reason = self._why_unfinished()
-        skipped = [each.name for each in checks if each.needs_finished_work and reason]
+        skipped = [check.name for check in checks if check.needs_finished_work and reason]
         if skipped:
-            sentence = f"{', '.join(skipped)} did not run, because {reason}"
+            message = f"{', '.join(skipped)} did not run, because {reason}"
             if len(skipped) == len(checks):
-                self._final_checks.objection = "unknown", sentence
+                self._final_checks.objection = "unknown", message
             else:
-                self._notes.append(sentence)
+                self._notes.append(message)
         self._clock.sleep(SETTLE)
-        return super()._failed_check([each for each in checks if each.name not in skipped])
+        return super()._failed_check([check for check in checks if check.name not in skipped])
 
     def _why_unfinished(self) -> str:
         if self._unfinished:
-            return f"{next(iter(self._unfinished.values()))} timed out: raise --timeout or `within`"
+            oldest_operation = next(iter(self._unfinished.values()))
+            return f"{oldest_operation} timed out: raise --timeout or `within`"
         return "this seed runs the other checks immediately after the faults" if self._ends_with_checks else ""
 
     def _soon(self, function: Callable[..., None], *arguments: object) -> None:

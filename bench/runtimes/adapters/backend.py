@@ -30,7 +30,9 @@ CLIENTS: Final = "clients"
 
 
 class Backend(ABC):
-    """The base of `RealTime` (this machine), `OnHosts` (remote hosts) and `VirtualTime` (the tracer).
+    """The base of `LocalBackend` (this machine), `RemoteBackend` (SSH hosts) and `SimulatedBackend` (the tracer).
+
+    A *worker* is a process that runs the adapter's code: a client's operations, or calls such as `ready` and `role`.
 
     A subclass sets the attributes below. If its constructor raises, it must leave nothing running.
     """
@@ -95,7 +97,8 @@ class Backend(ABC):
 
     def programs(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
         """Return the paths of the database's programs, and the paths that replace them in an upgrade."""
-        programs, test = programs_of(self.database), self.setting.test
+        programs = programs_of(self.database)
+        test = self.setting.test
         chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
         return find(programs, chosen), newer
 
@@ -118,7 +121,7 @@ class Backend(ABC):
         """See the `Writes` fault primitive. Called only on a backend that fires the `writes` trigger."""
 
     def release(self, name: str) -> list[StoppedProcess]:
-        """See `TracedWorld`. Called only on a backend with a tracer."""
+        """See `TracedRuntime`. Called only on a backend with a tracer."""
         raise NotImplementedError
 
     def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:

@@ -15,7 +15,8 @@ from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller
 from . import adapter_calls
 
-FIRST_PAUSE, LONGEST_PAUSE = 1.0, 10.0
+FIRST_PAUSE: Final = 1.0
+LONGEST_PAUSE: Final = 10.0
 """Seconds between two attempts. The pause doubles each time."""
 LONGEST_OUTPUT: Final = 600
 """A finding keeps at most this many characters from the end of a check's output."""
@@ -34,7 +35,7 @@ class Checked:
 def run_checks(
     checks: Sequence[Check], call: Caller, site: Site, clock: RunClock, goes_on: Callable[[], bool]
 ) -> Checked:
-    """Run the checks in order until one does not pass. Stop retrying once `goes_on` returns false."""
+    """Run the checks in order until one does not pass. Stop retrying once `should_continue` returns false."""
     passed: tuple[str, ...] = ()
     for check in checks:
         try:
@@ -53,12 +54,14 @@ def _output_of(check: Check, call: Caller, site: Site, clock: RunClock, should_c
     """Retry a check for up to `check.within`. Return the last attempt's output ("" for a pass), or raise its error."""
     attempt = partial(adapter_calls.check, name=check.name)
     site = replace(site, timeout=seconds_of("timeout", check.timeout))
-    deadline, pause = clock.now + round(seconds_of("within", check.within) * SECOND), FIRST_PAUSE
+    deadline = clock.now + round(seconds_of("within", check.within) * SECOND)
+    pause = FIRST_PAUSE
     while True:
         # Decide before the attempt, because a slow attempt may observe a state from before the deadline.
         is_last = clock.now >= deadline or not should_continue()
         try:
-            if not (output := call(attempt, site)) or is_last:
+            output = call(attempt, site)
+            if not output or is_last:
                 return output
         except (OSError, Refused, Unknown):
             if is_last:

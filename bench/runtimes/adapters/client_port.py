@@ -28,7 +28,7 @@ class WrongPort:
     suggests that the server is still starting:
 
     - its adapter overrides neither `starts_within` nor `ready`,
-    - for `SETTLED` it has not opened a port, written to its log, or used much CPU time, and
+    - for `SETTLE_TIME_NS` it has not opened a port, written to its log, or used much CPU time, and
     - either it listens on the client port at the wrong address, or it listens only on ports outside the adapter's
       `ports` and its commands do not mention the client port.
     """
@@ -39,7 +39,8 @@ class WrongPort:
         self._changed = self._next_look = 0
 
     def explanation(self) -> str:
-        server, advice = self._server, "start it at `site.endpoint`, correct `ports`"
+        server = self._server
+        advice = "start it at `site.endpoint`, correct `ports`"
         if isinstance(server.adapter, StoreAdapter):
             advice = "start it at `{endpoint}`, correct `port`, pass `localhost_ports` if it must listen at localhost"
         return (
@@ -53,15 +54,18 @@ class WrongPort:
         has_custom_start = server.database.starts_within != Database.starts_within or defines(database, "ready")
         if has_custom_start or now < self._next_look:
             return False
+
         self._next_look = now + LOOK
         endpoints = server.listens_at()
         log_size = server.log.stat().st_size if server.log.exists() else 0
         cpu_seconds = sum(_cpu_seconds(process.pid) for process in server.processes())
         state = endpoints, log_size, cpu_seconds // BUSY
         if state != self._state:
-            self._state, self._changed = state, now
+            self._state = state
+            self._changed = now
         if now - self._changed < SETTLED or not server.listens_elsewhere():
             return False
+
         ports = {*map(port_of, endpoints)}
         if server.client_port in ports:
             return True
@@ -75,4 +79,5 @@ def _cpu_seconds(pid: int) -> float:
         fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
     except OSError:
         return 0
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    user_ticks, system_ticks = int(fields[11]), int(fields[12])
+    return (user_ticks + system_ticks) / os.sysconf("SC_CLK_TCK")

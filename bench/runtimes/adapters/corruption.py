@@ -32,7 +32,8 @@ def corrupt(directory: Path, prepared: Mapping[Path, int], random: Random) -> st
 
 def _used_parts(path: Path) -> list[range]:
     """Return each nonzero page's byte range, without trailing zeros. A preallocated log is mostly zeros."""
-    parts, zeros = [], bytes(PAGE)
+    parts = []
+    zeros = bytes(PAGE)
     with path.open("rb") as file:
         for number, page in enumerate(iter(lambda: file.read(PAGE), b"")):
             if page != zeros and (length := len(page.rstrip(b"\0"))):
@@ -46,7 +47,8 @@ def _flip_bits(path: Path, used: list[range], random: Random) -> str:
         for offset in offsets:
             (byte,) = os.pread(file.fileno(), 1, offset)
             os.pwrite(file.fileno(), bytes([byte ^ 1 << random.randrange(8)]), offset)
-    return f"a bit flipped in byte{'s' * (len(offsets) > 1)} {' '.join(map(str, offsets))}"
+    noun = "bytes" if len(offsets) > 1 else "byte"
+    return f"a bit flipped in {noun} {' '.join(map(str, offsets))}"
 
 
 def _cut_end(path: Path, used: list[range], random: Random) -> str:

@@ -47,7 +47,7 @@ class FinalChecks:
             poll_servers()
 
     def conclude(self) -> tuple[Finding, ...]:
-        """Return the violation that `run` found, if any. Set `objection` if the checks were inconclusive."""
+        """Return the violation that `run` found, if any. Set `inconclusive_reason` if a check could not finish."""
         if self.result.problem:
             self.objection = "unknown", self.result.problem
         return (self.result.finding,) if self.result.finding else ()
@@ -60,6 +60,7 @@ class FinalChecks:
         ]
         if not sites:
             return ()
+
         try:
             with closing(self._backend.caller(sites[0].name)) as call:
                 sentence = call(adapter_calls.differences, sites)

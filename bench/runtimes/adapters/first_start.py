@@ -16,7 +16,11 @@ from .traced_server import TracedServer
 
 
 class FirstStart:
-    """Injects the kills. `servers` are the candidates, `restart` kills and restarts one, and `units` logs the kills."""
+    """Injects the kills, and logs them in `kills`.
+
+    `servers` are the candidates, and `restart` kills and restarts one. `is_job` tells whether a request came from a
+    one-time job instead of a server.
+    """
 
     def __init__(
         self,
@@ -27,15 +31,19 @@ class FirstStart:
         restart: Callable[[str], object],
     ) -> None:
         self.units: list[Unit] = []
-        self._faults = {each.at.n: each for each in faults if isinstance(each.at, Trigger) and each.in_first_start}
-        self._servers, self._is_job, self._restart = servers, is_job, restart
+        self._faults = {fault.at.n: fault for fault in faults if isinstance(fault.at, Trigger) and fault.in_first_start}
+        self._servers = servers
+        self._is_job = is_job
+        self._restart = restart
         self._job_file = workspace / JOB_FILE
         self._writes: set[str] = set()
         """The kinds of write seen so far. Each counts once, so that the next kill skips steps that every start repeats.
         """
 
     def interrupts(self, call: Call, answer: InFlightMessage) -> bool:
-        """See `Interceptor.interrupts`."""
+        """Kill the caller if a fault is planned for the write that this response confirms. Return whether it was
+        killed.
+        """
         is_new_write = answer.commits and answer.kind not in self._writes
         if not is_new_write or not (victim := self._victim(call)):
             return False

@@ -35,7 +35,7 @@ LOG_AT_ONCE: Final = 1 << 18
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
-    """The first request: which server to run. Later requests are a `Server` method name, `look`, or a `LinkRequest`."""
+    """The first request: which server to run. Later requests are a `Server` method name, `poll`, or a `LinkRequest`."""
 
     system: str
     name: str
@@ -53,16 +53,17 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 class LinkRequest(msgspec.Struct, frozen=True):
     """Begins or ends a fault in this host's proxies. `fault` is the `Fault` for `disturb`, and otherwise its id."""
 
-    verb: Literal["cut", "disturb", "mend"]
+    verb: Literal["cut", "disturb", "restore"]
     src: str
     dst: str
     fault: Fault | int
 
 
 class HostResponse(msgspec.Struct, frozen=True, kw_only=True):
-    """A response. `words` is the request's result, `ended` the server's exit code, and `log` its new output.
+    """`results` is the request's return value. `exit_code` is set if the server crashed, and `log` is its new output.
 
-    `assertions` holds the next chunks of the server's assertion files. `has_more` is true if more chunks are queued.
+    `counts` holds the proxies' counts by fault id. `assertions` holds the next chunks of the server's assertion files,
+    and `has_more` is true if more chunks are queued.
     """
 
     problems: list[str] = []
@@ -78,7 +79,7 @@ def main() -> None:
     """Serve the bench on the inherited socket."""
     with socket.socket(fileno=int(sys.argv[1])) as connection, connection.makefile("rb") as requests:
 
-        def answer(response: HostResponse) -> None:
+        def respond(response: HostResponse) -> None:
             connection.sendall(msgspec.json.encode(response) + b"\n")
 
         chunks = deque[Chunk]()
@@ -87,16 +88,16 @@ def main() -> None:
             server, setup_response = _server(setup, chunks.append)
             network = _network(setup, server)
         except UsageError as error:
-            answer(HostResponse(problems=[str(error)]))
+            respond(HostResponse(problems=[str(error)]))
             return
         try:
-            answer(setup_response)
+            respond(setup_response)
             with server.log.open("a+b", buffering=0) as log:
                 for request in requests:
                     response = _obey(server, network, msgspec.json.decode(request, type=LinkRequest | str))
                     response = msgspec.structs.replace(response, ended=server.ended, log=log.read(LOG_AT_ONCE))
                     server.read_assertions()
-                    answer(_with_assertions(response, chunks))
+                    respond(_with_assertions(response, chunks))
         finally:
             server.close()
             network.close()
@@ -104,7 +105,8 @@ def main() -> None:
 
 def _with_assertions(response: HostResponse, waiting: deque[Chunk]) -> HostResponse:
     """Move as many queued chunks into the response as fit in one message."""
-    taken, room = [], AT_ONCE
+    taken = []
+    room = AT_ONCE
     while waiting and len(waiting[0].data) <= room:
         taken.append(waiting.popleft())
         room -= len(taken[-1].data)
@@ -118,19 +120,25 @@ def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostResponse]:
     system = without_drivers(lambda: catalogue.system(setup.system))
     database = system.adapters.get(setup.workload, system.database)
     assert database is not None
-    programs, problems = programs_of(database), []
+
+    programs = programs_of(database)
+    problems = []
     binaries: dict[str, str] = {}
     for name, program in programs.items():
+        chosen = {name: setup.binaries[name]} if name in setup.binaries else {}
         try:
-            binaries |= find({name: program}, {key: path for key, path in setup.binaries.items() if key == name})
+            binaries |= find({name: program}, chosen)
         except UsageError as error:
             problems.append(str(error))
     version_lines = [] if problems else list(versions(programs, binaries).values())
+
     directory.mkdir()
-    site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, 1.0)
+    site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, timeout=1.0)
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))
-    if taken := ", ".join(_taken(site.address, {*database.ports, site.group_ports.get(site.group, 0)} - {0})):
-        problems.append(f"port {taken} is in use: stop that server, or test it as a running cluster")
+    ports = {*database.ports, site.group_ports.get(site.group, 0)} - {0}
+    if busy_ports := ", ".join(_taken(site.address, ports)):
+        problems.append(f"port {busy_ports} is in use: stop that server, or test it as a running cluster")
+
     server = LocalServer(database, site, Path(f"{directory}.log"), dying_with_us(), lambda _: None, deliver)
     return server, HostResponse(problems=problems, words=version_lines)
 
@@ -144,15 +152,24 @@ def _network(setup: Setup, server: LocalServer) -> Network:
     return proxies
 
 
-def _obey(server: Server, network: Network, verb: LinkRequest | str) -> HostResponse:
+def _obey(server: Server, network: Network, request: LinkRequest | str) -> HostResponse:
     try:
-        if isinstance(verb, LinkRequest):
-            getattr(network, verb.verb)(verb.src, verb.dst, verb.fault)
+        if isinstance(request, LinkRequest):
+            _change_link(network, request)
             return HostResponse(counts=dict(network.take_counts()))
-        result = None if verb == "look" else getattr(server, verb)()
-    except Exception as error:  # the database's code may be the user's
+        results = None if request == "poll" else getattr(server, request)()
+    except Exception as error:  # The adapter may be the user's code.
         return HostResponse(problems=[str(error) or type(error).__name__])
-    return HostResponse(words=[str(each) for each in result or ()])
+    return HostResponse(words=[str(result) for result in results or ()])
+
+
+def _change_link(network: Network, request: LinkRequest) -> None:
+    if isinstance(request.fault, Fault):
+        network.disturb(request.src, request.dst, request.fault)
+    elif request.verb == "cut":
+        network.cut(request.src, request.dst, request.fault)
+    else:
+        network.mend(request.src, request.dst, request.fault)
 
 
 def _taken(address: str, ports: set[int]) -> Iterator[str]:

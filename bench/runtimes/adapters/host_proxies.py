@@ -31,7 +31,7 @@ class HostProxies(HostNetwork):
         self._tell(LinkRequest("disturb", src, dst, fault))
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        self._tell(LinkRequest("mend", src, dst, unit))
+        self._tell(LinkRequest("restore", src, dst, unit))
 
     def take_counts(self) -> Mapping[int, int]:
         counts, self._counts = self._counts, Counter()

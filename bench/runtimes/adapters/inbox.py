@@ -15,7 +15,7 @@ from .server import Server
 
 
 class Inbox:
-    """Collects events from other threads (`tell`), and passes them to the injector and to `reports` (`wait`).
+    """Collects events from other threads (`post`), and passes them to the injector and to `reports` (`wait`).
 
     Clients put their completions in `mailbox`. `by_quorum` is true if reads need a quorum.
     """
@@ -69,22 +69,32 @@ class Inbox:
                 return
 
     def _take_in(self, event: Completed | Server | BaseException) -> None:
-        if isinstance(event, BaseException):
+        if isinstance(event, Completed):
+            self._handle_completion(event)
+        elif isinstance(event, BaseException):
             raise event
-        if not isinstance(event, Completed):
-            self.last_change = self._timers.now
-            if event.ready:
-                self._injector.serves(event.name)
-            self._injector.fire("role", event.role, event)
-            return
+        else:
+            self._handle_server_change(event)
+
+    def _handle_server_change(self, server: Server) -> None:
+        self.last_change = self._timers.now
+        if server.ready:
+            self._injector.serves(server.name)
+        self._injector.fire("role", server.role, server)
+
+    def _handle_completion(self, event: Completed) -> None:
         self._reports.append(event)
-        if event.operation in self._open:
-            client, op = self._open.pop(event.operation)
-            if event.outcome != "ok" and event.error:
-                self.last_change = self._timers.now
-            if self._served is not None:
-                self._served.completed(op, is_ok=event.outcome == "ok")
-            server = self._by_quorum and self._recorder.server_of(op.operation)
-            if server and op.f in READS and event.outcome == "ok":
+        if event.operation not in self._open:
+            return
+
+        client, op = self._open.pop(event.operation)
+        is_ok = event.outcome == "ok"
+        if not is_ok and event.error:
+            self.last_change = self._timers.now
+        if self._served is not None:
+            self._served.completed(op, is_ok=is_ok)
+        if self._by_quorum:
+            server = self._recorder.server_of(op.operation)
+            if server and op.f in READS and is_ok:
                 self._trips.read(op.operation, server, op.time, self._timers.now)
-            self._injector.fire("complete", op.f, client)
+        self._injector.fire("complete", op.f, client)

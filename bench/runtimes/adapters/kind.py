@@ -49,7 +49,7 @@ def _with_adapter(system: System, test: Test) -> System:
         return system
     adapter, model = system.adapters[test.workload], system.fault_model
     if not changes_members(adapter):
-        model = replace(model, groups={name: replace(each, members=0) for name, each in model.groups.items()})
+        model = replace(model, groups={name: replace(tolerance, members=0) for name, tolerance in model.groups.items()})
     return replace(system, database=adapter, fault_model=model)
 
 
@@ -60,6 +60,7 @@ def _fit(system: System, test: Test) -> System:
         raise UsageError(f"{system.name} has localhost_ports, which only the simulator supports: use --mode simulated")
     if test.world == "remote" and system.database is not None:
         return replace(system, fault_model=_on_hosts(system.fault_model, test))
+
     system = system.processes or system
     if test.world != "local":
         raise UsageError(f"{system.name} consists of external programs: use --mode real, simulated or remote")
@@ -78,8 +79,8 @@ def _fit_simulated(system: System, test: Test) -> System:
     system = _with_adapter(system, test)
     if system.database is not None and system.database.shares_memory:
         raise UsageError(f"{system.name} shares memory with Splitbrain, so it cannot be simulated: use --mode real")
-    if not test.rules.runs_as_docker and (formerly := getattr(system.database, "as_in_0_6", None)):
-        system = replace(system, database=formerly())
+    if not test.rules.runs_as_docker and (legacy_adapter := getattr(system.database, "as_in_0_6", None)):
+        system = replace(system, database=legacy_adapter())
     model = replace(system.fault_model, holds=True, traced=True)
     return replace(system, fault_model=_with_swarm(model, test, LACKS))
 
@@ -94,7 +95,8 @@ def _with_swarm(model: FaultModel, test: Test, lacks: Collection[str]) -> FaultM
 
 def _here(model: FaultModel, test: Test) -> FaultModel:
     """The fault model on this machine."""
-    model = _with_swarm(replace(model, holds="links.hold" in CARRIED[test.network]), test, _abilities(test).lacks)
+    model = replace(model, holds="links.hold" in CARRIED[test.network])
+    model = _with_swarm(model, test, _abilities(test).lacks)
     if "partition" in CARRIED[test.network]:
         return model
     if _is_named(test) and any(name in NEED_CUTS for name in parse(test.faults, model, beyond_tolerance=True)):
@@ -104,19 +106,27 @@ def _here(model: FaultModel, test: Test) -> FaultModel:
 
 def _on_hosts(model: FaultModel, test: Test) -> FaultModel:
     """The fault model on remote hosts: kills and pauses, and the faults between servers that the network has."""
-    cuts, holds = test.network in ("nftables", "proxies"), test.network == "proxies"
-    swarm = ("kill", "pause", *(NEED_CUTS if cuts else ()), *(("late-answers",) if holds else ()))
-    supported = (*swarm, *(("links.hold", "clients.timeout", "packets.delay") if holds else ()))
-    requested = (
-        parse(test.faults, model, beyond_tolerance=True) if _is_named(test) else [f.family for f in test.schedule]
-    )
-    if unsupported := ", ".join(sorted({*requested} - {*supported})):
-        hint = "" if holds else "; partitions need --network nftables or proxies, and holds need proxies"
+    has_proxies = test.network == "proxies"
+    swarm = ["kill", "pause"]
+    only_by_name = []
+    if test.network in ("nftables", "proxies"):
+        swarm += NEED_CUTS
+    if has_proxies:
+        swarm.append("late-answers")
+        only_by_name = ["links.hold", "clients.timeout", "packets.delay"]
+    supported = swarm + only_by_name
+
+    requested: set[str] = {fault.family for fault in test.schedule}
+    if _is_named(test):
+        requested = set(parse(test.faults, model, beyond_tolerance=True))
+    if unsupported := ", ".join(sorted(requested.difference(supported))):
+        hint = "" if has_proxies else "; partitions need --network nftables or proxies, and holds need proxies"
         raise UsageError(
             f"faults: remote servers do not support {unsupported}: choose from {', '.join(supported)}{hint}"
         )
+
     shapes = {name: SHAPE_WEIGHTS.get(name, 1) for name, shape in SHAPES.items() if not shape.clients}
-    return replace(model, swarm=swarm, shapes=shapes, holds=holds)
+    return replace(model, swarm=tuple(swarm), shapes=shapes, holds=has_proxies)
 
 
 def _cannot_cut() -> str:

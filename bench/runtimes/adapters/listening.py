@@ -27,7 +27,7 @@ def udp_ports(pids: Iterable[int]) -> list[str]:
 
 
 def reaches(address: str, found: str) -> bool:
-    """Return whether the endpoint `found` serves `address`: it is that address, a wildcard, or a Unix socket."""
+    """Return whether the endpoint serves `address`: it is that address, a wildcard, or a Unix socket."""
     host = _HOST.match(found)
     if host is None:
         return True
@@ -46,11 +46,11 @@ def instead_of(address: str, port: int, found: Iterable[str]) -> str:
 
     Return "" if it listens on that endpoint, or on no TCP port. Addresses are included only if one is wrong.
     """
-    endpoints = [each for each in found if port_of(each) is not None]
-    if not endpoints or any(port_of(each) == port and reaches(address, each) for each in endpoints):
+    endpoints = [endpoint for endpoint in found if port_of(endpoint) is not None]
+    if not endpoints or any(port_of(endpoint) == port and reaches(address, endpoint) for endpoint in endpoints):
         return ""
-    if all(reaches(address, each) for each in endpoints):
-        return f"{' and '.join(dict.fromkeys(str(port_of(each)) for each in endpoints))}, not at {port}"
+    if all(reaches(address, endpoint) for endpoint in endpoints):
+        return f"{' and '.join(dict.fromkeys(str(port_of(endpoint)) for endpoint in endpoints))}, not at {port}"
     return f"{' and '.join(endpoints)}, not at {address}:{port}"
 
 
@@ -63,8 +63,9 @@ def _in_tables(pid: int, protocol: str, state: str) -> Iterator[str]:
         for table in (protocol, f"{protocol}6"):
             for line in Path(f"/proc/{pid}/net/{table}").read_text(encoding="ascii").splitlines()[1:]:
                 fields = line.split()
-                if fields[3] == state and f"socket:[{fields[9]}]" in own:
-                    yield _readable(fields[1])
+                endpoint, socket_state, inode = fields[1], fields[3], fields[9]
+                if socket_state == state and f"socket:[{inode}]" in own:
+                    yield _readable(endpoint)
 
 
 def _of(pid: int) -> Iterator[str]:
@@ -73,7 +74,8 @@ def _of(pid: int) -> Iterator[str]:
         own = set(_files(pid))
         for line in Path(f"/proc/{pid}/net/unix").read_text(encoding="utf-8", errors="replace").splitlines()[1:]:
             fields = line.split(maxsplit=7)
-            if fields[3] == ACCEPTS and f"socket:[{fields[6]}]" in own:
+            flags, inode = fields[3], fields[6]
+            if flags == ACCEPTS and f"socket:[{inode}]" in own:
                 path = fields[7] if len(fields) > 7 else "a local socket without a name"
                 yield f"./{path}" if _HOST.match(path) else path  # so that it is not mistaken for a TCP port
 

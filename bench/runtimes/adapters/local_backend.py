@@ -64,8 +64,11 @@ class RealTime(Backend):
         site = replace(site, dial=partial(self._dial, name))
         site.directory.mkdir()
         shim_faults = named(test, (*CLOCKS, *DISKS))
-        if shim_faults and (reason := objection(commands_of(self.database, site)[0][0])):
-            raise UsageError(f"faults: {', '.join(sorted(shim_faults))}: {reason}")
+        if shim_faults:
+            first_program = commands_of(self.database, site)[0][0]
+            if reason := objection(first_program):
+                raise UsageError(f"faults: {', '.join(sorted(shim_faults))}: {reason}")
+
         prefix = (*self.network.prefix(name), *dying_with_us())
         server = LocalServer(self.database, site, log, prefix, self.workspace.own, deliver)
         syncs = bool(named(test, ["power"]))

@@ -26,7 +26,7 @@ from .server import Server
 
 
 class LocalServer(Server):
-    """A local server. `prefix` is prepended to each command, and `own` is called with the pid of each started process.
+    """A local server. `prefix` is prepended to each command, and `register_pid` is called for each started process.
 
     The shims `clock`, `disk` and `interceptor` are set before the start if the test's faults need them.
     """
@@ -107,7 +107,8 @@ class LocalServer(Server):
         return udp_ports(process.pid for process in self.processes())
 
     def hints(self) -> list[str]:
-        return [*filter(None, [misplaced(commands_of(self.database, self.site), self.site.directory)])]
+        hint = misplaced(commands_of(self.database, self.site), self.site.directory)
+        return [hint] if hint else []
 
     def drift(self, gain: int) -> None:
         if self.clock is not None:

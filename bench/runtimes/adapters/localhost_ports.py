@@ -18,6 +18,7 @@ def localhost_ports(database: Database, servers: Sequence[str]) -> dict[str, tup
     else:
         first = _checked(declared)
         ports = {name: _checked([port + offset for port in first]) for offset, name in enumerate(servers)}
+
     owners: dict[int, str] = {}
     for name in servers:
         for port in ports[name]:

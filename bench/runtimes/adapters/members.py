@@ -69,8 +69,9 @@ class Members:
         """Remove, wipe and re-add one server. Yield whenever a step has to wait."""
         yield from self._request(adapter_calls.remove_member, server, "removed")
         server.end_processes()
-        while not server.up:
+        while not server.up:  # The fault has not ended yet.
             yield
+
         yield from self._request(adapter_calls.add_member, server, "added")
         server.wipe()
         server.site = replace(server.site, joins=True)
@@ -78,25 +79,32 @@ class Members:
             server.prepare()
         while not server.up or server.blocked:
             yield
-        server.outside, server.joining = False, True
+
+        server.outside = False
+        server.joining = True
+        yield from self._start_until_ready(server)
+        server.joining = False
+
+    def _start_until_ready(self, server: Server) -> Iterator[None]:
+        """Start a joining server, and restart it if it exits, as many do if a fault isolates them while they join."""
         self._start(server.name)
-        while not server.ready:  # Many servers exit if a fault isolates them while they join.
+        while not server.ready:
             if server.up and (code := server.exit_code) is not None:
                 note = f"{server.name} exited {ending(code)} while joining the cluster, and was restarted; see its log"
-                self.notes += [note] * (note not in self.notes)
+                if note not in self.notes:
+                    self.notes.append(note)
                 retry_at = self._clock.now + SECOND
                 while self._clock.now < retry_at or server.blocked:
                     yield
                 if server.up and server.exit_code is not None:
                     self._start(server.name)
             yield
-        server.joining = False
 
-    def _request(self, call: Callable[[Database, Site, Site], None], server: Server, done: str) -> Iterator[None]:
+    def _request(self, call: Callable[[Database, Site, Site], None], server: Server, action: str) -> Iterator[None]:
         """Ask the other servers in turn, until one has made the change."""
         errors: list[Exception] = []
-        peers = [each for each in self._servers.values() if each is not server]
-        peers = [each for each in peers if each.site.group == server.site.group] or peers
+        peers = [other for other in self._servers.values() if other is not server]
+        peers = [other for other in peers if other.site.group == server.site.group] or peers
 
         def ask() -> None:
             for peer in cycle(peers or [server]):
@@ -106,7 +114,7 @@ class Members:
                             caller(call, replace(peer.site, timeout=ANSWER), server.site)
                         return
                 except (OSError, Refused, Unknown) as error:
-                    server.waits = f"it cannot be {done} by {peer.name}: {error}"
+                    server.waits = f"it cannot be {action} by {peer.name}: {error}"
                 except Exception as error:
                     errors.append(error)
                     return
@@ -114,7 +122,7 @@ class Members:
                 if self._closed.is_set():
                     return
 
-        server.waits = f"no other server is ready, so it cannot be {done}"
+        server.waits = f"no other server is ready, so it cannot be {action}"
         is_asking = self._clock.spawn(ask)
         while is_asking():
             yield

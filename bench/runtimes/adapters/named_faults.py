@@ -10,5 +10,7 @@ from ...definition.test import Test
 def named(test: Test, families: Collection[Family]) -> set[Family]:
     """Return the subset of `families` that the test requests, by full name or by prefix."""
     faults = (*test.schedule, *(test.plan.faults if test.plan else ()))
-    names = {fault.family for fault in faults} | {name.strip() for name in test.faults.split(",") if not test.schedule}
+    names: set[str] = {fault.family for fault in faults}
+    if not test.schedule:
+        names |= {name.strip() for name in test.faults.split(",")}
     return {family for family in families for name in names if family == name or family.startswith(f"{name}.")}

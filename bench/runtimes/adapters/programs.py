@@ -50,7 +50,8 @@ def chosen_programs(
         raise UsageError(f"--upgrade already selects {name}: remove --binary {name}={chosen[name]}")
     for colon in re.finditer(":", both):  # OLD and NEW may contain colons too.
         with suppress(UsageError, ImportError, ValueError):
-            old, new = (_found(name, programs[name], each) for each in (both[: colon.start()], both[colon.end() :]))
+            old = _found(name, programs[name], both[: colon.start()])
+            new = _found(name, programs[name], both[colon.end() :])
             return {**chosen, name: old}, {name: new}
     raise UsageError(f"--upgrade {upgrade}: pass two executables, as in /opt/old/{name}:/opt/new/{name}")
 
@@ -71,24 +72,31 @@ def misplaced(commands: Sequence[Sequence[str]], directory: Path) -> str:
 
 def _found(name: str, program: Program, chosen: str | None) -> str:
     if chosen is not None:
-        path = _inside(chosen) if ":" in chosen else shutil.which(chosen)
-        # Some programs are not executables, such as .jar files.
-        file_suffixes = {Path(location).suffix for location in (name, *program.places)} - {""}
-        if path is None and Path(chosen).suffix in file_suffixes and Path(chosen).is_file():
-            path = chosen
-        if path is None:
-            raise UsageError(f"--binary: {chosen} is not an executable")
-        return os.path.abspath(path)
+        return _resolve_choice(name, program, chosen)
     locations = (name, *program.places, f"scripts:{name}") if program.on_path else program.places
     for location in locations:
-        candidate = (
-            _inside(location)
-            if ":" in location
-            else _on_path(location) or (location if Path(location).is_file() else None)
-        )
-        if candidate:
-            return candidate
+        if path := _resolve_location(location):
+            return path
     raise UsageError(f"{name} not found: {program.install}, or pass --binary {name}=PATH")
+
+
+def _resolve_choice(name: str, program: Program, chosen: str) -> str:
+    path = _inside(chosen) if ":" in chosen else shutil.which(chosen)
+    # Some programs are not executables, such as .jar files.
+    file_suffixes = {Path(location).suffix for location in (name, *program.places)} - {""}
+    if path is None and Path(chosen).suffix in file_suffixes and Path(chosen).is_file():
+        path = chosen
+    if path is None:
+        raise UsageError(f"--binary: {chosen} is not an executable")
+    return os.path.abspath(path)
+
+
+def _resolve_location(location: str) -> str | None:
+    if ":" in location:
+        return _inside(location)
+    if executable := _on_path(location):
+        return executable
+    return location if Path(location).is_file() else None
 
 
 def _on_path(name: str) -> str | None:

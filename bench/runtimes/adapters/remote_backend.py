@@ -46,31 +46,36 @@ class OnHosts(Backend):
         test, deployment, system = setting.test, setting.deployment, setting.system
         assert test.remote is not None
         assert system.database is not None
-        names, hosts = list(deployment.servers), [parse_host(text) for text in dict.fromkeys(test.remote.hosts)]
+        names = list(deployment.servers)
+        hosts = [parse_host(text) for text in dict.fromkeys(test.remote.hosts)]
         if len(hosts) < len(names):
             raise UsageError(
                 f"each server of {system.name} needs its own host: pass {len(names)} hosts, or lower --servers"
             )
         if unknown := sorted(dict(test.binaries).keys() - programs_of(system.database).keys()):
             raise UsageError(f"--binary: {system.name} has no program {unknown[0]!r}")
-        code = upload_for(test, system)
-        self._relocations = code.bundle.manifest.relocations
+
+        upload = upload_for(test, system)
+        self._relocations = upload.bundle.manifest.relocations
         with ExitStack() as stack:
-            agents, problems = reach(hosts[: len(names)], test.remote, code)
+            agents, problems = reach(hosts[: len(names)], test.remote, upload)
             self._agents = dict(zip(names, agents, strict=False))
             self._lines = {name: HostLine(agent, name) for name, agent in self._agents.items()}
-            for line in self._lines.values():
-                stack.callback(line.close)
-                stack.callback(line.agent.close)
+            for connection in self._lines.values():
+                stack.callback(connection.close)
+                stack.callback(connection.agent.close)
             self._versions: dict[str, str] = {}
             with ThreadPoolExecutor() as pool:
-                for found in pool.map(lambda name: list(self._inspect(name, test, deployment, system)), self._agents):
-                    problems += found
+                for host_problems in pool.map(
+                    lambda name: list(self._inspect(name, test, deployment, system)), self._agents
+                ):
+                    problems += host_problems
             if test.network == "nftables":
                 problems += firewall_problems(agents, "use --network loopback to test without partitions")
             require_none(problems)
             self.network = network = self._connect(test)
             self._stack = stack.pop_all()
+
         self.clock = MonotonicClock(time.monotonic_ns())
         self.mailbox = Mailbox()
         self.addresses = {name: network.address(name) for name in names}
@@ -95,8 +100,8 @@ class OnHosts(Backend):
         return {}, {}  # each host finds its own
 
     def completed(self, record: RuntimeRecord) -> RuntimeRecord:
-        where = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
-        return replace(record, facts=(*where, *record.facts))
+        host_facts = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
+        return replace(record, facts=(*host_facts, *record.facts))
 
     def close(self) -> None:
         with self._stack:
@@ -106,10 +111,10 @@ class OnHosts(Backend):
     def _inspect(self, name: str, test: Test, deployment: Deployment, system: System) -> Iterator[str]:
         """Tell a host which server it runs. Yields the reasons why it cannot."""
         assert system.database is not None
-        agent, line = self._agents[name], self._lines[name]
-        addresses = {server: each.listens for server, each in self._agents.items()}
+        agent, connection = self._agents[name], self._lines[name]
+        addresses = {server: peer.listens for server, peer in self._agents.items()}
         options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
-        response = line.ask(
+        response = connection.ask(
             Setup(
                 system=self._relocations.get(test.system, test.system),
                 project=agent.project,
@@ -123,8 +128,14 @@ class OnHosts(Backend):
             )
         )
         self._versions[name] = ", ".join(response.words)
-        yield from [line.lost] if line.lost else (f"{agent.host}: {problem}" for problem in response.problems)
-        if [*addresses.values()].count(agent.listens) > 1 or ":" in agent.listens:
+        if connection.lost:
+            yield connection.lost
+        else:
+            yield from (f"{agent.host}: {problem}" for problem in response.problems)
+
+        is_shared = list(addresses.values()).count(agent.listens) > 1
+        is_ipv6 = ":" in agent.listens
+        if is_shared or is_ipv6:
             yield f"{agent.host}: its address is {agent.listens}: each host needs its own IPv4 address"
         if port := ports_of(system.database).get(deployment.groups[name]):
             try:
@@ -137,7 +148,8 @@ class OnHosts(Backend):
     def _connect(self, test: Test) -> Network:
         if test.network == "proxies":
             return HostProxies(self._agents, self._ask)
-        return (Firewalls if test.network == "nftables" else HostNetwork)(self._agents, "", inner=True)
+        network_class = Firewalls if test.network == "nftables" else HostNetwork
+        return network_class(self._agents, "", inner=True)
 
     def _ask(self, name: str, request: LinkRequest) -> HostResponse:
         self._units.add(request.fault.unit if isinstance(request.fault, Fault) else request.fault)

@@ -49,7 +49,8 @@ class HostLine:
     def _receive(self) -> bytes:
         data = b""
         while not data.endswith(b"\n") and len(data) < LONGEST:
-            more = select.select([self._line], [], [], PATIENCE)[0] and self._line.recv(LONGEST)
+            readable, _, _ = select.select([self._line], [], [], PATIENCE)
+            more = self._line.recv(LONGEST) if readable else b""
             if not more:
                 raise ConnectionError("the remote process that runs the server exited or is not responding")
             data += more
@@ -95,8 +96,8 @@ class RemoteServer(Server):
     def resume_processes(self) -> None:
         self.ask("resume")
 
-    def watch(self, call: Caller, tell: Tell, clock: RunClock, interval: Callable[[], float]) -> None:
-        super().watch(call, tell, clock, interval)
+    def watch(self, call: Caller, on_change: Tell, clock: RunClock, interval: Callable[[], float]) -> None:
+        super().watch(call, on_change, clock, interval)
         clock.spawn(self._follow)
 
     def close(self) -> None:
@@ -107,13 +108,13 @@ class RemoteServer(Server):
 
     def _follow(self) -> None:
         while not self.closed.wait(2 * POLL_INTERVAL):
-            self.ask("look")
+            self.ask("poll")
 
     def ask(self, verb: LinkRequest | str) -> HostResponse:
         with self._lock:
             response = latest = self._exchange(verb)
             while latest.has_more:
-                latest = self._exchange("look")
+                latest = self._exchange("poll")
         if response.problems:
             raise ContractError(f"{self.name} on {self._line.agent.host}: {response.problems[0]}")
         return response

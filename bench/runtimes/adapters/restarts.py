@@ -1,6 +1,7 @@
 """Restarts exited servers according to their group's `restart` policy, with Docker's backoff.
 
-A *life* is the time from one start of a server to its exit. A *false start* is a life that fails within `STARTED`.
+A *life* is the time from one start of a server to its exit. A *false start* is a life that fails within
+`MIN_UPTIME_NS`.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -16,7 +17,7 @@ from .server import Server
 FIRST_DELAY: Final = 100 * MILLISECOND
 LONGEST_DELAY: Final = 60 * SECOND
 STABLE: Final = 10 * SECOND
-"""A life of this length resets the backoff to `FIRST_DELAY`."""
+"""A life of this length resets the backoff to its initial delay."""
 STARTED: Final = 3 * SECOND
 """A server that fails sooner has not started."""
 
@@ -28,10 +29,10 @@ class _Life:
     number: int = 0
     began: int = 0
     delay: int = 0
-    """How long the server has waited before this life, or waits after it once `due` is set."""
+    """How long the server has waited before this life, or waits after it once `restart_at` is set."""
     due: int | None = None
     false_starts: int = 0
-    """How many lives in a row have failed within the time `STARTED`."""
+    """The number of consecutive false starts."""
 
 
 class Restarts:
@@ -55,7 +56,9 @@ class Restarts:
         now = self._clock.origin + self._clock.now
         for server, life in self._lives.items():
             if life.number != server.lives:
-                life.number, life.began, life.due = server.lives, now, None
+                life.number = server.lives
+                life.began = now
+                life.due = None
             if not server.up or server.blocked or server.outside or server.joining or server.is_finished:
                 continue
             if life.due is None:
@@ -70,8 +73,8 @@ class Restarts:
     def warnings(self) -> Iterator[str]:
         """A sentence for each server that was restarted."""
         for name, codes in self._codes.items():
-            often = f" ({len(codes):,} exits in total)" if codes[1:] else ""
-            yield f"{name} exited {ending(codes[-1])} and was restarted{often}"
+            total = f" ({len(codes):,} exits in total)" if len(codes) > 1 else ""
+            yield f"{name} exited {ending(codes[-1])} and was restarted{total}"
 
     def _notice_end(self, server: Server, life: _Life, now: int) -> None:
         code = server.exit_code
@@ -81,11 +84,14 @@ class Restarts:
             life.false_starts += 1
         if code is None:
             return
+
         server.end_processes()
         server.doubt()
         if code == 0 and server.group.restart == "on-failure":
             server.is_finished = True
             return
+
         self._codes.setdefault(server.name, []).append(code)
-        life.delay = FIRST_DELAY if now - life.began >= STABLE else min(2 * life.delay or FIRST_DELAY, LONGEST_DELAY)
+        resets_backoff = life.delay == 0 or now - life.began >= STABLE
+        life.delay = FIRST_DELAY if resets_backoff else min(2 * life.delay, LONGEST_DELAY)
         life.due = now + life.delay

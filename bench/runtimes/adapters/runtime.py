@@ -96,6 +96,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             raise UsageError(
                 f"faults: members needs the methods add_member and remove_member, which {system.name} lacks"
             )
+
         clean()
         self._database = database
         self._facts = settings_and_limits(system, test)
@@ -113,17 +114,20 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             with calling("reads_by_quorum", sites[0].name):
                 by_quorum = database.reads_by_quorum(sites[0])
             self._stack = stack.pop_all()
+
         self._clock = clock = backend.clock
-        client_sites = [site for site in sites if self._servers[site.name].group.clients] or sites[0].servers(
-            sites[0].group
-        )
+        client_sites: Sequence[Site] = [site for site in sites if self._servers[site.name].group.clients]
+        if not client_sites:
+            client_sites = sites[0].servers(sites[0].group)
+
         self._sites = {site.name: site for site in client_sites}
         """The servers that accept client requests."""
         self._contacts = dict(zip(backend.clients, cycle(self._sites)))
         """The server assigned to each client."""
         self._clients: Sequence[Client] = ()
         self._recorder = Recorder(clock, ignores_servers=may_contact_any_server(self._database))
-        self._reports, self._trips = RuntimeEventQueue(), RoundTrips(self._names)
+        self._reports = RuntimeEventQueue()
+        self._trips = RoundTrips(self._names)
         self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock)
         self._restarts = Restarts(self._servers.values(), supervisor.start, clock)
         self._timers = timers = Timers(clock)
@@ -158,7 +162,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             timers, self._injector, self._reports, self._recorder, self._trips, by_quorum, backend.mailbox, self._served
         )
         self._beyond_tolerance = test.beyond_tolerance
-        self._healing = self._is_healed = self._has_crashed = False
+        self._is_healed = False
+        """Whether fault injection has ended."""
+        self._healing = False
+        """True from then until the servers are ready again."""
+        self._has_crashed = False
         self._final_checks = FinalChecks(backend, self._servers)
         self._diagnostics = ServerDiagnostics(database, backend, self._servers)
         self._startup = ClusterStartup(
@@ -216,9 +224,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._readers.add(action.thread)
             self._clients[action.thread].reconnect()
 
-    def _follow_points(self, aimer: CrashPointSelector | None, staller: ThreadSuspender | None) -> None:
-        super()._follow_points(aimer, staller)
-        self._served.aimer = aimer
+    def _follow_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
+        super()._follow_points(selector, suspender)
+        self._served.aimer = selector
 
     def _listen(self, count: PacketCount) -> None:
         count.servers = self._servers
@@ -251,34 +259,43 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._count_packets()
             self._reports.append(Healed())
         self._inbox.wait(until)
-        reports = self._reports.take()
-        if not all(isinstance(each, Completed) for each in reports):
+        events = self._reports.take()
+        if not all(isinstance(event, Completed) for event in events):
             self._last_fault = self.now
-        return reports
+        return events
 
     def release(self) -> dict[str, list[StoppedProcess]]:
-        """See `TracedWorld`."""
+        """See `TracedRuntime`."""
         return {name: self._backend.release(name) for name in self._servers}
 
     def record(self) -> RuntimeRecord:
-        problem, checked = self._workspace.problem, self._final_checks.result
-        old = " ".join(name for name, server in self._servers.items() if server.newer)
-        unfinished = old and f"the run ended before the upgrade of {old}: increase --time, or inject fewer faults"
-        others = filter(None, (*self._coverage_warnings, problem, unfinished, checked.warning))
-        notes = (*self._supervisor.members.notes, *self._restarts.warnings(), *self._notes, *others)
+        checked = self._final_checks.result
         logs = {name: server.log for name, server in self._servers.items()}
         record = RuntimeRecord(
             effects=self.effects,
             facts=self._facts,
             objection=self._final_checks.objection,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
-            warnings=(*self._recorder.warnings, *notes),
+            warnings=self._warnings(),
             spans=self._recorder.spans,
             moments=self._injector.points.moments,
             file_operations=self._injector.points.operations,
             servers=self._recorder.record(logs, self._ended or self.now, self._trips.early),
         )
         return self._assertions.added_to(self._backend.completed(record), self._ended or self.now, self._clock.origin)
+
+    def _warnings(self) -> tuple[str, ...]:
+        optional = [*self._coverage_warnings, self._workspace.problem]
+        if outdated := " ".join(name for name, server in self._servers.items() if server.newer):
+            optional.append(f"the run ended before the upgrade of {outdated}: increase --time, or inject fewer faults")
+        optional.append(self._final_checks.result.warning)
+        return (
+            *self._recorder.warnings,
+            *self._supervisor.members.notes,
+            *self._restarts.warnings(),
+            *self._notes,
+            *filter(None, optional),
+        )
 
     def _untested_servers(self) -> tuple[str, ...]:
         """Return coverage warnings for a user's store. Explicit requests and application tests may skip servers."""
@@ -383,10 +400,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _exited(self, name: str, sentence: str, origin: Origin, details: str = "") -> None:
         """Report a crash. A damaged server stays down, so reassign its clients if `_heal` has already run."""
-        excuse = self._injector.exited(name)
-        self._has_crashed |= not excuse
+        ignore_reason = self._injector.exited(name)
+        self._has_crashed |= not ignore_reason
         log = last_log_lines(self._servers[name])
-        self._reports.append(Crashed(name, sentence, excuse, details=details, origin=origin, log=log))
+        self._reports.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
         if self._is_healed and self._injector.is_damaged(name):
             self._move_stranded_clients()
 
@@ -397,7 +414,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _handle_failed_start(self, server: Server, message: str) -> None:
         """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host."""
-        if not (self._healing and (server.unreachable or self._injector.excuse(server.name))):
+        is_expected = self._healing and (server.unreachable or self._injector.excuse(server.name))
+        if not is_expected:
             raise CrashError(message, server.crash_origin(), server.name, last_log_lines(server))
         if self._injector.is_damaged(server.name):
             self._exited(server.name, message, server.crash_origin())

@@ -25,7 +25,8 @@ class ServedRequests:
         self.forget_reads()
 
     def forget_reads(self) -> None:
-        self._unread, self._reads = self._servers, 0
+        self._unread = self._servers
+        self._reads = 0
 
     def completed(self, op: Invocation, *, is_ok: bool) -> None:
         if op.f in READS:

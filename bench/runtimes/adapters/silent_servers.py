@@ -16,7 +16,9 @@ USE_ENDPOINT: Final = "use each server's `{endpoint}` as the whole path of a str
 
 def bypass_warning(sockets: Mapping[str, OtherSockets]) -> str:
     """A warning if a server has connected to another through a Unix socket that the kernel carries; "" if none has."""
-    paths = {server: each.unix_peers[0] for server, each in sockets.items() if each.unix_peers}
+    paths = {
+        server: server_sockets.unix_peers[0] for server, server_sockets in sockets.items() if server_sockets.unix_peers
+    }
     if not paths:
         return ""
     return (
@@ -38,21 +40,13 @@ def silence_warning(
     had traffic since the clients `began`, because a rejected join is traffic too. For a server that is alone in its
     group, such as a configuration master, traffic during startup is enough.
     """
-    last_traffic = dict.fromkeys(machines, -1)
-    failed: dict[str, list[Route]] = {}
-    for server, machine in machines.items():
-        for route, time in contacts.routes(server):
-            if route.machine != machine:
-                continue
-            if time < 0:
-                failed.setdefault(server, []).append(route)
-            elif route.target != server and route.target in machines:
-                for each in (server, route.target):
-                    last_traffic[each] = max(last_traffic[each], time)
-    sizes = Counter(groups.values())
-    silent = [name for name, time in last_traffic.items() if time < (began if sizes[groups[name]] > 1 else 0)]
+    last_traffic, failed = _peer_traffic(contacts, machines)
+    group_sizes = Counter(groups.values())
+    required_since = {name: began if group_sizes[groups[name]] > 1 else 0 for name in machines}
+    silent = [name for name in machines if last_traffic[name] < required_since[name]]
     if len(machines) < 2 or not silent:
         return ""
+
     when = " after startup" if any(last_traffic[name] >= 0 for name in silent) else ""
     attempts = [_attempts(server, routes) for server, routes in failed.items()]
     tried_own_loopback = any(
@@ -62,6 +56,22 @@ def silence_warning(
     if paths := [path for name in silent for path in sockets[name].unix_paths]:
         advice += f"; network faults cannot reach the Unix socket {paths[0]}, so if peers need it, {USE_ENDPOINT}"
     return "; ".join((f"{', '.join(silent)} exchanged nothing with another server{when}", *attempts, advice))
+
+
+def _peer_traffic(contacts: Contacts, machines: Mapping[str, int]) -> tuple[dict[str, int], dict[str, list[Route]]]:
+    """Return each server's last time of traffic with a peer (-1 for never), and its routes that got no response."""
+    last_traffic = dict.fromkeys(machines, -1)
+    failed: dict[str, list[Route]] = {}
+    for server, machine in machines.items():
+        for route, time in contacts.routes(server):
+            if route.machine != machine:
+                continue
+            if time < 0:
+                failed.setdefault(server, []).append(route)
+            elif route.target != server and route.target in machines:
+                for name in (server, route.target):
+                    last_traffic[name] = max(last_traffic[name], time)
+    return last_traffic, failed
 
 
 def _attempts(server: str, routes: list[Route]) -> str:

@@ -88,7 +88,8 @@ class VirtualTime(Backend):
         self._log = (setting.logs or workspace.path) / "adapter.log"
 
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
-        directory, caller = self.workspace.path / site.name, partial(self.caller, site.name)
+        directory = self.workspace.path / site.name
+        caller = partial(self.caller, site.name)
         directory.mkdir()
         assertions = traced_files(site.name, self._simulation, self.setting.test.rules, deliver)
         server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, assertions)
@@ -97,6 +98,7 @@ class VirtualTime(Backend):
         server.disk.leaves_zeros &= tolerance.zeros
         if tolerance.reorder:
             server.disk.naming = Naming.FILE
+
         self._machines[site.name] = server.machine
         for port in site.localhost_ports.get(site.name, ()):
             self.network.route_localhost(port, site.name)
@@ -126,7 +128,8 @@ class VirtualTime(Backend):
         self._machines |= dict.fromkeys(self.clients, process.machine)
         launcher = Processes(process, adapter, by_name)
         # The time that Python takes to load modules depends on where it finds them, and must not shift the run.
-        self.clock.sleep(-simulation.now % SECOND / SECOND)
+        until_next_second = -simulation.now % SECOND
+        self.clock.sleep(until_next_second / SECOND)
         return launcher
 
     @property
@@ -139,25 +142,26 @@ class VirtualTime(Backend):
         if self._capture is not None:
             self._capture.begin()
 
-        def fire(moment: TriggerEvent, type_: str, node: Named) -> None:
-            if injector.fire_at_disk(moment, type_, node):
+        def fire(event: TriggerEvent, type_: str, node: Named) -> None:
+            if injector.fire_at_disk(event, type_, node):
                 self.mailbox.ring()  # The main loop is in a wait whose end was computed without the fault.
 
-        self._simulation.fire, self._simulation.at_point = fire, injector.at_point
+        self._simulation.fire = fire
+        self._simulation.at_point = injector.at_point
 
     def listen(self, count: PacketCount, complete: Callable[[], None]) -> None:
         origin = self._simulation.now - self.clock.now
 
-        def tell(observe: Callable[[str, str, int], bool], src: str, dst: str, sent: int) -> None:
+        def on_packet(observe: Callable[[str, str, int], bool], src: str, dst: str, sent: int) -> None:
             if observe(src, dst, sent - origin):
                 complete()
                 self._simulation.timers.call(0, self.mailbox.ring)
 
         for src, dst in permutations(self.addresses, 2):
-            self.network.listen(src, dst, partial(tell, count.hear, src, dst))
+            self.network.listen(src, dst, partial(on_packet, count.hear, src, dst))
         if count.needs_sends:
             for src, dst in permutations(self._addresses, 2):
-                self.network.listen_to_sends(src, dst, partial(tell, count.hear_send, src, dst))
+                self.network.listen_to_sends(src, dst, partial(on_packet, count.hear_send, src, dst))
 
     def await_network(self) -> None:
         self.network.backs_off = False
@@ -178,9 +182,8 @@ class VirtualTime(Backend):
             if host := self.network.name_server and self.network.name_server.unknown.get(name):
                 servers_by_limit[f"tried to resolve {host}, which is not a service in this run"].append(name)
             if endpoint := self.network.outside.get(name):
-                servers_by_limit[
-                    f"tried to connect to {endpoint}, but no address outside the run can be reached"
-                ].append(name)
+                limit = f"tried to connect to {endpoint}, but no address outside the run can be reached"
+                servers_by_limit[limit].append(name)
         return [*self._simulation.remarks, *with_subjects(servers_by_limit)]
 
     def partners(self, op: Invocation) -> list[str]:
@@ -205,7 +208,7 @@ class VirtualTime(Backend):
             forced=simulation.forced,
             transfers=_since(origin, relay.transfers),
             undelivered=_since(origin, relay.undelivered),
-            file_calls=[replace(each, time=each.time - origin) for log in self._file_calls for each in log.calls],
+            file_calls=[replace(call, time=call.time - origin) for log in self._file_calls for call in log.calls],
             calls=partial(simulation.calls, origin),
             files_read=simulation.files_read,
             server_files=simulation.server_files,
@@ -234,14 +237,18 @@ class VirtualTime(Backend):
 
         Container names such as `shop-api-2` depend on the project's folder, so only the name server knows them.
         """
-        aliases, own_names, containers = [], [], []
+        aliases = []
+        own_names = []
+        containers = []
         for name, group in self.database.groups.items():
-            servers = [server for server, its in self.setting.deployment.groups.items() if its == name]
-            for number, address in enumerate(map(self.addresses.__getitem__, servers), 1):
+            servers = [server for server, group_name in self.setting.deployment.groups.items() if group_name == name]
+            for number, server in enumerate(servers, 1):
+                address = self.addresses[server]
                 hosts = name, *group.hosts
-                containers += [(f"{self.setting.system.name}-{each}-{number}", address) for each in hosts]
-                aliases += [(each, address) for each in dict.fromkeys(hosts) if each != group.hostname]
-                own_names += [(group.hostname, address)] if group.hostname else []
+                containers += [(f"{self.setting.system.name}-{host}-{number}", address) for host in hosts]
+                aliases += [(host, address) for host in dict.fromkeys(hosts) if host != group.hostname]
+                if group.hostname:
+                    own_names.append((group.hostname, address))
         self._simulation.tracer.name_hosts(self._addresses, self.clients, aliases, own_names)
         if not self._simulation.is_former:
             known = (("localhost", "127.0.0.1"), *self._addresses.items(), *aliases, *own_names, *containers)
@@ -257,4 +264,4 @@ class VirtualTime(Backend):
 
 
 def _since(origin: int, transfers: Iterable[Transfer]) -> list[Transfer]:
-    return [replace(each, sent=each.sent - origin, arrived=each.arrived - origin) for each in transfers]
+    return [replace(transfer, sent=transfer.sent - origin, arrived=transfer.arrived - origin) for transfer in transfers]

@@ -13,7 +13,8 @@ from .localhost_ports import localhost_ports
 
 
 def sites_of(setting: RuntimeConfig, database: Database, backend: Backend, binaries: Mapping[str, str]) -> list[Site]:
-    test, names = setting.test, tuple(setting.deployment.servers)
+    test = setting.test
+    names = tuple(setting.deployment.servers)
     defaults = {name: values[0] for name, values in setting.system.options.items()}
     has_large_values = large_values.OPTION not in defaults and (large_values.OPTION, "large") in test.options
     return [

@@ -78,6 +78,7 @@ class ClusterStartup:
                     replace(server.site, timeout=JOIN_TIMEOUT_SECONDS),
                     "added to the cluster",
                 )
+
         setup_site = self._servers[setup_server].site
         self._retry(adapter_calls.set_up, replace(setup_site, timeout=SETUP_TIMEOUT_SECONDS), "set up")
         if self._restarts or defines(self._database, "checks"):
@@ -134,7 +135,8 @@ class ClusterStartup:
 
         A worker without a port is ready at once. If it cannot start, its unfinished work must not count as a bug.
         """
-        earlier, deadline = self._restarts.false_starts(), self._clock.now + STARTED
+        earlier = self._restarts.false_starts()
+        deadline = self._clock.now + STARTED
         while (failing := self._restarts.false_starts()) or self._clock.now < deadline:
             for server in self._servers.values():
                 if failing.get(server, 0) >= earlier.get(server, 0) + MAX_FALSE_STARTS:
@@ -163,7 +165,8 @@ class ClusterStartup:
     def _retry(self, step: Callable[[Database, Site], str], site: Site, goal: str) -> None:
         """Call a startup step until it returns no reason to wait. `goal` completes "n1 could not be ..."."""
         limit = seconds_of("starts_within", self._database.starts_within)
-        deadline, reasons = self._clock.now + limit * SECOND, []
+        deadline = self._clock.now + limit * SECOND
+        reasons = []
         try:
             with closing(self._backend.caller(site.name)) as call:
                 while reason := call(step, site):

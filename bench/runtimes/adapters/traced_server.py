@@ -68,6 +68,7 @@ class TracedServer(Server):
         """Is set if the log is kept."""
         self.counts_udp_ports = True
         self._has_zeros = False
+        """Whether the last power failure left zeros at the end of a file."""
         self._grace_ends = 0
         self._directory = directory
         self._simulation = simulation
@@ -130,7 +131,7 @@ class TracedServer(Server):
         """Return its endpoints. `localhost_ports` are reachable at its address even if bound to loopback."""
         routed = self.site.localhost_ports.get(self.name, ())
         endpoints = self.machine.listens_at()
-        return [f"{self.site.address}:{port_of(each)}" if port_of(each) in routed else each for each in endpoints]
+        return [f"{self.site.address}:{port_of(bound)}" if port_of(bound) in routed else bound for bound in endpoints]
 
     def udp_ports(self) -> list[str]:
         return [*self._other_sockets().udp_ports] if self.counts_udp_ports else []
@@ -167,7 +168,8 @@ class TracedServer(Server):
 
     def _shut_down(self) -> None:
         """Act like `docker stop`: resume the server, send its stop signal, and kill it after the grace period."""
-        life, grace = self.lives, length_of("grace", self.group.grace)
+        life = self.lives
+        grace = length_of("grace", self.group.grace)
 
         def end() -> None:
             if self.lives == life:
@@ -176,7 +178,8 @@ class TracedServer(Server):
         if self.blocked:
             self.resume()
         self.up = self.ready = False
-        self.role, self._grace_ends = "", self._simulation.now + grace
+        self.role = ""
+        self._grace_ends = self._simulation.now + grace
         self.machine.terminate(self.group.stop_signal)
         self._simulation.timers.call(grace, end)
 
@@ -187,10 +190,10 @@ class TracedServer(Server):
             except OSError as error:
                 raise ContractError(f"{function.__name__} for {self.name}: {error}") from error
 
-    def _ran(self, done: Slice, lasts: int) -> None:
-        if done.code and self._has_zeros and not self.ready:
+    def _ran(self, time_slice: Slice, duration: int) -> None:
+        if time_slice.code and self._has_zeros and not self.ready:
             self._simulation.advice[AFTER_ZEROS].add(self.name)
-        if done.has_written:
-            self._assertions.look(lasts)
+        if time_slice.has_written:
+            self._assertions.look(duration)
             if self.log_times is not None:
-                self.log_times.look(self._simulation.now + lasts)
+                self.log_times.look(self._simulation.now + duration)

@@ -21,27 +21,26 @@ from .undo_log import UndoableCommand, UndoLog
 LONG: Final = 120
 
 
-def restore(ledger: UndoLog, say: Callable[[str], None]) -> bool:
-    """Undo a run's faults and remove its data, reporting to `say`. Return whether the cluster is fully restored."""
+def restore(undo_log: UndoLog, say: Callable[[str], None]) -> bool:
+    """Undo a run's faults and remove its data. Return whether the cluster is fully restored."""
     try:
-        run = ledger.run()
-        if ledger.is_held("guardian"):
+        run = undo_log.run()
+        if undo_log.is_held("guardian"):
             say(f"{run.cluster.source}: waiting for the run's cleanup process, which is restoring the cluster")
-        with ledger.locked("guardian"):
-            steps = ledger.steps()
-            result = Guardian(ledger, _secrets(run.cluster)).restore()
+        with undo_log.locked("guardian"):
+            steps = undo_log.steps()
+            result = Guardian(undo_log, _secrets(run.cluster)).restore()
     except (OSError, UsageError, msgspec.DecodeError) as error:
-        left = ledger.directory.exists()
-        say(
-            f"{ledger.directory}: {error}"
-            if left
-            else "the cleanup process has undone the faults and removed the run's data"
-        )
-        return not left
-    done = [_undone(step) for step in steps if step not in ledger.steps()]
-    changes = [f"the cluster has changed: {each.text}" for each in result.differences if not each.is_fault]
+        if undo_log.directory.exists():
+            say(f"{undo_log.directory}: {error}")
+            return False
+        say("the cleanup process has undone the faults and removed the run's data")
+        return True
+
+    done = [_undone(step) for step in steps if step not in undo_log.steps()]
+    changes = [f"the cluster has changed: {change.text}" for change in result.differences if not change.is_fault]
     if not result.problems:
-        ledger.remove()
+        undo_log.remove()
         client = client_of(run.cluster)
         verb = "removed" if client.removes else "the client cannot remove"
         done.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
@@ -60,13 +59,17 @@ def _secrets(cluster: RunningCluster) -> dict[str, str]:
     """Recover passwords from the cluster file if it still matches, or else from the containers or the environment."""
     login = {}
     with suppress(UsageError):
-        if "://" not in cluster.source and (now := cluster_of(cluster.source)).servers <= cluster.servers:
-            return now.secrets
+        if "://" not in cluster.source:
+            current = cluster_of(cluster.source)
+            if current.servers <= cluster.servers:
+                return current.secrets
+
     with suppress(UsageError):
         if cluster.containers and any(member.ports for member in cluster.containers.servers.values()):
             engine = Engine(cluster.containers.engine)
             servers = engine.inspect(member.name for member in cluster.containers.servers.values())
             login = login_of(engine, servers, cluster.client)
+
     with suppress(UsageError):
         settings = settings_of(client_of(cluster), login | cluster.settings, Path(cluster.directory))
         return {name: value for name, value in settings.items() if is_secret(name)}

@@ -24,10 +24,10 @@ GONE: Final = Result(("the cleanup process, which also runs the fault commands, 
 class GuardianLine:
     """A thread-safe connection to the guardian, which runs in a new session to avoid signals from the terminal."""
 
-    def __init__(self, ledger: UndoLog, secrets: Mapping[str, str]) -> None:
+    def __init__(self, undo_log: UndoLog, secrets: Mapping[str, str]) -> None:
         self.gone = False
         self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", cleanup_process.__name__, ledger.name],
+            [sys.executable, "-P", "-m", cleanup_process.__name__, undo_log.name],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
@@ -42,7 +42,7 @@ class GuardianLine:
         self._reader.start()
 
     def ask(self, verb: Verb, steps: Sequence[UndoableCommand] = ()) -> Future[Result]:
-        """Call a method of the guardian. The result is `GONE` if the guardian exits before it responds."""
+        """Call a method of the guardian. The result is `GUARDIAN_EXITED` if it exits before it responds."""
         future: Future[Result] = Future()
         with self._lock:
             if self.gone:

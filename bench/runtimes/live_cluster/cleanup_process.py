@@ -5,7 +5,7 @@
 It reads JSON Lines from Splitbrain: first the passwords, then requests. End of input means that Splitbrain has exited.
 `splitbrain clean` uses the same class if the guardian was killed too.
 
-A *step* is a command with its undo command. The *ledger* (`UndoLog`) stores the steps that still have to be undone.
+A *step* is a command with its undo command. The `UndoLog` stores the steps that still have to be undone.
 """
 
 import os
@@ -61,9 +61,9 @@ class Request(msgspec.Struct, frozen=True):
 class Guardian:
     """Runs and undoes steps: concurrently across nodes, and sequentially for each node."""
 
-    def __init__(self, ledger: UndoLog, secrets: Mapping[str, str]) -> None:
-        self._ledger = ledger
-        self._run = run = ledger.run()
+    def __init__(self, undo_log: UndoLog, secrets: Mapping[str, str]) -> None:
+        self._ledger = undo_log
+        self._run = run = undo_log.run()
         self._cluster = msgspec.structs.replace(run.cluster, settings={**run.cluster.settings, **secrets})
         self._missing = [name for name in run.secrets if name not in secrets]
         variables = {**os.environ, **run.environment}
@@ -79,20 +79,23 @@ class Guardian:
         return self._ended < inf
 
     def begin(self, steps: Sequence[UndoableCommand]) -> Result:
-        """Record each step in the ledger if it has an undo command, then run it."""
+        """Record each step in the undo log if it has an undo command, then run it."""
         return self._each(self._begin, steps)
 
     def undo(self, steps: Sequence[UndoableCommand]) -> Result:
-        """Undo the steps that are in the ledger, including failed ones, which may still have taken effect."""
+        """Undo the steps that are in the undo log, including failed ones, which may still have taken effect."""
         if steps and (problem := self._inspector.other_engine()):
             return Result((self._cluster.masked(problem),))
+
         # Docker gives a container that starts the first free address, so two that start at once may swap theirs.
-        in_turn = sorted((step for step in steps if step.silences and self._address(step)), key=self._address)
-        batches = [[step for step in steps[::-1] if step not in in_turn], *([step] for step in in_turn)]
-        return _joined([self._each(self._undo, batch) for batch in batches])
+        sequential = sorted((step for step in steps if step.silences and self._address(step)), key=self._address)
+        concurrent = [step for step in reversed(steps) if step not in sequential]
+        results = [self._each(self._undo, concurrent)]
+        results += [self._each(self._undo, [step]) for step in sequential]
+        return _joined(results)
 
     def settle(self, steps: Sequence[UndoableCommand]) -> Result:
-        """Remove these steps from the ledger, because their nodes respond again.
+        """Remove these steps from the undo log, because their nodes respond again.
 
         If a step's undo failed, its container must be running too: the command may have hit one that clients cannot
         see.
@@ -109,12 +112,12 @@ class Guardian:
     def restore(self, _: Sequence[UndoableCommand] = ()) -> Result:
         """Undo all faults, remove the run's data, and compare the containers with their initial state.
 
-        The ledger is kept after a problem, for a retry, and after a difference, until it has been reported.
+        The undo log is kept after a problem, for a retry, and after a difference, until it has been reported.
         """
         self._ended = time.monotonic()
-        disturbed = any(turn.locked() for turn in self._turns.values()) or bool(self._ledger.steps())
-        for turn in self._turns.values():
-            with turn:  # wait for the commands that are running
+        disturbed = any(lock.locked() for lock in self._turns.values()) or bool(self._ledger.steps())
+        for lock in self._turns.values():
+            with lock:  # wait for the commands that are running
                 pass
         if not self._ledger.directory.exists():
             return Result()
@@ -122,11 +125,16 @@ class Guardian:
             return Result(("a fault command is still running and cannot be undone until it finishes",))
         if problem := self._inspector.other_engine():
             return Result((self._cluster.masked(problem),))
+
         failures = self.undo(self._ledger.steps()).problems
         if self._missing:
             self.settle(list(self._undone))
             variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing)
             return Result((*failures, f"the run's data cannot be removed without the password: set {variables}"))
+        return self._clean_up_and_verify(failures, disturbed)
+
+    def _clean_up_and_verify(self, failures: Sequence[str], disturbed: bool) -> Result:
+        """`failures` are the problems of the undo commands. They count only if a step remains in the undo log."""
         problems: list[str] = []
         differences: tuple[Difference, ...] = ()
         try:
@@ -135,7 +143,7 @@ class Guardian:
             differences = self._inspector.differences(self._run.before, self._patience)
         except UsageError as error:
             problems.append(str(error))
-        problems += [each.text for each in differences if each.is_fault]
+        problems += [difference.text for difference in differences if difference.is_fault]
         if left := ", ".join(step.name for step in self._ledger.steps()):
             problems = [f"not undone: {left}", *failures, *problems]
         elif not problems and not differences:
@@ -158,19 +166,21 @@ class Guardian:
             return int(ip_address(state.addresses[0])) if state and state.addresses else 0
         return 0
 
-    def _each(self, act: Callable[[UndoableCommand], Result], steps: Sequence[UndoableCommand]) -> Result:
-        def at(node: str) -> list[Result]:
+    def _each(self, run_step: Callable[[UndoableCommand], Result], steps: Sequence[UndoableCommand]) -> Result:
+        def run_steps_of(node: str) -> Result:
             with self._turns[node]:
-                return [act(step) for step in steps if step.node == node]
+                return _joined([run_step(step) for step in steps if step.node == node])
 
+        nodes = dict.fromkeys(step.node for step in steps)
         with ThreadPoolExecutor(len(self._turns)) as pool:
-            results = [each for some in pool.map(at, dict.fromkeys(step.node for step in steps)) for each in some]
-        return _joined(results)
+            return _joined(list(pool.map(run_steps_of, nodes)))
 
     def _begin(self, step: UndoableCommand) -> Result:
         def too_long(seconds: float) -> bool:
             # A probed command (no node) has no limit. Without an undo it is never stopped: it may repair its fault.
-            return bool((step.node and seconds > COMMAND) or (step.undo and time.monotonic() > self._ended + GRACE))
+            if step.node and seconds > COMMAND:
+                return True
+            return bool(step.undo) and time.monotonic() > self._ended + GRACE
 
         if self.ended:
             return Result()
@@ -202,8 +212,13 @@ class Guardian:
         environment = pinned(self._environment, self._run.contexts, self._ledger.directory)
         failure, output = execute(words, step.directory, environment, too_long, lock)
         output = self._cluster.masked(output)
-        message = " ".join(output[-400:].split())
-        return Result((f"{shown(command)} {failure}{message and f': {message}'}",) if failure else (), output)
+        if not failure:
+            return Result((), output)
+
+        problem = f"{shown(command)} {failure}"
+        if last_output := " ".join(output[-400:].split()):
+            problem += f": {last_output}"
+        return Result((problem,), output)
 
     def _remove_data(self, cluster: RunningCluster, disturbed: bool) -> tuple[str, ...]:
         """Remove the run's data, and return any problems. An unrecovered server is one: it may apply a write later."""
@@ -211,26 +226,28 @@ class Guardian:
         sites = sites_of(cluster, self._run.prefix, ANSWER, {}, self._ledger.keys())
 
         def wait_for(site: Site) -> str:
-            def look() -> None:
+            def require_recovered() -> None:
                 with closing(client.watch(site)) as statuses:
                     status = next(statuses)
                 self.settle([step for step in self._ledger.steps() if step.silences and step.node == site.name])
                 if status.trouble:
                     raise ConnectionError(f"it {status.trouble}")
 
-            error = self._retried(look)
+            error = self._retried(require_recovered)
             return error and f"{site.name} has not recovered: {error}"
 
         with ThreadPoolExecutor(len(sites)) as pool:
             recovery_problems = list(pool.map(wait_for, sites))
-        time.sleep(SETTLE * disturbed)
+        if disturbed:
+            time.sleep(SETTLE)
         recovered = [site for site, problem in zip(sites, recovery_problems, strict=True) if not problem]
-        turns = cycle(recovered)
-        error = self._retried(lambda: client.remove(next(turns))) if recovered else "no server has recovered"
+        round_robin = cycle(recovered)
+        error = self._retried(lambda: client.remove(next(round_robin))) if recovered else "no server has recovered"
         data = client.data.format(prefix=self._run.prefix)
-        return tuple(
-            filter(None, (*recovery_problems, error and f"the run's data ({data}) could not be removed: {error}"))
-        )
+        problems = [problem for problem in recovery_problems if problem]
+        if error:
+            problems.append(f"the run's data ({data}) could not be removed: {error}")
+        return tuple(problems)
 
     def _retried(self, act: Callable[[], None]) -> str:
         """Retry `act` until it succeeds or the time limit expires. Return the last error, or "" on success."""
@@ -254,7 +271,8 @@ def main() -> None:
     """Serve the bench until it is gone."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda number, frame: None)  # not SIG_IGN, which commands would inherit
-    responses, write_lock = os.fdopen(os.dup(1), "wb"), threading.Lock()
+    responses = os.fdopen(os.dup(1), "wb")
+    write_lock = threading.Lock()
     os.dup2(2, 1)  # the user's client may print
 
     def serve(request: Request) -> None:
@@ -266,9 +284,9 @@ def main() -> None:
             responses.write(msgspec.json.encode((request.number, result)) + b"\n")
             responses.flush()
 
-    ledger = UndoLog(sys.argv[1])
-    with ledger.locked("guardian"):
-        guardian = Guardian(ledger, msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, str]))
+    undo_log = UndoLog(sys.argv[1])
+    with undo_log.locked("guardian"):
+        guardian = Guardian(undo_log, msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, str]))
         with ThreadPoolExecutor(64) as pool:
             restoring = False
             with suppress(msgspec.DecodeError):  # the bench was killed in the middle of a line

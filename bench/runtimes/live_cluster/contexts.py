@@ -28,7 +28,8 @@ def current(environment: Mapping[str, str]) -> Contexts:
 
 def pinned(environment: Mapping[str, str], contexts: Contexts, directory: Path) -> dict[str, str]:
     """Return the environment, with overrides for the contexts that have changed. May write into `directory`."""
-    now, variables = current(environment), dict(environment)
+    now = current(environment)
+    variables = dict(environment)
     if contexts.docker not in ("", now.docker):
         variables["DOCKER_CONTEXT"] = contexts.docker
     if contexts.kubectl not in ("", now.kubectl) and directory.exists():

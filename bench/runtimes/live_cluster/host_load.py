@@ -11,17 +11,17 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from .observers import SILENCE, SILENT, SLOW, UNANSWERED, Symptom
 
 STALL: Final = 500 * MILLISECOND
-"""A longer gap between two calls of `look` means that Splitbrain itself was stalled."""
+"""A longer gap between two samples means that Splitbrain itself was stalled."""
 WAITING: Final = 0.5
 """The machine is busy if tasks wait for a processor, a disk or memory for more than this share of the time."""
 AFTERMATH: Final = 3 * SECOND
-"""A busy moment may cause symptoms for this long, such as an election."""
+"""A load spike may cause symptoms for this long, such as an election."""
 LASTING: Final = 4 * SECOND
 """Load cannot explain a symptom that lasts this long while Splitbrain itself keeps running."""
 
 
 class Strain:
-    """The times at which the machine was `busy`, and at which the bench `stalled`. Call `look` many times a second."""
+    """Records when the machine was `busy`, and when Splitbrain `stalled`. Call `sample` many times a second."""
 
     def __init__(self, now: Callable[[], int]) -> None:
         self.busy: list[int] = []
@@ -33,34 +33,45 @@ class Strain:
             self.busy.append(self._looked)
 
     def look(self) -> None:
-        before, self._looked = self._looked, self._now()
-        if self._looked - before > STALL:
-            self.stalled.append(self._looked)
-        if (length := self._looked - self._measured) > STALL:
-            waited = _waited()
-            most = max((new - old for new, old in zip(waited, self._waited, strict=False)), default=None)
-            crowded = os.getloadavg()[0] > (os.cpu_count() or 1) if most is None else most > WAITING * length
-            self.busy += [self._looked] * crowded
-            self._measured, self._waited = self._looked, waited
+        now = self._now()
+        if now - self._looked > STALL:
+            self.stalled.append(now)
+        self._looked = now
+
+        elapsed = now - self._measured
+        if elapsed <= STALL:
+            return
+        pressure = _waited()
+        increases = [new - old for new, old in zip(pressure, self._waited, strict=False)]
+        is_busy = max(increases) > WAITING * elapsed if increases else os.getloadavg()[0] > (os.cpu_count() or 1)
+        if is_busy:
+            self.busy.append(now)
+        self._measured = now
+        self._waited = pressure
 
 
 def beyond_doubt(symptoms: Sequence[Symptom], strain: Strain) -> bool:
     """Whether any of the symptoms, oldest first, cannot be explained by a busy machine.
 
-    That is a broken connection, a symptom while the machine was calm, or one that has lasted.
+    That is a broken connection, a symptom while the machine was calm, or one that has persisted without a gap.
     """
-    began: dict[str, Symptom] = {}
-    last: dict[str, int] = {}
-    for each in symptoms:
-        if each.text == SILENT and each.seen - each.onset < SILENCE // 2:  # it was refused, and did not time out
+    latest_spikes = (*strain.busy[-1:], *strain.stalled[-1:])
+    present_since: dict[str, int] = {}
+    last_seen: dict[str, int] = {}
+    for symptom in symptoms:
+        failed_before_timeout = symptom.text == SILENT and symptom.seen - symptom.onset < SILENCE // 2
+        was_calm = all(time <= symptom.onset - AFTERMATH for time in latest_spikes)
+        if failed_before_timeout or was_calm:
             return True
-        if not any(time > each.onset - AFTERMATH for time in (*strain.busy[-1:], *strain.stalled[-1:])):
-            return True
-        if each.seen - last.get(str(each), -LASTING) > SILENCE + STALL:
-            began[str(each)] = each
-        start, last[str(each)] = began.setdefault(str(each), each).onset, each.seen
-        is_steady = not any(start < time < each.seen + STALL for time in strain.stalled)
-        if each.text not in (SLOW, UNANSWERED) and each.seen - start >= LASTING and is_steady:
+
+        key = str(symptom)
+        if key not in last_seen or symptom.seen - last_seen[key] > SILENCE + STALL:
+            present_since[key] = symptom.onset
+        last_seen[key] = symptom.seen
+
+        has_persisted = symptom.seen - present_since[key] >= LASTING
+        was_stalled = any(present_since[key] < time < symptom.seen + STALL for time in strain.stalled)
+        if symptom.text not in (SLOW, UNANSWERED) and has_persisted and not was_stalled:
             return True
     return False
 

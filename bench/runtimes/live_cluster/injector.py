@@ -1,4 +1,15 @@
-"""Injects faults into a running cluster by commands. A fault counts only from when its symptom is seen."""
+"""Injects faults into a running cluster by commands, such as `docker pause db1`.
+
+A command may succeed without affecting the tested cluster, so a fault counts only if it has a *symptom* (observers.py),
+such as "db1 did not respond". Each fault takes these steps:
+
+1. Choose the targets, and let the guardian (cleanup_process.py) run the commands.
+2. Wait for symptoms, and report the fault's start. A command that never has any makes the run inconclusive.
+3. Wait until the fault is due to end, and undo it.
+4. For random faults, wait until the cluster has recovered. Then trigger the faults that follow this one.
+
+A *probe* (`splitbrain probe`) runs a single command of the user instead, whose targets are unknown.
+"""
 
 import threading
 from collections.abc import Callable, Sequence
@@ -46,7 +57,7 @@ class _ClosedError(Exception):
 
 @dataclass(frozen=True)
 class Surroundings:
-    """The parts of the runtime that the injector uses. `tell` passes events and errors to the runner's thread.
+    """The parts of the runtime that the injector uses. `on_event` passes events and errors to the runner's thread.
 
     `steps` returns a fault's commands, and may raise UsageError. `locate` refreshes the servers' addresses.
     """
@@ -71,9 +82,13 @@ class CommandInjector:
         self.notes: list[str] = []
         self.output: str | None = ""
         self._test = test
-        self._cluster, self._guardian = surroundings.cluster, surroundings.guardian
-        self._observers, self._now, self._tell = surroundings.observers, surroundings.now, surroundings.tell
-        self._steps, self._locate = surroundings.steps, surroundings.locate
+        self._cluster = surroundings.cluster
+        self._guardian = surroundings.guardian
+        self._observers = surroundings.observers
+        self._now = surroundings.now
+        self._tell = surroundings.tell
+        self._steps = surroundings.steps
+        self._locate = surroundings.locate
         self._groups = dict.fromkeys(self._cluster.nodes, "server")
         self._model = model.among(self._groups)
         self._armed: list[Fault] = []
@@ -109,16 +124,18 @@ class CommandInjector:
         """The verdict and its reason if the run cannot pass regardless of its history."""
         if self._failures:
             return "unknown", self._failures[0]
-        return next((("inert", sentence) for sentence, had in self._effective.items() if not had), None)
+        return next((("inert", message) for message, had_effect in self._effective.items() if not had_effect), None)
 
     @property
     def restarts(self) -> list[str]:
-        """A sentence for each node that came back before its fault was undone."""
-        return [
-            f"{what} automatically ({len(lengths)} time{'s' * (len(lengths) > 1)}), so it was down for at most "
-            f"{max(lengths) / SECOND:.1f} s{RESTART * ('systemctl' in self._cluster.commands.get('kill', ''))}"
-            for what, lengths in self._restarts.items()
-        ]
+        """A warning for each node that came back before its fault was undone."""
+        advice = RESTART if "systemctl" in self._cluster.commands.get("kill", "") else ""
+        warnings = []
+        for recovery, durations in self._restarts.items():
+            times = f"{len(durations)} times" if len(durations) > 1 else "1 time"
+            longest = max(durations) / SECOND
+            warnings.append(f"{recovery} automatically ({times}), so it was down for at most {longest:.1f} s{advice}")
+        return warnings
 
     def inject(self, fault: Fault) -> None:
         """Begin a fault now, or when the fault that it follows has started or stopped."""
@@ -158,7 +175,9 @@ class CommandInjector:
         self._threads.append(thread)
 
     def _run(self, fault: Fault, trigger: Trigger | None) -> None:
-        if self._wait(lambda: self._is_over(fault), trigger.wait if trigger else 0) or self._missed:
+        delay = trigger.wait if trigger else 0
+        was_cancelled = self._wait(lambda: self._is_over(fault), delay)
+        if was_cancelled or self._missed:
             return
         if self._test.probe is not None:
             self._probe(fault, self._test.probe)
@@ -178,7 +197,8 @@ class CommandInjector:
             unit = resolve(fault, state, self._model, random, beyond_tolerance=self._test.beyond_tolerance)
             if remark := self._cluster.remarks.get(VERBS[unit.fault.family]):
                 unit = msgspec.structs.replace(unit, downgraded="; ".join(filter(None, (unit.downgraded, remark))))
-            self._active[fault.unit], self._hit[fault.unit] = unit, unit.chosen
+            self._active[fault.unit] = unit
+            self._hit[fault.unit] = unit.chosen
             return unit
 
     def _inject(self, unit: Unit) -> None:
@@ -187,29 +207,39 @@ class CommandInjector:
         except UsageError as error:
             steps = []
             self._fail([str(error)])
-        fault, since, is_first = unit.fault, self._now(), not self._effective
+        since = self._now()
+        is_first = not self._effective
         self._fail(self._guardian.ask("begin", steps).result().problems)
-        shortest = self._now() + COMMANDS_LONG * (self._now() - since)
-        seen = self._see(unit, steps, since) if steps and not self._failures else []
-        effect = self._announce(unit, seen, since)
-        if seen:
-            self._hold(unit, effect, seen[-1].seen, shortest)
-        if seen and not unit.nodes:
-            _describe(effect, self._observers.symptoms(since))
-        unseen = [step for step in steps if step.silences and step.node not in effect.targets]
+        earliest_end = self._now() + COMMANDS_LONG * (self._now() - since)
+
+        symptoms = self._see(unit, steps, since) if steps and not self._failures else []
+        effect = self._announce(unit, symptoms, since)
+        if symptoms:
+            self._hold(unit, effect, symptoms[-1].seen, earliest_end)
+            if not unit.nodes:
+                _describe(effect, self._observers.symptoms(since))
+
+        ineffective_steps = [step for step in steps if step.silences and step.node not in effect.targets]
         # A handwritten schedule may begin with a harmless partition, but a random one begins by isolating the leader.
-        is_blind = unseen or (steps and not seen and fault.family == "partition" and not self._test.schedule)
-        if is_first and is_blind and not self._failures and not self._healing:
+        is_random_partition = unit.fault.family == "partition" and not self._test.schedule
+        has_missed = ineffective_steps or (is_random_partition and steps and not symptoms)
+        if is_first and has_missed and not self._failures and not self._healing:
             self._missed = True
             self.notes.append("no more faults were injected, because the first had no client-visible effect")
-        self._undo(steps, doubtful=unseen)
+
+        self._undo(steps, doubtful=ineffective_steps)
         self._stop(effect)
-        for step in unseen:
+        for step in ineffective_steps:
             self._spawn(partial(self._undo_if_late, step))
-        if self._missed and not self._test.schedule:
+        self._continue_after(unit.fault, since)
+
+    def _continue_after(self, fault: Fault, since: int) -> None:
+        """Trigger the next faults. A random schedule ends if its first fault missed or the cluster does not recover."""
+        is_random = not self._test.schedule
+        if is_random and self._missed:
             self._tell(FaultsOver())
-        elif not self._failures and not self._test.schedule and (troubles := self._recover(since)):
-            self.notes.append(f"no more faults were injected, because after fault {fault.unit} {troubles}")
+        elif is_random and not self._failures and (problems := self._recover(since)):
+            self.notes.append(f"no more faults were injected, because after fault {fault.unit} {problems}")
             self._tell(FaultsOver())
         else:
             self._pass("stop", fault.unit)
@@ -219,68 +249,73 @@ class CommandInjector:
 
         def symptoms() -> list[Symptom]:
             found = self._observers.symptoms(since)
-            return [each for each in found if not unit.nodes or (each.text == SILENT and each.server in unit.nodes)]
+            if not unit.nodes:
+                return found
+            return [symptom for symptom in found if symptom.text == SILENT and symptom.server in unit.nodes]
 
         if unit.nodes:
-            self._wait(lambda: {each.server for each in symptoms()} == {*unit.nodes}, SEEN_WITHIN)
+            self._wait(lambda: {symptom.server for symptom in symptoms()} == {*unit.nodes}, SEEN_WITHIN)
             for step in steps:
-                silent = any(each.server == step.node for each in symptoms())
+                silent = any(symptom.server == step.node for symptom in symptoms())
                 self._judge(f"{shown(step.command)} had no effect: {step.node} kept responding", silent)
         else:
             self._wait(
                 lambda: bool(symptoms()) or self._healing, max(SEEN_WITHIN, unit.fault.linger or unit.fault.lasts)
             )
             command = self._cluster.commands.get(VERBS[unit.fault.family])
-            what = f"`{self._cluster.masked(command)}`" if command else f"the fault {unit.fault.family}"
-            self._judge(f"{what} had no effect: no server or client showed a change", bool(symptoms()))
+            subject = f"`{self._cluster.masked(command)}`" if command else f"the fault {unit.fault.family}"
+            self._judge(f"{subject} had no effect: no server or client showed a change", bool(symptoms()))
         return symptoms()
 
-    def _announce(self, unit: Unit, seen: Sequence[Symptom], since: int) -> Effect:
+    def _announce(self, unit: Unit, symptoms: Sequence[Symptom], since: int) -> Effect:
         """Report that the fault has begun. The history names only those targets at which it was seen."""
-        nodes = tuple(node for node in unit.nodes if any(each.server == node for each in seen))
-        real = msgspec.structs.replace(unit, nodes=nodes, grudge=unit.grudge if seen else ())
-        effect = self.effects[unit.fault.unit] = begin(real if seen else unit, since)
-        if seen:
-            effect.started = max(since, self._observers.onset(seen))
-            _describe(effect, seen)
+        nodes = tuple(node for node in unit.nodes if any(symptom.server == node for symptom in symptoms))
+        observed_unit = msgspec.structs.replace(unit, nodes=nodes, grudge=unit.grudge if symptoms else ())
+        effect = self.effects[unit.fault.unit] = begin(observed_unit if symptoms else unit, since)
+        if symptoms:
+            effect.started = max(since, self._observers.onset(symptoms))
+            _describe(effect, symptoms)
         else:
-            effect.count, effect.targets = 0, ()
-        self._tell(Injected(real, effect.started))
+            effect.count = 0
+            effect.targets = ()
+        self._tell(Injected(observed_unit, effect.started))
         self._pass("start", unit.fault.unit)
         return effect
 
-    def _hold(self, unit: Unit, effect: Effect, seen: int, shortest: int) -> None:
+    def _hold(self, unit: Unit, effect: Effect, seen_at: int, earliest_end: int) -> None:
         """Wait until the fault is due to end, or all its nodes have recovered without an undo."""
+        fault = unit.fault
 
-        def back() -> list[str]:
-            return [node for node in effect.targets if unit.nodes and self._observers.answers(node, seen)]
+        def recovered_nodes() -> list[str]:
+            return [node for node in effect.targets if unit.nodes and self._observers.answers(node, seen_at)]
 
-        def is_over() -> bool:
-            return self._healing or (self._is_over(unit.fault) and self._now() >= shortest)
+        def has_new_leader() -> bool:
+            roles = self._observers.roles()
+            return any(role in PRIMARY_ROLES and name not in unit.chosen for name, role in roles.items())
 
-        def replaced() -> bool:
-            return any(
-                role in PRIMARY_ROLES and name not in unit.chosen for name, role in self._observers.roles().items()
-            )
+        def should_end() -> bool:
+            is_due = self._healing or (self._is_over(fault) and self._now() >= earliest_end)
+            return is_due or 0 < len(recovered_nodes()) == len(effect.targets)
 
-        def ends() -> bool:
-            return is_over() or 0 < len(back()) == len(effect.targets)
+        if unit.deposes:
+            self._wait(lambda: should_end() or has_new_leader())
+            if has_new_leader():
+                self._tell(FailedOver(fault.unit))
+        self._wait(should_end)
+        if fault.outage and self._test.open_ended:
+            self._overtime += max(0, self._now() - seen_at - fault.linger)
 
-        if unit.deposes and self._wait(lambda: ends() or replaced()) and replaced():
-            self._tell(FailedOver(unit.fault.unit))
-        self._wait(ends)
-        if unit.fault.outage and self._test.open_ended:
-            self._overtime += max(0, self._now() - seen - unit.fault.linger)
-        without_start = unit.fault.family == "kill" and not self._cluster.commands["start"]
-        if without_start:
-            self._wait(lambda: len(back()) == len(effect.targets), self._cluster.recovery_time)
-        verb = "restarted" if unit.fault.family == "kill" else "resumed"
-        if returned := back():
+        needs_automatic_restart = fault.family == "kill" and not self._cluster.commands["start"]
+        if needs_automatic_restart:
+            self._wait(lambda: len(recovered_nodes()) == len(effect.targets), self._cluster.recovery_time)
+
+        if recovered := recovered_nodes():
+            verb = "restarted" if fault.family == "kill" else "resumed"
             effect.seen += f", then {verb} by itself"
-            for node in returned:
-                lengths = self._restarts.setdefault(f"after a {unit.fault.family}, {node} {verb}", [])
-                lengths.append(self._now() - (effect.started or seen))
-            effect.stopped = self._now() if len(returned) == len(effect.targets) else None
+            for node in recovered:
+                durations = self._restarts.setdefault(f"after a {fault.family}, {node} {verb}", [])
+                durations.append(self._now() - (effect.started or seen_at))
+            effect.stopped = self._now() if len(recovered) == len(effect.targets) else None
 
     def _undo_if_late(self, step: UndoableCommand) -> None:
         """A command that seemed to have no effect may have it after its undo. Then the undo must run again."""
@@ -304,17 +339,18 @@ class CommandInjector:
         problems = self._guardian.ask("undo", steps).result().problems
         if silenced := [step for step in steps if step.silences]:
             self._locate()
-        undone = self._now()
+        undone_at = self._now()
 
-        def away() -> list[UndoableCommand]:
-            return [step for step in silenced if not self._observers.answers(step.node, undone)]
+        def still_silent() -> list[UndoableCommand]:
+            return [step for step in silenced if not self._observers.answers(step.node, undone_at)]
 
-        started = not problems and any(step.undo for step in steps)
-        self._wait(lambda: not away(), self._cluster.recovery_time if started else SEEN_WITHIN)
-        missing = away()
+        ran_undo = not problems and any(step.undo for step in steps)
+        self._wait(lambda: not still_silent(), self._cluster.recovery_time if ran_undo else SEEN_WITHIN)
+        missing = still_silent()
         self._guardian.ask("settle", [step for step in silenced if step not in (*missing, *doubtful)]).result()
         if missing and not problems:
-            step, limit = missing[0], self._cluster.recovery_time / SECOND
+            step = missing[0]
+            limit = self._cluster.recovery_time / SECOND
             problems = (f"{step.node} did not respond within {limit:g} s after {shown(step.undo or step.command)}",)
         if problems and (missing or not silenced):
             self._fail(problems)
@@ -322,52 +358,67 @@ class CommandInjector:
                 self._tell(HostLost(node, "its fault could not be undone"))
 
     def _probe(self, fault: Fault, probe: Probe) -> None:
-        step, since, strain = probe_step(probe), self._now(), Strain(self._now)
-        unit = self._active[fault.unit] = Unit(fault=fault, operation="command", input=shown(step.command))
+        """Run the user's command, watch for symptoms during and after it, and undo it."""
+        step = probe_step(probe)
+        command_text = shown(step.command)
+        since = self._now()
+        load = Strain(self._now)
+        unit = self._active[fault.unit] = Unit(fault=fault, operation="command", input=command_text)
         self.output = None
         command = self._guardian.ask("begin", [step])
 
-        def symptoms() -> list[Symptom]:
+        def clear_symptoms() -> list[Symptom]:
             """Return the symptoms, unless load explains them: a busy machine also causes delays and elections."""
             found = self._observers.symptoms(since)
-            return found if fault.unit in self.effects or beyond_doubt(found, strain) else []
+            return found if fault.unit in self.effects or beyond_doubt(found, load) else []
 
         def watch(until: Callable[[], bool], limit: float) -> None:
-            def look() -> bool:
-                strain.look()
-                if fault.unit not in self.effects and (seen := symptoms()):
-                    self._announce(unit, seen, since)
+            def poll() -> bool:
+                load.look()
+                if fault.unit not in self.effects and (found := clear_symptoms()):
+                    self._announce(unit, found, since)
                 return until() or self._healing
 
-            self._wait(look, limit)
+            self._wait(poll, limit)
 
         watch(command.done, inf)
         if command.done():
             self.output = command.result().output
-        self._fail(
-            command.result().problems if command.done() else [f"{shown(step.command)} did not finish within --time"]
-        )
+            self._fail(command.result().problems)
+        else:
+            self._fail([f"{command_text} did not finish within --time"])
+
         watch(lambda: False, probe.after)
         if command.done():
             self._undo([step])
-        seen = symptoms()
-        if doubtful := {} if seen else dict.fromkeys(map(str, self._observers.symptoms(since))):
-            self.notes.append(f"this machine was busy, so brief symptoms were ignored: {', '.join([*doubtful][:3])}")
-        if seen and (troubles := self._recover(since)):
-            self.notes.append(f"the effect of {shown(step.command)} may still be active: {troubles}")
-        effect = self.effects.get(fault.unit) or self._announce(unit, seen, since)
-        if seen := seen and self._observers.symptoms(since):
-            _describe(effect, seen)
-            effect.targets, effect.stopped = tuple(sorted({each.server for each in seen})), seen[-1].seen
+        self._finish_probe(probe, unit, clear_symptoms(), since)
+
+    def _finish_probe(self, probe: Probe, unit: Unit, symptoms: Sequence[Symptom], since: int) -> None:
+        """Wait for the cluster to recover, record the probe's effect, and end fault injection."""
+        command_text = shown(probe.command)
+        ignored = [] if symptoms else _distinct_texts(self._observers.symptoms(since))
+        if ignored:
+            self.notes.append(f"this machine was busy, so brief symptoms were ignored: {', '.join(ignored[:3])}")
+        if symptoms and (problems := self._recover(since)):
+            self.notes.append(f"the effect of {command_text} may still be active: {problems}")
+
+        effect = self.effects.get(unit.fault.unit) or self._announce(unit, symptoms, since)
+        all_symptoms = self._observers.symptoms(since) if symptoms else []  # The recovery may have added some.
+        if all_symptoms:
+            _describe(effect, all_symptoms)
+            effect.targets = tuple(sorted({symptom.server for symptom in all_symptoms}))
+            effect.stopped = all_symptoms[-1].seen
+
         period = f"while it ran and for {probe.after / SECOND:g} s after it (--after)"
-        change = "a clear change" if doubtful else "a change"
-        self._judge(f"{shown(step.command)} had no effect: no server or client showed {change} {period}", bool(seen))
+        change = "a clear change" if ignored else "a change"
+        self._judge(f"{command_text} had no effect: no server or client showed {change} {period}", bool(all_symptoms))
         self._stop(effect)
         self._tell(FaultsOver())
 
     def _recover(self, since: int) -> str:
         """Wait for the symptoms that began after `since` to end. Return "", or a description of them on timeout."""
-        limit, earliest = self._cluster.recovery_time, self._now() + CALM
+        limit = self._cluster.recovery_time
+        earliest = self._now() + CALM
         self._wait(lambda: self._now() > earliest and not self._observers.troubles(since), limit + CALM)
         troubles = ", ".join(self._observers.troubles(since)) if self._now() >= earliest + limit else ""
         return troubles and f"the cluster did not recover within {limit / SECOND:g} s ({troubles})"
@@ -378,20 +429,21 @@ class CommandInjector:
             del self._active[effect.unit]
         self._tell(Undone(effect.unit, effect.stopped))
 
-    def _pass(self, moment: TriggerEvent, unit: int) -> None:
-        """Begin the faults that have waited for this moment."""
+    def _pass(self, event: TriggerEvent, unit: int) -> None:
+        """Begin the faults that wait for this fault to start or stop."""
         with self._lock:
-            self._passed.add((moment, unit))
+            self._passed.add((event, unit))
             armed, self._armed = self._armed, []
             for fault in armed:
                 self.inject(fault)
 
-    def _judge(self, sentence: str, effective: bool) -> None:
-        self._effective[sentence] = effective or self._effective.get(sentence, False)
+    def _judge(self, no_effect_message: str, effective: bool) -> None:
+        self._effective[no_effect_message] = effective or self._effective.get(no_effect_message, False)
 
     def _fail(self, problems: Sequence[str]) -> None:
         if problems and not self._closed.is_set():
-            (self.notes if self._failures else self._failures).append(problems[0])
+            messages = self.notes if self._failures else self._failures  # Only the first failure explains the verdict.
+            messages.append(problems[0])
             self._healing = True
             self._tell(FaultsOver())
 
@@ -409,8 +461,13 @@ class CommandInjector:
         return True
 
 
-def _describe(effect: Effect, seen: Sequence[Symptom]) -> None:
+def _describe(effect: Effect, symptoms: Sequence[Symptom]) -> None:
     """Name the first few symptoms in the effect."""
-    texts = list(dict.fromkeys(map(str, seen)))
-    effect.count = len({each.server for each in seen})
-    effect.seen = ", ".join(texts[:3]) + (f", and {len(texts) - 3} more" if texts[3:] else "")
+    texts = _distinct_texts(symptoms)
+    more = f", and {len(texts) - 3} more" if len(texts) > 3 else ""
+    effect.count = len({symptom.server for symptom in symptoms})
+    effect.seen = ", ".join(texts[:3]) + more
+
+
+def _distinct_texts(symptoms: Sequence[Symptom]) -> list[str]:
+    return list(dict.fromkeys(map(str, symptoms)))

@@ -58,7 +58,7 @@ class _Server:
     current: int = 0
     """The time of the poll before that change. Until then, the server certainly received writes."""
     owed: int | None = None
-    """The time of the first acknowledgment of a write that began after `moved`."""
+    """The time of the first acknowledgment of a write that began after `advanced_at`."""
     failures: int = 0
     latencies: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW))
     usual_latency: float | None = None
@@ -104,50 +104,60 @@ class Observers:
     def symptoms(self, since: int) -> list[Symptom]:
         """Return the symptoms since that time, oldest first, omitting any that were already present just before."""
         recent = self._since(since - CALM)
-        old = {str(each) for each in recent if each.seen < since}
-        return [each for each in recent if each.seen >= since and str(each) not in old]
+        old = {str(symptom) for symptom in recent if symptom.seen < since}
+        return [symptom for symptom in recent if symptom.seen >= since and str(symptom) not in old]
 
     def was_silent(self, since: int) -> bool:
         """Return whether any poll has failed since that time."""
-        return any(each.text == SILENT for each in self._since(since))
+        return any(symptom.text == SILENT for symptom in self._since(since))
 
     def onset(self, symptoms: Sequence[Symptom]) -> int:
         """When the trouble began. A server that shows a symptom may have received no write for a while before."""
-        servers = [
-            self._servers[each.server] for each in symptoms if each.text != SILENT and each.server in self._servers
-        ]
-        return min([each.onset for each in symptoms] + [each.current for each in servers])
+        times = [symptom.onset for symptom in symptoms]
+        responding = [symptom.server for symptom in symptoms if symptom.text != SILENT]
+        times += [self._servers[name].current for name in responding if name in self._servers]
+        return min(times)
 
     def troubles(self, since: int) -> list[str]:
         """Describe ongoing problems: recent symptoms that began after `since`, silent servers, multiple leaders."""
-        now, leaders = self._now(), [name for name, role in self.roles().items() if role == LEADER]
-        problems = [str(each) for each in self.symptoms(since) if now - each.seen < CALM]
+        now = self._now()
+        leaders = [name for name, role in self.roles().items() if role == LEADER]
+        problems = [str(symptom) for symptom in self.symptoms(since) if now - symptom.seen < CALM]
         problems += [f"{name} {SILENT}" for name, server in self._servers.items() if server.status is None]
-        problems += [f"{' and '.join(leaders)} were leaders at the same time"] if len(leaders) > 1 else []
+        if len(leaders) > 1:
+            problems.append(f"{' and '.join(leaders)} were leaders at the same time")
         return list(dict.fromkeys(problems))
 
     def completed(self, name: str, op: Invocation, outcome: Outcome) -> None:
         """Record the completion of an operation that was sent to this server or proxy."""
         with self._lock:
             now = self._now()
-            if outcome == "ok" and op.f in WRITES:
-                for each in self._servers.values():
-                    if each.owed is None and op.time > each.moved:
-                        each.owed = now
             if outcome == "info":
                 self._note(name, UNANSWERED, op.time)
-            else:
-                server = self._servers.get(name) or self._proxies[name]
-                server.failures = server.failures + 1 if outcome == "fail" else 0
+                return
+
+            server = self._servers.get(name) or self._proxies[name]
+            if outcome == "fail":
+                server.failures += 1
                 if server.failures >= WINDOW:
                     self._note(name, "refused operations", op.time)
-                if outcome == "ok":
-                    server.slow_since = (server.slow_since or now) if _is_slow(server, now - op.time) else None
-                    if server.slow_since and now - server.slow_since >= LASTING:
-                        self._note(name, SLOW, server.slow_since)
+                return
+
+            server.failures = 0
+            if op.f in WRITES:
+                for replica in self._servers.values():
+                    if replica.owed is None and op.time > replica.moved:
+                        replica.owed = now
+
+            if not _is_slow(server, now - op.time):
+                server.slow_since = None
+                return
+            server.slow_since = server.slow_since or now
+            if now - server.slow_since >= LASTING:
+                self._note(name, SLOW, server.slow_since)
 
     def looked(self, name: str, status: Status | None, asked: int) -> None:
-        """Record the result of a poll that began at the time `asked`. `status` is None if the poll failed."""
+        """Record the result of a poll that began at `polled_at`. `status` is None if the poll failed."""
         with self._lock:
             server = self._servers[name]
             before, server.status = server.status, status
@@ -161,19 +171,22 @@ class Observers:
             elif before and before.role and status.role not in ("", before.role):
                 self._note(name, f"became {status.role}", asked)
             if before is None or status.position is None or status.position != before.position:
-                server.current, server.moved, server.owed = previous, self._now(), None
+                server.current = previous
+                server.moved = self._now()
+                server.owed = None
             elif server.owed is not None and asked - server.owed > SILENCE:
                 self._note(name, "fell behind", server.moved)
 
     def _since(self, time: int) -> list[Symptom]:
-        return list(takewhile(lambda each: each.seen >= time, reversed(self._symptoms)))[::-1]
+        return list(takewhile(lambda symptom: symptom.seen >= time, reversed(self._symptoms)))[::-1]
 
     def _note(self, name: str, text: str, onset: int) -> None:
         self._symptoms.append(Symptom(name, text, onset, self._now()))
 
     def _watch(self, client: ClusterClient, name: str) -> None:
         while not self._closed.is_set():
-            polled_at, site = self._now(), self._sites[name]
+            polled_at = self._now()
+            site = self._sites[name]
             try:
                 with closing(client.watch(site)) as statuses:
                     for status in statuses:

@@ -36,33 +36,8 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
         return []
     supported = [family for family, verb in VERBS.items() if _has(cluster, verb) and verb not in cluster.refusals]
     if is_unchosen(test):
-        omitted = left_out(test, cluster)
-        supported = [family for family in supported if family not in ("packets.delay", *omitted)]
-        if not supported and omitted:
-            raise UsageError(f"{test.system}: no fault can be injected: {next(iter(omitted.values()))}")
-        if not supported:
-            raise UsageError(
-                f"{test.system} has no fault commands: use a cluster file with a recipe, `splitbrain probe` with your "
-                "own command, or --faults none"
-            )
-        return supported
-    requested = {str(fault.family) for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
-    if unknown := sorted(requested - VERBS.keys()):
-        raise UsageError(f"faults: a running cluster does not support {unknown[0]!r}: choose from {', '.join(VERBS)}")
-    for family, verb in VERBS.items():
-        if family in requested and verb in cluster.refusals:
-            raise UsageError(f"faults: {family} is refused: {cluster.refusals[verb]}")
-        if family in requested and family not in supported and verb not in UNDO:
-            raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
-        if family in requested and family not in supported:
-            raise UsageError(
-                f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md"
-            )
-    if "kill" in requested and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
-        raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE})")
-    for fault in test.schedule:
-        _require_possible(fault, cluster)
-    return [family for family in supported if family in requested]
+        return _default_families(test, cluster, supported)
+    return _requested_families(test, cluster, supported)
 
 
 def left_out(test: Test, cluster: RunningCluster) -> dict[Family, str]:
@@ -94,31 +69,73 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
     """
     if test.probe is not None:
         return (Fault(unit=0, family="admin", at=test.probe.before, lasts=test.time),)
-    families, random = families_of(test, cluster), stream(test.seed, "nemesis", "plan")
+    families = families_of(test, cluster)
+    random = stream(test.seed, "nemesis", "plan")
+    if not families:
+        return ()
+
+    fault_count = len(families) + test.time // SECOND // 2
     faults = []
-    for unit in range(len(families) + test.time // SECOND // 2 if families else 0):
-        family, first = families[unit % len(families)], unit < len(families)
-        later = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
-        varied = not first and len(cluster.nodes) > 2 and _cuts_links(cluster)
-        shape = weighted(PARTITIONS, random) if varied else "isolate"
+    for unit in range(fault_count):
+        family = families[unit % len(families)]
+        is_first = unit < len(families)
+        after_previous = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
+        varies_shape = not is_first and len(cluster.nodes) > 2 and _cuts_links(cluster)
+        shape = weighted(PARTITIONS, random) if varies_shape else "isolate"
         lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
         delay = int(random.uniform(*DELAY)) if family == "packets.delay" else 0
-        outage = first and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
+        if family != "partition":
+            shape = "servers" if delay else ""
+        outage = is_first and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
         faults.append(
             Fault(
                 unit=unit,
                 family=family,
-                at=later if unit else min(FIRST, test.time // 4),
+                at=after_previous if unit else min(FIRST, test.time // 4),
                 lasts=max(lasts, bound(model)) if outage else lasts,
                 outage=outage,
                 linger=lasts if outage else 0,
-                on="primaries" if first else weighted(AIMS, random),
-                shape=shape if family == "partition" else "servers" if delay else "",
+                on="primaries" if is_first else weighted(AIMS, random),
+                shape=shape,
                 delay=delay,
                 jitter=delay // 10,
             )
         )
     return tuple(faults)
+
+
+def _default_families(test: Test, cluster: RunningCluster, supported: list[Family]) -> list[Family]:
+    omitted = left_out(test, cluster)
+    families = [family for family in supported if family not in ("packets.delay", *omitted)]
+    if families:
+        return families
+    if omitted:
+        raise UsageError(f"{test.system}: no fault can be injected: {next(iter(omitted.values()))}")
+    raise UsageError(
+        f"{test.system} has no fault commands: use a cluster file with a recipe, `splitbrain probe` with your "
+        "own command, or --faults none"
+    )
+
+
+def _requested_families(test: Test, cluster: RunningCluster, supported: list[Family]) -> list[Family]:
+    requested = {str(fault.family) for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
+    if unknown := sorted(requested - VERBS.keys()):
+        raise UsageError(f"faults: a running cluster does not support {unknown[0]!r}: choose from {', '.join(VERBS)}")
+
+    for family, verb in VERBS.items():
+        if family not in requested or family in supported:
+            continue
+        if verb in cluster.refusals:
+            raise UsageError(f"faults: {family} is refused: {cluster.refusals[verb]}")
+        if verb not in UNDO:
+            raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
+        raise UsageError(f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md")
+
+    if "kill" in requested and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
+        raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE})")
+    for fault in test.schedule:
+        _require_possible(fault, cluster)
+    return [family for family in supported if family in requested]
 
 
 def _has(cluster: RunningCluster, verb: str) -> bool:

@@ -38,33 +38,27 @@ class Survey:
 
 def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str]) -> Survey:
     """Query all servers. Raises UsageError that lists `problems` and the servers' problems, if there are any."""
-    leftovers, cluster = _leftovers(cluster), _without_unused_password(cluster, client, prefix)
+    leftovers = _leftovers(cluster)
+    cluster = _without_unused_password(cluster, client, prefix)
     statuses = _statuses(cluster, client, prefix, problems, leftovers)
-    # Containers advertise addresses in their own network, which may belong to unrelated hosts from here.
-    sites = (
-        () if _is_found(cluster) and not client.needs_announced(statuses) else sites_of(cluster, prefix, PATIENCE, {})
-    )
-    found = _at_once(lambda site: _announced(client, site), sites)
-    others = sorted({address for some in found for address in some} - {*cluster.nodes.values()}, key=str)
-    errors = dict(zip(others, _at_once(_unreachable, others), strict=True))
     warnings = [*cluster.notes, *leftovers]
     warnings += [f"at the start, {name} {status.trouble}" for name, status in statuses.items() if status.trouble]
-    if unreachable := ", ".join(f"{address} ({error})" for address, error in errors.items() if error):
+
+    # Containers advertise addresses in their own network, which may belong to unrelated hosts from here.
+    skips_advertised = _is_found(cluster) and not client.needs_announced(statuses)
+    errors = {} if skips_advertised else _try_advertised_addresses(cluster, client, prefix)
+    unreachable = ", ".join(f"{address} ({error})" for address, error in errors.items() if error)
+    if unreachable:
         warnings.append(f"the cluster advertises addresses that cannot be reached from here: {unreachable}")
+
     if client.needs_announced(statuses):
         nodes = {str(address): address for address, error in errors.items() if not error}
         cluster = msgspec.structs.replace(cluster, nodes=cluster.nodes | nodes)
         statuses = _statuses(cluster, client, prefix, (), leftovers)
         if unreachable and all(status.role != LEADER for status in statuses.values()):
             raise UsageError(f"{warnings[-1]}: list these servers as nodes, with reachable addresses")
-    leaders = [name for name, status in statuses.items() if status.role == LEADER]
-    if len(leaders) > 1:
-        advice = (
-            "name one cluster's servers in x-splitbrain: {services: [...]}"
-            if _is_found(cluster)
-            else "list the nodes of one cluster only"
-        )
-        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: {advice}")
+
+    _reject_multiple_leaders(cluster, statuses)
     return Survey(cluster, statuses, tuple(warnings))
 
 
@@ -73,7 +67,8 @@ def kill_risk(cluster: RunningCluster, client: ClusterClient) -> Risk | None:
 
     def ask(site: Site) -> Risk | None:
         with suppress(OSError, Refused, Unknown):  # the user may lack the permission to ask
-            return (risk := client.kill_risk(site)) and Risk(f"{site.name} {risk.reason}", risk.is_certain)
+            if risk := client.kill_risk(site):
+                return Risk(f"{site.name} {risk.reason}", risk.is_certain)
         return None
 
     return worst((cluster.kill_risk, *_at_once(ask, sites_of(cluster, "splitbrain", PATIENCE, {}))))
@@ -91,10 +86,28 @@ def explained(cluster: RunningCluster, error: Exception) -> str:
     return reason
 
 
+def _try_advertised_addresses(cluster: RunningCluster, client: ClusterClient, prefix: str) -> dict[Address, str]:
+    """Connect to each unlisted address that a server advertises. Return its error, or "" if it is reachable."""
+    sites = sites_of(cluster, prefix, PATIENCE, {})
+    per_server = _at_once(lambda site: _announced(client, site), sites)
+    advertised = {address for addresses in per_server for address in addresses}
+    unlisted = sorted(advertised.difference(cluster.nodes.values()), key=str)
+    return dict(zip(unlisted, _at_once(_unreachable, unlisted), strict=True))
+
+
+def _reject_multiple_leaders(cluster: RunningCluster, statuses: dict[str, Status]) -> None:
+    leaders = [name for name, status in statuses.items() if status.role == LEADER]
+    if len(leaders) > 1:
+        advice = "list the nodes of one cluster only"
+        if _is_found(cluster):
+            advice = "name one cluster's servers in x-splitbrain: {services: [...]}"
+        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: {advice}")
+
+
 def _statuses(
     cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str], hints: Sequence[str]
 ) -> dict[str, Status]:
-    def look(site: Site) -> Status | str:
+    def status_or_error(site: Site) -> Status | str:
         end = time.monotonic() + PATIENCE
         while True:
             try:
@@ -107,7 +120,8 @@ def _statuses(
                     return explained(cluster, error)
             time.sleep(0.5)
 
-    found = dict(zip(cluster.nodes, _at_once(look, sites_of(cluster, prefix, PATIENCE, {})), strict=True))
+    sites = sites_of(cluster, prefix, PATIENCE, {})
+    found = dict(zip(cluster.nodes, _at_once(status_or_error, sites), strict=True))
     by_reason: dict[str, list[str]] = {}
     for name, status in found.items():
         if isinstance(status, str):
@@ -121,7 +135,7 @@ def _statuses(
 
 def _is_found(cluster: RunningCluster) -> bool:
     """Return whether the servers were discovered through the container engine, instead of listed in a file."""
-    return cluster.containers is not None and any(each.ports for each in cluster.containers.servers.values())
+    return cluster.containers is not None and any(member.ports for member in cluster.containers.servers.values())
 
 
 def _without_unused_password(cluster: RunningCluster, client: ClusterClient, prefix: str) -> RunningCluster:
@@ -156,10 +170,10 @@ def _unreachable(address: Address) -> str:
 
 
 def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
-    for ledger in abandoned():
+    for undo_log in abandoned():
         with suppress(OSError, msgspec.DecodeError):
-            if ledger.run().cluster.servers & cluster.servers:
-                left = "faults" if ledger.steps() else "data"
+            if undo_log.run().cluster.servers & cluster.servers:
+                left = "faults" if undo_log.steps() else "data"
                 return (f"an earlier run left {left} in this cluster: run `splitbrain clean`",)
     return ()
 

@@ -79,7 +79,10 @@ class RunningWorld(BaseRuntime[CommandInjector]):
 
     def __init__(self, test: Test, system: System, logs: Path | None, say: Callable[[str], None]) -> None:
         assert system.cluster is not None
-        self._test, self._system, self._cluster, self._logs = test, system, system.cluster, logs
+        self._test = test
+        self._system = system
+        self._cluster = system.cluster
+        self._logs = logs
         self._client = client_of(self._cluster)
         self._ledger = UndoLog(f"splitbrain_{secrets.token_hex(6)}")
         self._prefix = self._cluster.settings.get("prefix", "") + self._ledger.name
@@ -89,7 +92,8 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         self._options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
         self._clock = MonotonicClock(time.monotonic_ns())
         self._recorder = Recorder(self._clock)
-        self._locating, self._closed = threading.Lock(), threading.Event()
+        self._locating = threading.Lock()
+        self._closed = threading.Event()
         self._open: dict[int, tuple[int, Invocation]] = {}
         self._keys: set[str] = set()
         self._healing = self._removed = self._has_faults = False
@@ -102,27 +106,34 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             self._look_around()
             self._inbox: Mailbox[RuntimeEvent | BaseException] = stack.enter_context(closing(Mailbox()))
             self._launcher = stack.enter_context(closing(launcher_of(Adapter(self._client, self._client.database))))
+
+            # Prepare the cleanup before anything in the cluster changes.
             built_in = [family for family in self._families if is_built_in(family, self._cluster)]
             before = Inspector(self._cluster).snapshot(may_use_helpers=bool(built_in))
-            if "pause" in self._families and (checked := [n for n in self._cluster.nodes if before.health(n)]):
-                self._say(f"note: a pause marks {', '.join(checked)} as unhealthy until the next health check")
+            with_health_check = ", ".join(node for node in self._cluster.nodes if before.health(node))
+            if "pause" in self._families and with_health_check:
+                self._say(f"note: a pause marks {with_health_check} as unhealthy until the next health check")
             stack.enter_context(self._ledger.created(self._survey.cluster, self._prefix, before))
             self._guardian = GuardianLine(self._ledger, self._survey.cluster.secrets)
             stack.callback(self._guardian.close)
             if self._guardian.ask("settle").result() is GONE:
                 self._ledger.remove()
                 raise WorldError("the cleanup process, which undoes faults, could not be started")
+
+            # Create the run's data, and test that link faults work.
             first = next(site for site in self._sites if site.name in self._client.contacts(self._survey.statuses))
             self._set_up(replace(first, timeout=PATIENCE))
             if built_in:
                 self._links = Links(self._cluster, self._ledger.name, self._guardian)
                 self._links.require(built_in)
+
+            # Start the run.
             self._clock.origin = time.monotonic_ns()
             self._observers.start(self._client, self._sites)
-            self._clients: Sequence[Client] = [*map(self._new_client, range(self._test.clients))]
+            self._clients: Sequence[Client] = [self._new_client(number) for number in range(self._test.clients)]
             if self._cluster.containers:
                 threading.Thread(target=self._follow, daemon=True).start()
-            parts = Surroundings(
+            context = Surroundings(
                 self._cluster,
                 self._guardian,
                 self._observers,
@@ -131,7 +142,7 @@ class RunningWorld(BaseRuntime[CommandInjector]):
                 self._steps,
                 self._locate,
             )
-            self._injector = CommandInjector(self._test, self._system.fault_model, parts)
+            self._injector = CommandInjector(self._test, self._system.fault_model, context)
             self._stack = stack.pop_all()
         return self
 
@@ -166,7 +177,8 @@ class RunningWorld(BaseRuntime[CommandInjector]):
                     self._ledger.add_key(str(op.key))
                 self._open[op.operation] = thread, op
             case Discard(thread):
-                for operation in [number for number, (its, _) in self._open.items() if its == thread]:
+                abandoned = [number for number, (owner, _) in self._open.items() if owner == thread]
+                for operation in abandoned:
                     self._observe(operation, "info")
             case Heal():
                 self._healing = True
@@ -182,42 +194,48 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             return [Healed()]
         if self._injector.in_force and self.now - self._reconnected > RECONNECT:
             self._reconnect(first=len(self._clients) // 2)
-        report = self._inbox.get(LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND))
-        if report is None:
+
+        timeout = LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND)
+        event = self._inbox.get(timeout)
+        if event is None:
             return []
-        if isinstance(report, BaseException):
-            report.args = (self._cluster.masked(str(report)),)
-            raise report
-        if isinstance(report, HostLost):  # its clients would wait for it until the end of each phase
-            self._contacts = [name for name in self._contacts if name != report.server] or self._contacts
-        if isinstance(report, Undone | HostLost):
+        if isinstance(event, BaseException):
+            event.args = (self._cluster.masked(str(event)),)
+            raise event
+        if isinstance(event, HostLost):  # its clients would wait for it until the end of each phase
+            self._contacts = [name for name in self._contacts if name != event.server] or self._contacts
+        if isinstance(event, Undone | HostLost):
             self._reconnect(first=0)
-        if isinstance(report, Completed):
-            self._observe(report.operation, report.outcome)
-            report = msgspec.structs.replace(report, error=report.error and self._cluster.masked(report.error))
-        return [report]
+        if isinstance(event, Completed):
+            self._observe(event.operation, event.outcome)
+            event = msgspec.structs.replace(event, error=event.error and self._cluster.masked(event.error))
+        return [event]
 
     def record(self) -> RuntimeRecord:
-        against_kills = left_out(self._test, self._cluster).get("kill")
+        no_kill_reason = left_out(self._test, self._cluster).get("kill")
         return RuntimeRecord(
             effects=tuple(msgspec.structs.replace(effect) for effect in self.effects),
             facts=self._facts(),
             warnings=self._warnings(),
             objection=self._objection(),
-            caveats=(Caveat("no-kill", f"no kill was tested: {against_kills}"),) if against_kills else (),
+            caveats=(Caveat("no-kill", f"no kill was tested: {no_kill_reason}"),) if no_kill_reason else (),
             spans=self._recorder.spans,
             servers=self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended),
         )
 
     def _objection(self) -> tuple[Grade, str] | None:
-        objection = self._injector.objection or self._uncompared
+        verdict_and_reason = self._injector.objection or self._uncompared
         if not self._has_faults:
-            return objection
-        return "unknown", f"{objection[1]}; {UNRESTORED}" if objection else UNRESTORED
+            return verdict_and_reason
+        if verdict_and_reason is None:
+            return "unknown", UNRESTORED
+        _, reason = verdict_and_reason
+        return "unknown", f"{reason}; {UNRESTORED}"
 
     def _facts(self) -> tuple[tuple[str, str], ...]:
         facts = [("data", f"{self._data}, {'removed' if self._removed else 'may still be there'}")]
-        facts += [("containers", "; ".join(self._summary))] if self._summary else []
+        if self._summary:
+            facts.append(("containers", "; ".join(self._summary)))
         if variables := " and ".join(f"SPLITBRAIN_{name.upper()}" for name in secrets_of(self._test.system)):
             facts.append(("password", f"not stored; set {variables} to run the test again"))
         return (*facts, *settings_and_limits(self._system, self._test))
@@ -253,6 +271,7 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             risk = kill_risk(self._survey.cluster, self._client)
             self._cluster = msgspec.structs.replace(self._cluster, kill_risk=risk)
             self._families = families_of(self._test, self._cluster)
+
         self._proxies = proxies_of(self._survey.cluster, self._client, self._locator)
         self._contacts = list(self._proxies or self._client.contacts(self._survey.statuses))
         self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
@@ -263,12 +282,16 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         for family, verb in VERBS.items():
             if family in self._families and verb in cluster.remarks:
                 self._notes.append(f"each {family} is {cluster.remarks[verb]}")
+
         for family, why in left_out(self._test, self._cluster).items():
             self._notes.append(f"{family} faults are disabled: {why}")
         if "kill" in self._families and self._cluster.kill_risk and not self._test.disposable:
             self._notes.append(f"a kill may not be safe: {self._cluster.kill_risk.reason}")
-        for line in (*(f"note: {line}" for line in self._summary), *(f"warning: {line}" for line in self._notes)):
-            self._say(line)
+
+        for line in self._summary:
+            self._say(f"note: {line}")
+        for line in self._notes:
+            self._say(f"warning: {line}")
 
     def _move(self, addresses: Mapping[str, Address]) -> None:
         """Reach the servers and proxies at these addresses from now on."""
@@ -279,8 +302,10 @@ class RunningWorld(BaseRuntime[CommandInjector]):
 
         known = {**self._survey.cluster.nodes, **addresses}
         if known != self._addresses:
-            self._addresses, self._sites = known, sites(self._survey.cluster.nodes)
-            self._by_name = {site.name: site for site in (*self._sites, *(sites([name])[0] for name in self._proxies))}
+            self._addresses = known
+            self._sites = sites(self._survey.cluster.nodes)
+            proxy_sites = [sites([name])[0] for name in self._proxies]
+            self._by_name = {site.name: site for site in (*self._sites, *proxy_sites)}
             self._observers.move(self._sites)
 
     def _locate(self) -> None:
@@ -304,7 +329,7 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         try:
             self._client.set_up(site)
         except Exception as error:
-            if not isinstance(error, TimeoutError):  # after a timeout the data may yet appear, so the ledger stays
+            if not isinstance(error, TimeoutError):  # After a timeout, the data may yet appear and need cleaning.
                 with suppress(Exception):  # it fails for the same reason if nothing was created
                     self._client.remove(site)
                 self._ledger.remove()
@@ -334,12 +359,17 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         result = self._guardian.ask("restore").result()
         if result is GONE and self._ledger.directory.exists():
             result = Guardian(self._ledger, self._survey.cluster.secrets).restore()
-        self._notes += [f"the cluster has changed: {each.text}" for each in result.differences if not each.is_fault]
+        self._notes += [
+            f"the cluster has changed: {change.text}" for change in result.differences if not change.is_fault
+        ]
         if result.problems:
             self._notes.append(f"the cluster is not restored: {'; '.join(result.problems)}; run `splitbrain clean`")
-            is_disturbed = any(each.is_fault for each in result.differences)  # a probed command may be meant to last
+            is_disturbed = any(
+                change.is_fault for change in result.differences
+            )  # a probed command may be meant to last
             self._has_faults = bool(self._ledger.steps()) or (is_disturbed and self._test.probe is None)
             return
+
         self._ledger.remove()
         self._removed = self._client.removes
         if not self._removed:
@@ -354,7 +384,8 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             futures = {n: self._guardian.ask("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes}
             results = {node: future.result() for node, future in futures.items()}
             texts |= {node: result.output for node, result in results.items() if not result.problems}
-            self._notes += [f"logs are missing: {each.problems[0]}" for each in results.values() if each.problems][:1]
+            if problems := [problem for result in results.values() for problem in result.problems]:
+                self._notes.append(f"logs are missing: {problems[0]}")
         for name, text in texts.items():
             if text and (path := self._log(name)):
                 try:

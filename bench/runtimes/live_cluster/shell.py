@@ -63,8 +63,10 @@ def missing_program(text: str, directory: str) -> str:
     word = re.match(r"\s*([\w./-]+)(\s|$)", text)
     if word is None:
         return ""
-    test = 'test -x "$0"' if "/" in word[1] else 'command -v "$0"'
-    return word[1] if subprocess.run([*SHELL, test, word[1]], cwd=directory, capture_output=True).returncode else ""
+    program = word[1]
+    test = 'test -x "$0"' if "/" in program else 'command -v "$0"'
+    result = subprocess.run([*SHELL, test, program], cwd=directory, capture_output=True)
+    return program if result.returncode else ""
 
 
 def _wait(process: subprocess.Popen[bytes], too_long: Callable[[float], bool]) -> str:

@@ -25,9 +25,10 @@ def fault_steps(cluster: RunningCluster, unit: Unit) -> list[UndoableCommand]:
         values: dict[str, object] = {}
         if address := cluster.nodes.get(source):
             values = {"from": source, "from_host": address.host, "from_port": address.port}
+        target = f"{node} from {source}" if source else node
         steps.append(
             UndoableCommand(
-                name=f"{verb} {node}{source and f' from {source}'} (fault {unit.fault.unit})",
+                name=f"{verb} {target} (fault {unit.fault.unit})",
                 node=node,
                 command=_command(cluster, verb, node, values),
                 undo=_command(cluster, UNDO[verb], node, values),
@@ -58,19 +59,21 @@ def missing_programs(cluster: RunningCluster, test: Test) -> Iterator[str]:
     commands = [(cluster.commands[verb], cluster.directory) for verb in verbs]
     if test.probe is not None:
         commands += [(cluster.unmasked(text), os.getcwd()) for text in (test.probe.command[0], test.probe.undo)]
-    for program, directory in {missing_program(text, directory): directory for text, directory in commands}.items():
+    missing = {missing_program(text, directory): directory for text, directory in commands}
+    for program, directory in missing.items():
         if program:
             where = f"an executable file in {directory}" if "/" in program else "on the PATH"
             yield f"{program} is not {where}"
 
 
-def _command(cluster: RunningCluster, verb: str, node: str, further: Mapping[str, object]) -> tuple[str, ...]:
+def _command(cluster: RunningCluster, verb: str, node: str, extra_values: Mapping[str, object]) -> tuple[str, ...]:
     address = cluster.nodes[node]
-    values = {"node": node, "host": address.host, "port": address.port, **further}
+    values = {"node": node, "host": address.host, "port": address.port, **extra_values}
     template = cluster.commands[verb]
     if placement := cluster.placements.get(node):
         # A `start` of the user's may make a new container under the same name.
-        values[CONTAINER] = placement.id if CONTAINER in cluster.commands.get("start", CONTAINER) else placement.name
+        may_be_recreated = "start" in cluster.commands and CONTAINER not in cluster.commands["start"]
+        values[CONTAINER] = placement.name if may_be_recreated else placement.id
         template = template.replace(f"{{{ENGINE}}}", placement.engine)
     text = filled(template, values)
     return (*SHELL, cluster.masked(text)) if text else ()

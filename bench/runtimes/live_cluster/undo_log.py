@@ -130,10 +130,9 @@ class UndoLog:
             _write(self._undo, [*self.steps(), step])
 
     def settle(self, step: UndoableCommand) -> None:
-        """Note that the step is undone."""
         with self._lock:
-            if left := [each for each in self.steps() if each != step]:
-                _write(self._undo, left)
+            if remaining := [other for other in self.steps() if other != step]:
+                _write(self._undo, remaining)
             else:
                 self._undo.unlink(missing_ok=True)
 
@@ -144,8 +143,8 @@ class UndoLog:
 
 def abandoned() -> list[UndoLog]:
     """Return the undo logs of runs whose main process has exited."""
-    ledgers = (UndoLog(path.parent.name) for path in sorted(_root().glob("runs/*/run.json")))
-    return [ledger for ledger in ledgers if not ledger.is_held("bench")]
+    logs = (UndoLog(path.parent.name) for path in sorted(_root().glob("runs/*/run.json")))
+    return [log for log in logs if not log.is_held("bench")]
 
 
 def _root() -> Path:

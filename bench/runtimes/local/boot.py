@@ -17,7 +17,7 @@ class Boot(msgspec.Struct, frozen=True, kw_only=True, tag=True):
         parent: The pid of the process that started it.
         address: The IP address to listen on.
         epoch: The number of earlier starts.
-        died: The fault family that last killed it. The new process applies that fault's effect to the disk.
+        killed_by: The fault family that last killed it. The new process applies that fault's effect to the disk.
         secret: Authenticates the connections between the run's nodes (framing.py).
     """
 

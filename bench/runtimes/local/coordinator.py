@@ -91,6 +91,7 @@ class Coordinator(Supervisor[Server]):
         halted = [server for server in self.seen.values() if server.up and not server.blocked]
         for server in halted:
             server.tell(Freeze(self._memory))
+
         for server in halted:
             with self._unless_lost(server):
                 self._ask(server)
@@ -112,8 +113,8 @@ class Coordinator(Supervisor[Server]):
 
     def refresh_watch(self) -> None:
         """Send every node the trigger events to watch for, if they have changed."""
-        candidates = tuple(dict.fromkeys(_watched(one, self.injector.effects) for one in self.injector.armed))
-        active = tuple(one for one in candidates if one is not None)
+        candidates = dict.fromkeys(_watched(armed, self.injector.effects) for armed in self.injector.armed)
+        active = tuple(event for event in candidates if event is not None)
         if active != self._watched:
             self._watched = active
             for node in self.nodes.values():
@@ -182,7 +183,7 @@ class Coordinator(Supervisor[Server]):
 
     def answered(self, op: Invocation, outcome: Outcome, value: Value, error: str | None, server: str) -> None:
         """A client has completed an operation, after a message from `server` if that is not empty."""
-        if op.operation < 0:
+        if op.operation < 0:  # An administrative operation, which the injector started.
             self.injector.administered(op, outcome, value, error)
         else:
             if server:
@@ -223,8 +224,8 @@ class Coordinator(Supervisor[Server]):
         except EndedError as error:
             if not self._begun or not self.injector.excuse(server.name):
                 raise
-            excuse = self.injector.exited(server.name)
-            self._reports.append(Crashed(server.name, str(error), excuse, origin=error.origin, log=error.log))
+            ignore_reason = self.injector.exited(server.name)
+            self._reports.append(Crashed(server.name, str(error), ignore_reason, origin=error.origin, log=error.log))
             self.wake()
 
     def _take_in(self, server: Server, frame: Port | Reached | Became | State) -> None:
@@ -250,8 +251,8 @@ class Coordinator(Supervisor[Server]):
         if not self._begun:
             self._clock.origin = time.monotonic_ns()
             self._begun = True
-        for one in self._ready:
-            self._begin(one)
+        for ready_server in self._ready:
+            self._begin(ready_server)
         self._ready.clear()
         if self.complete:
             self.wake()

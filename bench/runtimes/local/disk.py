@@ -1,7 +1,14 @@
-"""A server's disk as a file: a log of writes, and of the syncs that made those before them durable.
+"""A server's disk as a file: a log of writes, and of the syncs that made them durable.
 
 A write reaches the file at once, so it would survive a kill of the process. The log shows which writes were not synced.
 The fault that killed the process decides which of these writes the next process keeps.
+
+Each record is a length and a pickled value:
+
+    (key, value)    a put
+    (key,)          a delete
+    None            a sync begins
+    3               a sync has made the next three unsynced writes durable
 """
 
 import os

@@ -119,7 +119,7 @@ class State(Frame, frozen=True):
 
 
 class Failed(Frame, frozen=True):
-    """The node broke its contract, and the process ends. If it is `innocent`, the machine has failed instead."""
+    """The process ends, because the node broke its contract or the machine failed."""
 
     reason: str
     innocent: bool = False
@@ -134,8 +134,8 @@ Said = Port | Reached | Became | State | Failed
 def carry_out(command: ToNode, node: LocalNode) -> None:
     """Apply a command to a node."""
     match command:
-        case Meet(places):
-            node.meet(places)
+        case Meet(addresses):
+            node.meet(addresses)
         case Cut(src, dst, unit):
             node.cut(src, dst, unit)
         case Disturb(src, dst, fault):

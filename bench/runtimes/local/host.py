@@ -62,7 +62,9 @@ class NodeProcess:
         host.epoch = boot.epoch - 1
         if boot.died is not None:
             draw = partial(chance, zlib.crc32(boot.name.encode()), boot.epoch - 1, boot.links.root)
-            save(Path(boot.disk), after_kill(read(Path(boot.disk)), boot.died, draw))
+            surviving_disk = after_kill(read(Path(boot.disk)), boot.died, draw)
+            save(Path(boot.disk), surviving_disk)
+
         host.disk = FileDisk(Path(boot.disk))
         self._node = LocalNode(
             host,
@@ -109,7 +111,8 @@ class NodeProcess:
         """Send the role, the fault counts and, if requested, the memory that the fault model reads."""
         host = self._node.host
         try:
-            role, memory = self._role(), memory_excerpt(host.node, self._model) if with_memory and host.up else None
+            role = self._role()
+            memory = memory_excerpt(host.node, self._model) if with_memory and host.up else None
         except ContractError as error:
             self._failed(error)
         except Exception as error:

@@ -35,7 +35,7 @@ def reader_of(model: FaultModel, *, elsewhere: bool) -> Reader | None:
     """Return the decoder for the output of `memory_excerpt`, or None if the memory is not needed or unsafe to read.
 
     An excerpt is decoded as the return type of `model.excerpt`. A whole node is a pickle, which can execute code, so it
-    is accepted only from local processes, and not if the servers are `elsewhere`.
+    is accepted only from local processes.
     """
     if not asks(model):
         return None

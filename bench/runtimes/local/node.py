@@ -1,7 +1,7 @@
 """Runs a node on an event loop: implements its handlers, timers, storage and links in real time.
 
 Servers run in separate processes (host.py), and clients in Splitbrain's process. When a node reaches a watched trigger
-event, it calls `moment`, which blocks until the node may continue.
+event, it calls `on_trigger`, which blocks until the node may continue.
 """
 
 import asyncio
@@ -33,7 +33,7 @@ from .disk import FileDisk
 
 
 class Watched(NamedTuple):
-    """A moment that a trigger waits for; see nemesis/fault.py: Trigger. `nodes` is "" or `primaries` or names."""
+    """An event that a `Trigger` (nemesis/fault.py) waits for. `nodes` is "", `primaries` or a list of names."""
 
     moment: TriggerEvent
     type: str
@@ -72,10 +72,10 @@ class Links:
 
 
 class LocalNode:
-    """One node. `failed` receives a handler's error, and `handled` is called after each handler.
+    """One node. `on_error` receives a handler's error.
 
-    `answered` receives the result of a client's operation, and the sender of the message that completed
-    it, if any.
+    `on_completion` receives the result of a client's operation, and the sender of the message that completed it, if
+    any.
     """
 
     def __init__(
@@ -109,6 +109,7 @@ class LocalNode:
         self._new_socket: Callable[[], socket.socket] = new_socket
         self._secret = b""
         self._timers: dict[int, tuple[asyncio.TimerHandle, str, int]] = {}
+        """The handle, name and due time of each timer, by its ticket."""
         self._held: deque[Held] = deque()
         self._syncing = False
         self._sequence = 0
@@ -117,7 +118,8 @@ class LocalNode:
     async def listen(self, address: str, new_socket: Callable[[], socket.socket], secret: bytes) -> int:
         """Listen on a free port for peers that know the secret, and return the port. `new_socket` creates sockets."""
         name, connections = self.host.name, self._connections
-        self._new_socket, self._secret = new_socket, secret
+        self._new_socket = new_socket
+        self._secret = secret
         listening = new_socket()
         listening.bind((address, 0))
         self._server = await self._loop.create_server(
@@ -202,15 +204,17 @@ class LocalNode:
             self._incoming[src].mend(unit)
             return
         link = self.host.links[dst]
-        pace = link.rules[unit][0].bandwidth if unit in link.rules else 0
-        sent = 0
+        bandwidth = link.rules[unit][0].bandwidth if unit in link.rules else 0
+        sent_bytes = 0
         for parcel in link.mend(unit):
             if link.cuts and link.reliable:
                 link.drop(parcel)
             else:
-                data = self._codec.encode(parcel[1], parcel[2])
-                self._transmit(link, data, min(PACED, sent * SECOND // pace) if pace else 0)
-                sent += len(data)
+                _, message, path, _ = parcel
+                data = self._codec.encode(message, path)
+                delay = min(PACED, sent_bytes * SECOND // bandwidth) if bandwidth else 0
+                self._transmit(link, data, delay)
+                sent_bytes += len(data)
 
     def take_counts(self) -> dict[int, int]:
         """Return and reset the effect count of each fault."""
@@ -221,7 +225,8 @@ class LocalNode:
 
     def watch(self, watched: Sequence[Watched]) -> None:
         """Replace the set of trigger events to report."""
-        if any(one.moment == "role" for one in watched) and not any(one.moment == "role" for one in self.watched):
+        watched_roles_before = any(trigger.moment == "role" for trigger in self.watched)
+        if not watched_roles_before and any(trigger.moment == "role" for trigger in watched):
             self.host.role = self.host.believes() if self.host.up else ""
         self.watched = tuple(watched)
 
@@ -305,8 +310,10 @@ class LocalNode:
             outputs, host.outputs = host.outputs, []
             self._release(outputs)
             return
+
         mark, outputs = host.mark, host.outputs
-        host.mark, host.outputs = None, []
+        host.mark = None
+        host.outputs = []
         if mark is not None or outputs:
             self._held.append(Held(mark, outputs, event))
         if mark is not None:
@@ -370,12 +377,15 @@ class LocalNode:
         if not link.faulty:
             self._transmit(link, data, 0)
             return
+
         self._sequence += 1
         parcel: Parcel = (self._sequence, message, path, self._clock.now)
         delays = link.copies(parcel, type_of(message), identity, n, self._kind.root)
-        if not isinstance(delays, str):
-            for delay in (delays[0], *(delays[0] + extra for extra in delays[1:])):
-                self._transmit(link, data, delay)
+        if isinstance(delays, str):  # It was dropped or held.
+            return
+        delay, *duplicate_delays = delays
+        for extra in (0, *duplicate_delays):
+            self._transmit(link, data, delay + extra)
 
     def _transmit(self, link: Link, data: bytes, delay: int) -> None:
         send = self._outgoing[link.dst].send
@@ -399,20 +409,20 @@ class LocalNode:
         if op.operation >= 0:
             self._fire("complete", op.f)
 
-    def _fire(self, moment: TriggerEvent, type_: str) -> None:
+    def _fire(self, event: TriggerEvent, type_: str) -> None:
         """Report an event if it is watched, and block until it has been handled."""
-        for one in self.watched:
-            if one.moment == moment and one.type in ("", type_) and self._is_at(one):
-                self._moment(moment, type_)
+        for trigger in self.watched:
+            if trigger.moment == event and trigger.type in ("", type_) and self._is_at(trigger):
+                self._moment(event, type_)
                 return
 
-    def _is_at(self, one: Watched) -> bool:
+    def _is_at(self, trigger: Watched) -> bool:
         host = self.host
-        if self._clock.now < one.after:
+        if self._clock.now < trigger.after:
             return False
-        if one.nodes == "primaries":
+        if trigger.nodes == "primaries":
             return not host.is_client and host.up and host.believes() in PRIMARY_ROLES
-        return not one.nodes or host.name in [name.strip() for name in one.nodes.split(",")]
+        return not trigger.nodes or host.name in [name.strip() for name in trigger.nodes.split(",")]
 
 
 def type_of(event: object) -> str:

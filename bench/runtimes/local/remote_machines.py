@@ -35,8 +35,10 @@ class Hosts:
         hosts = [parse_host(text) for text in dict.fromkeys(remote.hosts)][: len(servers)]
         if not hosts:
             raise UsageError("--mode remote needs hosts: pass --host user@host:port, or --hosts FILE")
+
         code = upload_for(test, tested)
         self.agents: list[RemoteAgent] = []
+        self._of: dict[str, RemoteAgent] = {}
         self._temporary = None if logs is not None else Path(tempfile.mkdtemp(prefix="splitbrain-logs-"))
         self._logs = logs or self._temporary or Path()
         try:
@@ -83,7 +85,7 @@ class Hosts:
             shutil.rmtree(self._temporary, ignore_errors=True)
 
     def _end(self, agent: RemoteAgent) -> None:
-        servers = [server for server, other in getattr(self, "_of", {}).items() if other is agent]
+        servers = [server for server, other in self._of.items() if other is agent]
         with suppress(LostError):
             agent.fetch({log_name(server): self.log(server) for server in servers})
         agent.close()
@@ -103,7 +105,8 @@ class Hosts:
         addresses = [agent.address for agent in self.agents]
         for number, agent in enumerate(self.agents):
             here = agent.address == agent.seen_from
-            if agent.address and (here or number < surplus or addresses.count(agent.address) > 1):
+            has_several_servers = number < surplus or addresses.count(agent.address) > 1
+            if agent.address and (here or has_several_servers):
                 why = "Splitbrain runs there too" if here else "it has several servers"
                 yield f"{agent.host}: cannot be partitioned with nftables: {why}: remove --network nftables"
 

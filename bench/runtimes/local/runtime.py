@@ -72,12 +72,14 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             raise UsageError(
                 f"{test.system}: server processes must be able to import the system: define it in a module"
             )
+
         self._clock = MonotonicClock(time.monotonic_ns())
         self._test = test
         self._deployment = deployment
         self._kind = Links(derive(test.seed, "network"), model.fifo, model.reliable)
         threads = tuple(f"c{thread}" for thread in range(test.clients))
-        servers, others = tuple(deployment.servers), threads if deployment.admin is None else (*threads, ADMIN)
+        servers = tuple(deployment.servers)
+        others = threads if deployment.admin is None else (*threads, ADMIN)
         new_machines = machines or (lambda servers, others: ThisMachine((*servers, *others), test, logs, capture))
         self._machines = new_machines(servers, others)
         self._loop = asyncio.new_event_loop()
@@ -173,12 +175,13 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
 
     def record(self) -> RuntimeRecord:
         """Return the run's record. It has only the clients' logs, because servers write their own log files."""
-        roles, asked = role_spans(self._coordinator.roles, self._ended), self._coordinator.answerers
+        roles = role_spans(self._coordinator.roles, self._ended)
+        responders = self._coordinator.answerers
         return RuntimeRecord(
             effects=self.effects,
             warnings=(WARNING,) if self._blind else (),
             logs={client.name: client.local.host.lines for client in self._clients},
-            servers=ServerRecord(names=tuple(self._deployment.servers), asked=asked, roles=roles, logs=()),
+            servers=ServerRecord(names=tuple(self._deployment.servers), asked=responders, roles=roles, logs=()),
         )
 
     def pids(self) -> dict[str, int]:
@@ -239,6 +242,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             client.port = self._loop.run_until_complete(
                 client.local.listen(client.address, partial(new_socket, client.name), self._secret)
             )
+
         begun = time.monotonic_ns()
         for name in self._servers:
             coordinator.start(name)
@@ -248,6 +252,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             raise KeyboardInterrupt
         if not coordinator.complete:
             raise coordinator.error or ContractError(f"the servers did not start within {PATIENCE:g} s")
+
         for client in clients:
             client.local.meet(
                 {
@@ -267,7 +272,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             self._kind,
             self._clock,
             self._loop,
-            moment=lambda moment, type_: coordinator.moment_at(name, moment, type_),
+            moment=partial(coordinator.moment_at, name),
             failed=coordinator.fail,
             answered=coordinator.answered,
         )

@@ -33,10 +33,11 @@ class Client:
 
 def clients_of(count: int, nodes: Sequence[str], ask: Callable[[Client, Invocation], None]) -> list[Client]:
     """Create clients c0, c1, … and assign them nodes round-robin. With too few clients, each gets several nodes."""
-    return [
-        Client(f"c{number}", nodes[number::count] if count < len(nodes) else (nodes[number % len(nodes)],), ask)
-        for number in range(count)
-    ]
+    clients = []
+    for number in range(count):
+        servers = nodes[number::count] if count < len(nodes) else (nodes[number % len(nodes)],)
+        clients.append(Client(f"c{number}", servers, ask))
+    return clients
 
 
 class Answers:
@@ -68,9 +69,12 @@ class Answers:
 
         A malformed reply is a protocol violation, which is reported once per node and operation type.
         """
-        if client.asked is None or body.get("in_reply_to") != client.asked[0]:
+        if client.asked is None:
             return None
-        op = client.asked[1]
+        msg_id, op = client.asked
+        if body.get("in_reply_to") != msg_id:
+            return None
+
         client.asked = None
         self.servers[op.operation] = src
         completed, problem, warning = answer(self._workload, op, body)

@@ -26,6 +26,7 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
         raise UsageError(f"--bin is empty: {HINT}")
     if (advice := advice_to_build(words)) and not _names_its_sources(words):
         raise UsageError(f"--bin: each node runs in its own directory, without your sources: {advice}")
+
     path = shutil.which(words[0]) or shutil.which(f"./{words[0]}")
     if path is None and Path(words[0]).is_file():
         raise UsageError(
@@ -81,5 +82,6 @@ def folders_of(command: Sequence[str]) -> list[Path]:
     A bare name could mean something else, so it is not rewritten. Each node finds the entry in its own directory.
     """
     names = [word.rpartition("=")[2] for word in command[1:]]
-    candidates = (Path(each) for name in names for each in (name, f"{name}.py") if name.strip(".") and "/" not in name)
+    bare_names = [name for name in names if name.strip(".") and "/" not in name]
+    candidates = (Path(name + suffix) for name in bare_names for suffix in ("", ".py"))
     return sorted({path.absolute() for path in candidates if path.exists()})

@@ -26,7 +26,8 @@ class FloodLimit:
     def sent(self, node: str, type_: str, now: int) -> None:
         """Count a node's message. Raise WorldError if it exceeds the limit."""
         if now - self._began >= SECOND:
-            self._began, self._requests = now, 0
+            self._began = now
+            self._requests = 0
             self._types.clear()
         types = self._types[node]
         types[type_] += 1

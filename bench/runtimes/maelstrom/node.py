@@ -34,11 +34,11 @@ class Node(ABC):
         log: The file that receives its standard error.
         up: Whether its process is running.
         blocked: Whether its process is paused.
-        greeted: Whether it has replied to `init`.
+        is_initialized: Whether it has replied to `init`.
         ready: Whether its setup is complete.
-        leads: Whether it sends the most requests to other nodes, which is the only visible sign of leadership.
-        untold: The setup messages that it has not replied to yet.
-        early: The sender and body of each message that arrived before it replied to `init`.
+        is_leader: Whether it sends the most requests to other nodes, which is the only visible sign of leadership.
+        pending_setup: The setup messages that it has not replied to yet.
+        early_messages: The sender and body of each message that arrived before it replied to `init`.
     """
 
     tries = 0

@@ -46,11 +46,11 @@ def operations_of(body: Body) -> Sequence[RequestedOperation] | None:
         case "send":
             return [RequestedOperation("send", key, to_value(body["msg"]))]
         case "poll":
-            return [RequestedOperation("poll", one, to_value(offset)) for one, offset in body["offsets"].items()]
+            return [RequestedOperation("poll", log, to_value(offset)) for log, offset in body["offsets"].items()]
         case "commit_offsets":
-            return [RequestedOperation("commit", one, to_value(offset)) for one, offset in body["offsets"].items()]
+            return [RequestedOperation("commit", log, to_value(offset)) for log, offset in body["offsets"].items()]
         case "list_committed_offsets":
-            return [RequestedOperation("committed", one) for one in body["keys"]]
+            return [RequestedOperation("committed", log) for log in body["keys"]]
     return None
 
 

@@ -15,7 +15,6 @@ from ..processes.workspace import Process
 from .node import Node
 
 LARGEST: Final = 1 << 16
-"""The maximum bytes per read."""
 ENDING: Final = 1.0
 """Seconds to wait for a process to exit after it closes its standard output."""
 
@@ -34,9 +33,7 @@ class ProcessNode(Node):
     ) -> None:
         super().__init__(name, log)
         self.reads: int = -1
-        """The file descriptor from which its messages are read."""
         self.writes: int = -1
-        """The file descriptor to which messages for it are written."""
         self.unwritten = bytearray()
         self.assertions = AssertionFiles(name, directory.parent, deliver)
         self._command = command
@@ -58,7 +55,8 @@ class ProcessNode(Node):
         assert process.stdout is not None
         self._process = process
         self._pipes = process.stdin, process.stdout
-        self.writes, self.reads = process.stdin.fileno(), process.stdout.fileno()
+        self.writes = process.stdin.fileno()
+        self.reads = process.stdout.fileno()
         os.set_blocking(self.writes, False)
         os.set_blocking(self.reads, False)
         self._begin_anew(up=True)

@@ -10,7 +10,7 @@ from splitbrain.support.units import SECOND
 class Everywhere:
     """Measures the time from each value's acknowledgement to the invocation of the last read that missed it.
 
-    This is the stable latency of Jepsen's `set-full`. `what` names the values in the summary.
+    This is the stable latency of Jepsen's `set-full`. `item_name` names the values in the summary.
     """
 
     def __init__(self, what: str) -> None:
@@ -33,7 +33,8 @@ class Everywhere:
         if not self._known:
             return ""
         times = sorted(max(0, self._missed.get(value, 0) - known) for value, known in self._known.items())
-        median, longest = times[len(times) // 2] / SECOND, times[-1] / SECOND
+        median = times[len(times) // 2] / SECOND
+        longest = times[-1] / SECOND
         return (
             f"{self._what} last missing in a read {median:.3f} s after their acknowledgment (median), {longest:.3f} s "
             "at most"

@@ -52,7 +52,8 @@ class RealTimeWorld(MaelstromRuntime):
         return self._assertions.added_to(super().record(), self.now, self._clock.origin)
 
     def _node(self, name: str) -> ProcessNode:
-        command, deliver = (*dying_with_us(), *self._command), self._assertions.deliver_from(name)
+        command = (*dying_with_us(), *self._command)
+        deliver = self._assertions.deliver_from(name)
         return ProcessNode(name, command, self._directory(name), self._log(name), self._started, deliver)
 
     def _start(self) -> None:
@@ -74,12 +75,12 @@ class RealTimeWorld(MaelstromRuntime):
         up = [node for node in self._processes.values() if node.up]
         writing = [node.writes for node in up if node.unwritten]
         timeout = LONGEST if left is None else min(left, LONGEST)
-        reads, writes, _ = select.select([node.reads for node in up], writing, [], timeout)
+        readable, writable, _ = select.select([node.reads for node in up], writing, [], timeout)
         for node in up:
             node.assertions.look()
-            if node.up and node.writes in writes:
+            if node.up and node.writes in writable:
                 node.flush()
-            if node.up and node.reads in reads:
+            if node.up and node.reads in readable:
                 self._hear(node)
             elif node.up and node.has_failed() and not select.select([node.reads], [], [], 0)[0]:
                 self._router.crashed(node, node.code())

@@ -1,4 +1,8 @@
-"""Translates operations into Maelstrom requests, and replies into outcomes."""
+"""Translates operations into Maelstrom requests, and replies into outcomes.
+
+For example, in the workload `lin_kv`, a read of the key y becomes `{"type": "read", "key": 1}`. The reply `{"type":
+"read_ok", "value": 3}` completes it with the output 3. `REQUESTS` defines this for every operation type.
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from itertools import zip_longest
@@ -52,8 +56,8 @@ class RequestKind(NamedTuple):
         request: Builds the request body.
         fields: The required fields of the reply, with their types.
         output: Extracts the operation's output from the reply.
-        wrong: Describes a protocol violation in the reply, or returns "".
-        odd: Describes a harmless deviation in the reply, or returns "".
+        violation: Describes a protocol violation in the reply, or returns "".
+        warning: Describes a harmless deviation in the reply, or returns "".
     """
 
     request: Callable[[Invocation], Body]
@@ -64,7 +68,7 @@ class RequestKind(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """A completion, with the reply's protocol violation (`problem`) or harmless deviation (`odd`), if any."""
+    """A completion, with the reply's protocol violation (`problem`) or harmless deviation (`warning`), if any."""
 
     completed: Completed
     problem: str = ""
@@ -124,14 +128,18 @@ def _failed(workload: str, op: Invocation, reply: Body) -> Completed:
         return Completed(op.operation, "ok", False)
     number = code if isinstance(code, int) else 0
     name = DEFINITE.get(number) or INDEFINITE.get(number) or "an error of its own"
-    description = f"error {code}: {name}" + (f": {text}" if (text := reply.get("text")) else "")
+    description = f"error {code}: {name}"
+    if text := reply.get("text"):
+        description += f": {text}"
     return Completed(op.operation, "fail" if number in DEFINITE or op.f in READS else "info", error=description)
 
 
 def keys_in_messages(test: Test) -> Mapping[str, Value]:
     """Map the text of each key in messages to the test's name for it."""
-    asked = (each.key for each in test.requests if each.key is not None)  # A shrunk test keeps the names of its keys.
-    return {str(_number(key)): key for key in (*key_names(test), *asked)} if test.workload in NUMBERED else {}
+    if test.workload not in NUMBERED:
+        return {}
+    explicit_keys = [op.key for op in test.requests if op.key is not None]  # A shrunk test keeps its key names.
+    return {str(_number(key)): key for key in (*key_names(test), *explicit_keys)}
 
 
 def _number(key: Value) -> int:
@@ -179,9 +187,15 @@ def _another(op: Invocation, reply: Body) -> str:
     assert isinstance(op.input, tuple)
     requested = [msgspec.json.decode(msgspec.json.encode(step)) for step in op.input]
     for step, returned in zip_longest(requested, reply["txn"]):
-        if step is None or returned is None or step[:2] != returned[:2] or (step[0] != "r" and step != returned):
+        if step is None or returned is None or not _is_same_step(step, returned):
             return f"txn of txn_ok has {_shown(returned)} for {_shown(step)}"
     return ""
+
+
+def _is_same_step(requested: list[Any], returned: list[Any]) -> bool:
+    """Compare two [function, key, value] steps, ignoring the value of a read."""
+    is_read = requested[0] == "r"
+    return requested[:2] == returned[:2] if is_read else requested == returned
 
 
 def _or_nothing(step: list[Any]) -> list[Any]:
@@ -191,17 +205,19 @@ def _or_nothing(step: list[Any]) -> list[Any]:
 
 def _elements(items: list[Any] | None) -> tuple[Value, ...]:
     """Return the distinct elements of a set read."""
-    return tuple({canonical(each): each for each in map(plain, items or ())}.values())
+    return tuple({canonical(element): element for element in map(plain, items or ())}.values())
 
 
 def _read_set(field: str) -> RequestKind:
     """Define a set read whose result is in `field`. As in Maelstrom, duplicate elements are not a violation."""
 
-    def twice(reply: Body) -> str:
+    def duplicate_warning(reply: Body) -> str:
         has_duplicates = len(_elements(reply[field])) < len(reply[field] or ())
         return f"{field} of read_ok contains a duplicate element" if has_duplicates else ""
 
-    return RequestKind(lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=twice)
+    return RequestKind(
+        lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=duplicate_warning
+    )
 
 
 TRANSACTION = RequestKind(

@@ -80,6 +80,7 @@ class Router:
         self._numbers = count(1)
         self._identities = count()
         self._keys: dict[tuple[str, str, str], list[int]] = {}
+        """[identity hash, number sent] by (source, destination, type). These key a message's random draws."""
         self.links = Links((*self.clients, self._starter), (*nodes, *services), self._release)
 
     @property
@@ -103,29 +104,37 @@ class Router:
 
     def send(self, src: str, dst: str, body: Body) -> None:
         """Apply the link's faults to a message, and schedule its delivery unless it is dropped or held."""
-        type_, sender = type_of(body), self._nodes.get(src)
+        type_ = type_of(body)
+        sender = self._nodes.get(src)
         if self.injector.armed and sender is not None:
             self.injector.fire("before_send", type_, sender)
         if self.flood is not None and sender is not None:
             self.flood.sent(src, type_, self.now)
+
         self.sent += 1
-        self.between += src not in self.clients and dst not in self.clients
+        if src not in self.clients and dst not in self.clients:
+            self.between += 1
         if sender is not None and dst in self._nodes and src != dst:
             self.spoke = self.now
             if "in_reply_to" not in body:
                 self._asks(sender)
         if self.packet_count and self._services.keys().isdisjoint((src, dst)):
             self._count_send(self.packet_count, src, dst)
-        link, key = self.links.link(src, dst), self._keys.get((src, dst, type_))
+
+        # Draw the message's faults and latency.
+        link = self.links.link(src, dst)
+        key = self._keys.get((src, dst, type_))
         if key is None:
             key = self._keys[src, dst, type_] = [zlib.crc32(f"{src} {dst} {type_}".encode()), 0]
+
         identity, number = key
         key[1] = number + 1
         parcel = (next(self._order), body, "", self.now)
         delays = link.copies(parcel, type_, identity, number, self._root) if link.faulty else [0]
-        if isinstance(delays, str):
+        if isinstance(delays, str):  # "drop" or "hold"
             self._note(delays, link, body, self.now)
             return
+
         is_instant = self.links.involve_client(src, dst) or not self._delays
         latency = 0 if is_instant else pick(self._delays, identity, number, self._root)
         for extra in (0, *delays[1:]):
@@ -141,31 +150,34 @@ class Router:
         """Count a node's request to another node, and update the inferred leader."""
         self._asking.append(node)
         if not node.leads and 2 * self._asking.count(node) > LATEST:
-            for each in self._nodes.values():
-                each.leads = each is node
+            for other in self._nodes.values():
+                other.leads = other is node
             self.injector.fire("role", node.believes(), node)
 
     def _deliver(self, link: Link, parcel: tuple[int, Body, str, int]) -> None:
-        body, dst = parcel[1], link.dst
+        _, body, _, sent_at = parcel
+        dst = link.dst
         if link.cuts:
-            self._note(link.drop(parcel), link, body, parcel[3])
+            self._note(link.drop(parcel), link, body, sent_at)
         elif dst in self._services:
-            self._note("deliver", link, body, parcel[3])
+            self._note("deliver", link, body, sent_at)
             reply = self._services[dst].answer(link.src, body)
             self.send(dst, link.src, {**reply, "in_reply_to": body.get("msg_id")})
         elif dst in self.clients:
-            self._note("deliver", link, body, parcel[3])
+            self._note("deliver", link, body, sent_at)
             self.silence.answered(body.get("in_reply_to"))
             self._answered(self.clients[dst], link.src, body)
         elif dst in self._nodes:
             node = self._nodes[dst]
             if self.injector.armed and node.up and not node.blocked:
-                self.injector.fire("deliver", type_of(body), node)
-            self._note("deliver" if node.up else "drop", link, body, parcel[3])
-            if self.packet_count and link.src != dst and self.packet_count.hear(link.src, dst, parcel[3]):
+                self.injector.fire("deliver", type_of(body), node)  # This may kill the node.
+
+            self._note("deliver" if node.up else "drop", link, body, sent_at)
+            if self.packet_count and link.src != dst and self.packet_count.hear(link.src, dst, sent_at):
                 self._reports.append(PacketArrived())
             if node.up and link.src in self.clients:
                 self.silence.asked(dst, body.get("msg_id"), self.now)
+
             if node.greeted or link.src in self._services:  # A node may call a service before it replies to `init`.
                 self._write(node, link.src, body)
             elif node.up:
@@ -195,10 +207,10 @@ class Router:
         self.send(client.name, str(op.input) if names_node else next(client.servers), body)
 
     def _answered(self, client: Client, src: str, body: Body) -> None:
-        answered = self._answers.take(client, src, body, self.now)
-        if answered is not None:
-            op, reports = answered
-            self._reports += reports
+        completion = self._answers.take(client, src, body, self.now)
+        if completion is not None:
+            op, events = completion
+            self._reports += events
             self.injector.fire("complete", op.f, client)
 
     # Nodes
@@ -219,7 +231,8 @@ class Router:
         """Handle a node's reply to a setup message, and send the next one."""
         if not node.untold:
             return
-        setup, reply_type = node.untold[0], type_of(body)
+        setup = node.untold[0]
+        reply_type = type_of(body)
         if reply_type == f"{setup['type']}_ok":
             del node.untold[0]
             self._set_up(node)
@@ -231,9 +244,12 @@ class Router:
     def crashed(self, node: Node, code: int | None) -> None:
         """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
         was_ready = node.ready
-        excuse = self.injector.exited(node.name)
+        ignore_reason = self.injector.exited(node.name)
         ended = "closed its standard output" if code is None else f"exited unexpectedly {ending(code)}"
-        cause, origin = cause_of(node.log), origin_of_exit(code, node.log)
+        error = cause_of(node.log)
+        origin = origin_of_exit(code, node.log)
         if not was_ready:
-            raise CrashError(f"{node.name} {ended} before it responded to {node.missing}: {cause}", origin, node.name)
-        self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {cause}", origin=origin))
+            raise CrashError(f"{node.name} {ended} before it responded to {node.missing}: {error}", origin, node.name)
+        self._reports.append(
+            Crashed(node.name, f"{node.name} {ended}", ignore_reason, details=f": {error}", origin=origin)
+        )

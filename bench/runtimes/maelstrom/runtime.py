@@ -102,7 +102,6 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         self._clients = tuple(router.clients.values())
 
     def _offer(self, primitives: FaultPrimitives) -> None:
-        """Create the fault injector."""
         setting = self._setting
         self._injector = self._router.injector = FaultInjector(
             primitives,
@@ -138,7 +137,8 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         return self._router.now
 
     def _listen(self, count: PacketCount) -> None:
-        count.servers, self._router.packet_count = self._nodes, count
+        count.servers = self._nodes
+        self._router.packet_count = count
 
     def _heal(self) -> None:
         self._look_for_silence()
@@ -160,37 +160,37 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
 
     def record(self) -> RuntimeRecord:
         """Return the run's record. Its trace lists messages in the order they were delivered, dropped or held."""
-        asked, messages = self._answers.servers, self._router.trace or ()
+        responders = self._answers.servers
+        messages = self._router.trace or ()
         return RuntimeRecord(
             effects=self.effects,
             facts=self._facts(),
             warnings=(*self._answers.warnings.values(), *self._silent),
-            servers=ServerRecord(names=tuple(sorted(set(asked.values()))), asked=asked, roles=(), logs=()),
+            servers=ServerRecord(names=tuple(sorted(set(responders.values()))), asked=responders, roles=(), logs=()),
             trace=RuntimeLog(events=lambda: messages, keys=self._keys),
         )
 
     def _facts(self) -> tuple[tuple[str, str], ...]:
         """Summarize the message counts, start time, success rate and propagation latency."""
-        router, answers = self._router, self._answers
-        per_op = router.between / answers.invoked if answers.invoked else 0.0
-        propagation = answers.everywhere.sentence if answers.everywhere else ""
-        return (
-            (
-                "messages",
-                f"{router.sent:,}, {router.between:,} of them between nodes: {per_op:.2f} per operation",
-            ),
+        router = self._router
+        responses = self._answers
+        per_op = router.between / responses.invoked if responses.invoked else 0.0
+        facts = [
+            ("messages", f"{router.sent:,}, {router.between:,} of them between nodes: {per_op:.2f} per operation"),
             ("began", f"{self._beginning()} on the nodes' clocks, shown here as 0 s"),
-            ("answered", f"{answers.ok:,} of {answers.invoked:,} operations ok: {answers.available:.2%}"),
-            *((("spread", propagation),) if propagation else ()),
-        )
+            ("answered", f"{responses.ok:,} of {responses.invoked:,} operations ok: {responses.available:.2%}"),
+        ]
+        if responses.everywhere and (propagation := responses.everywhere.sentence):
+            facts.append(("spread", propagation))
+        return tuple(facts)
 
     def findings(self) -> tuple[Finding, ...]:
         """Report a violation if fewer operations succeeded than the `availability` option requires."""
-        wanted = 1.0 if self._availability == "total" else float(self._availability)
-        if self._answers.available >= wanted:
+        required = 1.0 if self._availability == "total" else float(self._availability)
+        if self._answers.available >= required:
             return ()
-        missing = f"{self._answers.ok:,} of {self._answers.invoked:,} operations were ok, not {wanted:.2%}"
-        return (Finding(monitor="availability", sentence=missing, node="the clients", time=self.now),)
+        message = f"{self._answers.ok:,} of {self._answers.invoked:,} operations were ok, not {required:.2%}"
+        return (Finding(monitor="availability", sentence=message, node="the clients", time=self.now),)
 
     def _look_for_silence(self) -> None:
         """Mark all partitions as moot if no node has sent a message to another since the first one began."""

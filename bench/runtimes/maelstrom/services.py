@@ -65,14 +65,14 @@ class Sequential:
         oldest = self._newest - len(self._states) + 1
         version = self._random.randint(max(oldest, self._seen.get(src, 0)), self._newest)
         state = dict(self._states[version - oldest])
-        answer = carry_out(state, body)
+        reply = carry_out(state, body)
         if not _is_same_json(state, self._states[version - oldest]):
             state = dict(self._states[-1])
-            answer = carry_out(state, body)
+            reply = carry_out(state, body)
             self._states.append(state)
             version = self._newest = self._newest + 1
         self._seen[src] = version
-        return answer
+        return reply
 
 
 class Replica(NamedTuple):
@@ -98,11 +98,11 @@ class LastWriteWins:
         index = self._random.randrange(REPLICAS)
         clock, data = self._replicas[index]
         values = {key: value for key, (_, value) in data.items()}
-        answer = carry_out(values, {**body, "create_if_not_exists": False})  # Maelstrom's lww-kv lacks this option.
-        if type_of(body) != "read" and answer["type"] != "error":
+        reply = carry_out(values, {**body, "create_if_not_exists": False})  # Maelstrom's lww-kv lacks this option.
+        if type_of(body) != "read" and reply["type"] != "error":
             key = key_of(body)
             self._replicas[index] = Replica(clock + 1, {**data, key: (clock, values[key])})
-        return answer
+        return reply
 
 
 def _merged(one: Replica, other: Replica) -> Replica:
@@ -133,6 +133,7 @@ def carry_out(data: dict[str, Any], body: Body) -> Body:
     missing = [field for field in required if field not in body]
     if missing:
         return error(12, f"{type_} has no field {missing[0]}")
+
     key = key_of(body)
     if type_ == "write":
         data[key] = body["value"]

@@ -19,7 +19,7 @@ from .router import Router
 
 
 class TracedNode(Node):
-    """A node on its own simulated machine. `hear` is called at the end of each time slice with output or an exit."""
+    """A node on its own simulated machine. `on_output` is called after each time slice with output or an exit."""
 
     def __init__(
         self,
@@ -47,11 +47,11 @@ class TracedNode(Node):
         self._unheard.clear()
         self.assertions.end(0)
 
-    def _ran(self, done: Slice, lasts: int) -> None:
-        self.assertions.look(lasts)
-        if done.output or done.closed or done.code:
-            self._unheard.append(done)
-            self._timers.call(lasts, self._end_slice, self.machine.starts)
+    def _ran(self, time_slice: Slice, duration: int) -> None:
+        self.assertions.look(duration)
+        if time_slice.output or time_slice.closed or time_slice.code:
+            self._unheard.append(time_slice)
+            self._timers.call(duration, self._end_slice, self.machine.starts)
 
     def _end_slice(self, starts: int) -> None:
         if self.up and self.machine.starts == starts:
@@ -106,10 +106,10 @@ class TracedNodes:
     def jump(self, name: str, step: int) -> None:
         self.seen[name].machine.jump(step)
 
-    def _hear(self, node: TracedNode, done: Slice) -> None:
-        self.digest.update(b"%d %d %s" % (node.machine.number, done.time, done.output))
-        for line in node.lines(done.output):
+    def _hear(self, node: TracedNode, time_slice: Slice) -> None:
+        self.digest.update(b"%d %d %s" % (node.machine.number, time_slice.time, time_slice.output))
+        for line in node.lines(time_slice.output):
             if node.up:  # An earlier line may have triggered a kill.
                 self.router.hear(node, (line,))
-        if (done.closed or done.code) and node.up:  # A child process may keep a failed node's output open.
-            self.router.crashed(node, done.code)
+        if (time_slice.closed or time_slice.code) and node.up:  # A child process may keep a failed node's output open.
+            self.router.crashed(node, time_slice.code)

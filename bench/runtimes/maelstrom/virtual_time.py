@@ -47,7 +47,8 @@ class VirtualTimeWorld(MaelstromRuntime):
             )
         )
         traced.router = self._router
-        simulation.fire, simulation.at_point = self._injector.fire_at_disk, self._injector.at_point
+        simulation.fire = self._injector.fire_at_disk
+        simulation.at_point = self._injector.at_point
         self._router.flood = FloodLimit(int(self._options["flood"]))
 
     @INTERRUPTS.held()
@@ -59,7 +60,8 @@ class VirtualTimeWorld(MaelstromRuntime):
 
     def record(self) -> RuntimeRecord:
         """Return the record, with warnings about unsimulated features and a hash of the nodes' timed output."""
-        result, digest = super().record(), self._traced.digest.hexdigest()
+        result = super().record()
+        digest = self._traced.digest.hexdigest()
         trace = replace(result.trace, count=self._router.sent, hash=digest, forced=self._simulation.forced)
         trace = replace(trace, calls=self._simulation.calls, files_read=self._simulation.files_read)
         warnings = [*result.warnings, *self._simulation.warnings]

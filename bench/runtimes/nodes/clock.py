@@ -67,7 +67,7 @@ class MonotonicClock:
 
 
 class WrongClock:
-    """A node's faulty clock. It initially agrees with the reference clock, `world`."""
+    """A node's faulty clock. It initially agrees with the reference clock."""
 
     def __init__(self, world: Clock) -> None:
         self.step = 0
@@ -76,6 +76,7 @@ class WrongClock:
         """How much faster it runs than the reference clock, in parts per billion."""
         self._world = world
         self._since = self._shown = world.now
+        """The time on the reference clock and on this one, without jumps, at the last change of the drift rate."""
 
     @property
     def now(self) -> int:

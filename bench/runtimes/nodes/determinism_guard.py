@@ -120,7 +120,8 @@ class _Guarded(types.ModuleType):
         value = _attribute(self, name)
         if get_ident() not in _handling or name not in _FORBIDDEN[self] or _harmless(sys._getframe(1)):
             return value
-        title, advice = _title(self, name), _FORBIDDEN[self][name]
+        title = _title(self, name)
+        advice = _FORBIDDEN[self][name]
 
         def refuse(*args: Any, **kwargs: Any) -> Any:
             if get_ident() in _handling:
@@ -145,7 +146,8 @@ def check_code(node: type[Node]) -> None:
             is_thread = isinstance(value, type) and issubclass(value, threading.Thread)
             entry = _NAMED.get(threading.Thread if is_thread else value) if isinstance(value, _CALLABLE) else None
             if entry:
-                raise ContractError(f"{function.__qualname__} calls {entry[0]}, which is nondeterministic: {entry[1]}")
+                name, advice = entry
+                raise ContractError(f"{function.__qualname__} calls {name}, which is nondeterministic: {advice}")
 
 
 def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[object]]]:
@@ -186,9 +188,11 @@ def dotted_names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
         if instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
             names.append((instruction.argval,))
             in_chain = True
-        elif in_chain := in_chain and instruction.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+        elif in_chain and instruction.opname in ("LOAD_ATTR", "LOAD_METHOD"):
             names[-1] += (instruction.argval,)
-    inner = (name for each in code.co_consts if isinstance(each, types.CodeType) for name in dotted_names(each))
+        else:
+            in_chain = False
+    inner = (name for const in code.co_consts if isinstance(const, types.CodeType) for name in dotted_names(const))
     return tuple(dict.fromkeys((*names, *inner)))
 
 
@@ -200,9 +204,9 @@ _CALLABLE = (types.FunctionType, types.BuiltinFunctionType, types.MethodType, ty
 
 _NAMED: dict[object, tuple[str, str]] = {
     **{
-        vars(module)[name]: (_title(module, name), way)
+        vars(module)[name]: (_title(module, name), advice)
         for module, names in _FORBIDDEN.items()
-        for name, way in names.items()
+        for name, advice in names.items()
     },
     datetime.datetime.now: ("datetime.now", _CLOCK),
     datetime.datetime.utcnow: ("datetime.utcnow", _CLOCK),

@@ -38,6 +38,12 @@ OUTCOMES = get_args(Outcome)
 
 Handler = Callable[..., None]
 Outputs = list[tuple[Any, ...]]
+"""Each output is one of these tuples:
+
+- `(SEND, link, message, path of the nested node, link key)`
+- `(SET_TIMER, name, ticket, delay)`
+- `(COMPLETE, invocation, outcome, output, error)`
+"""
 
 
 class HandlerError(CrashError):
@@ -85,7 +91,7 @@ class Part:
 
 
 class Host:
-    """The runtime's view of one node. `make` creates the node object at each boot; `world` is the reference clock."""
+    """The runtime's view of one node. `make` creates the node object at each boot."""
 
     __slots__ = (
         "__dict__", "_seed", "_world", "backlog", "blocked", "clock", "context", "disk", "epoch", "held", "is_client",
@@ -104,6 +110,7 @@ class Host:
         self.is_client = is_client
         self.clock = world
         self.wrong: WrongClock | None = None
+        """The same object as `clock` once a clock fault has hit the node."""
         self._world = world
         self.epoch = -1
         self.disk = Disk()
@@ -154,6 +161,7 @@ class Host:
         self.blocked = True
         self.parts: dict[str, Part] = {}
         self.timers: dict[str, tuple[int, Part, Handler, tuple[Value, ...]]] = {}
+        """The ticket, part, handler and arguments of each pending timer, by its node-wide name."""
         self.outputs: Outputs = []
         """The outputs of the current handler."""
         self.mark: int | None = None
@@ -200,7 +208,7 @@ class NodeContext:
     only after the handler has returned and any sync that it requested has finished.
     """
 
-    __slots__ = ("_around", "_host", "_part", "_path", "_prefix", "epoch", "id", "storage")
+    __slots__ = ("_host", "_outer_path", "_part", "_path", "_prefix", "epoch", "id", "storage")
 
     def __init__(self, host: "Host", part: "Part") -> None:
         self.id = host.name
@@ -208,7 +216,7 @@ class NodeContext:
         self._host = host
         self._part = part
         self._path = part.path
-        self._around = part.path.rpartition("/")[0]
+        self._outer_path = part.path.rpartition("/")[0]
         self._prefix = f"{part.path}/" if part.path else ""
         self.storage = NodeStorage(host.disk, self._prefix, self._sync)
 
@@ -298,7 +306,7 @@ class NodeContext:
         """The context of this nested node's parent."""
         if not self._path:
             raise ContractError(f"{self.id} is not nested in another node")
-        return self._host.parts[self._around].context
+        return self._host.parts[self._outer_path].context
 
     def _sync(self) -> None:
         self._host.mark = self._host.disk.mark()

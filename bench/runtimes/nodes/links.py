@@ -59,7 +59,7 @@ class Link:
         latest: The arrival time of the last message on an ordered link.
         cuts: The faults that block the link, each with the `Effect` that counts affected messages.
         rules: The active message faults, each with its `Effect`.
-        kept: The messages that each fault holds.
+        held: The messages that each fault holds.
         taps: The faults that must see each message as it is sent.
         affected: The fault ID, class name and send time of each message that a message fault has hit.
     """
@@ -122,7 +122,7 @@ class Link:
     def lose_unsent(self) -> None:
         """Lose the TCP segments that wait at the sender for a cut to end, because its machine has lost power."""
         for unit in self.cuts.keys() & self.kept.keys():
-            self.kept[unit] = [(number, after_loss(each), path, sent) for number, each, path, sent in self.kept[unit]]
+            self.kept[unit] = [(number, after_loss(data), path, sent) for number, data, path, sent in self.kept[unit]]
             if Rst not in self.keys:
                 self.key_of(Rst)
 
@@ -169,6 +169,7 @@ class Link:
             return self.drop(parcel)
         if self._held(parcel):
             return "hold"
+
         extra = 0
         copies = []
         for unit, (fault, effect) in self.rules.items():

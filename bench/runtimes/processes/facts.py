@@ -8,8 +8,10 @@ from ...definition.test import Test
 def settings_and_limits(system: System, test: Test) -> tuple[tuple[str, str], ...]:
     """The options that the test leaves at their defaults, and the limits of the database's promises."""
     settings = [f"{name}={values[0]}" for name, values in system.options.items() if name not in dict(test.options)]
+    rows = [("by default", ", ".join(settings))] if settings else []
+
     limits = filter(None, system.fault_model.note.split("; "))
-    return (
-        *((("by default", ", ".join(settings)),) if settings else ()),
-        *(("" if number else "limits", limit) for number, limit in enumerate(limits)),
-    )
+    for index, limit in enumerate(limits):
+        label = "limits" if index == 0 else ""
+        rows.append((label, limit))
+    return tuple(rows)

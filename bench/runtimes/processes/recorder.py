@@ -62,11 +62,13 @@ class Recorder:
     @property
     def warnings(self) -> list[str]:
         """A sentence for each client whose process has died, and one for all exits of client programs."""
-        warnings = [
-            f"the process of client {client} exited ({count} time{'s' * (count > 1)}): its driver may have crashed; "
-            "the outcome of its operation is unknown, and a new process took over"
-            for client, count in self._deaths.items()
-        ]
+        warnings = []
+        for client, count in self._deaths.items():
+            times = f"{count} times" if count > 1 else "1 time"
+            warnings.append(
+                f"the process of client {client} exited ({times}): its driver may have crashed; "
+                "the outcome of its operation is unknown, and a new process took over"
+            )
         if exits := self._program_exits:
             total = f" (first of {len(exits):,} exits)" if len(exits) > 1 else ""
             warnings.append(f"{exits[0]}; the outcome is unknown{total}")
@@ -125,6 +127,6 @@ def _seconds(stamp: re.Match[str], near: float) -> float:
     day = (stamp["day"] or f"{datetime.fromtimestamp(near):%Y-%m-%d}").replace("/", "-")
     if " " in day:
         day = f"{datetime.strptime(day, '%d %b %Y'):%Y-%m-%d}"
-    moment = datetime.fromisoformat(f"{day}T{stamp['hour']:0>2}{stamp['rest']}{stamp['zone'] or ''}")
-    readings = (moment.timestamp(), moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
-    return min(readings, key=lambda seconds: abs(seconds - near))
+    parsed = datetime.fromisoformat(f"{day}T{stamp['hour']:0>2}{stamp['rest']}{stamp['zone'] or ''}")
+    candidates = (parsed.timestamp(), parsed.replace(tzinfo=parsed.tzinfo or UTC).timestamp())
+    return min(candidates, key=lambda seconds: abs(seconds - near))

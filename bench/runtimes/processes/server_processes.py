@@ -101,8 +101,8 @@ class Processes:
         """Return whether a process is alive that does not descend from a running command."""
         if not any(state(pid) not in "ZX" for pid in self._behind):
             running = [process.pid for process in self._started if process.poll() is None]
-            below = {each.pid for pid in running for each in tree(pid)}
-            self._behind = [pid for pid in self._found() if pid not in below]
+            descendants = {descendant.pid for pid in running for descendant in tree(pid)}
+            self._behind = [pid for pid in self._found() if pid not in descendants]
         return bool(self._behind)
 
     def _signal(self, number: int) -> list[int]:

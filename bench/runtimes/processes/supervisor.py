@@ -71,31 +71,31 @@ class Supervisor(Generic[S]):
 
     def hamper(self, name: str, fault: Fault, effect: Effect) -> None:
         """Make a server slow, or let it open no further files."""
-        shortage = self._shortages[name][fault.unit] = _Shortage(fault, effect)
+        resource_fault = self._shortages[name][fault.unit] = _Shortage(fault, effect)
         if fault.family == "cpu.slow":
             self._slow_down(name)
         else:
-            shortage.limit = FileLimit(self.seen[name].processes)
-            effect.count += shortage.limit.count
+            resource_fault.limit = FileLimit(self.seen[name].processes)
+            effect.count += resource_fault.limit.count
 
     def relieve(self, name: str, unit: int) -> None:
-        shortage = self._shortages[name].pop(unit)
-        shortage.suspend()
-        if shortage.limit is not None:
-            shortage.limit.end()
+        resource_fault = self._shortages[name].pop(unit)
+        resource_fault.suspend()
+        if resource_fault.limit is not None:
+            resource_fault.limit.end()
 
     def close(self) -> None:
         """Stop throttling all servers."""
-        for name, shortages in self._shortages.items():
+        for name, resource_faults in self._shortages.items():
             self._suspend(name)
-            shortages.clear()
+            resource_faults.clear()
 
     def _suspend(self, name: str) -> None:
-        for shortage in self._shortages[name].values():
-            shortage.suspend()
+        for resource_fault in self._shortages[name].values():
+            resource_fault.suspend()
 
     def _slow_down(self, name: str) -> None:
         server = self.seen[name]
-        for shortage in self._shortages[name].values():
-            if shortage.fault.family == "cpu.slow" and shortage.slow is None and not server.blocked:
-                shortage.slow = Slow(server.processes, shortage.fault.rate)
+        for resource_fault in self._shortages[name].values():
+            if resource_fault.fault.family == "cpu.slow" and resource_fault.slow is None and not server.blocked:
+                resource_fault.slow = Slow(server.processes, resource_fault.fault.rate)

@@ -18,7 +18,7 @@ PERIOD: Final = 0.05
 """The length of one stop-and-run cycle, in seconds. It is shorter than typical failure detection timeouts."""
 
 Those: TypeAlias = Callable[[], Sequence[Process]]
-"""A callback that returns the current target processes, such as `partial(tree, pid)`."""
+"""A callback that returns the current target processes, such as `partial(process_tree, pid)`."""
 
 
 def tree(root: int) -> list[Process]:
@@ -28,7 +28,7 @@ def tree(root: int) -> list[Process]:
     for process in processes:
         for child in _children(process.pid):
             child_started = start_of(child)
-            if child_started is not None and all(child != each.pid for each in processes):
+            if child_started is not None and all(child != known.pid for known in processes):
                 processes.append(Process(child, child_started))
     return processes
 
@@ -40,8 +40,8 @@ class Slow:
     through pidfds, so a reused pid is never hit.
     """
 
-    def __init__(self, those: Those, share: float, period: float = PERIOD) -> None:
-        self._those = those
+    def __init__(self, find_processes: Those, share: float, period: float = PERIOD) -> None:
+        self._find_processes = find_processes
         self._still = share * period
         self._runs = (1 - share) * period
         self._over = threading.Event()
@@ -57,7 +57,7 @@ class Slow:
 
     def _go(self) -> None:
         while not self._over.is_set():
-            with _still(self._those) as since:
+            with _still(self._find_processes) as since:
                 self._over.wait(self._still)
                 self._stood += 0 if since is None else time.monotonic_ns() - since
             self._over.wait(self._runs)
@@ -70,10 +70,10 @@ class FileLimit:
     privileges. A program that raises its own limit therefore undoes the fault.
     """
 
-    def __init__(self, those: Those) -> None:
-        self._those = those
+    def __init__(self, find_processes: Those) -> None:
+        self._find_processes = find_processes
         self._before: dict[Process, int] = {}
-        for process in those():
+        for process in find_processes():
             with suppress(OSError):
                 soft, hard = resource.prlimit(process.pid, resource.RLIMIT_NOFILE)
                 resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (min(_lowest_free(process.pid), soft), hard))
@@ -87,7 +87,7 @@ class FileLimit:
     def end(self) -> None:
         """Restore the limits, including the inherited limits of new processes."""
         usual = next(iter(self._before.values()), None)
-        for process in self._those():
+        for process in self._find_processes():
             soft = self._before.get(process, usual)
             if soft is not None:
                 with suppress(OSError):
@@ -96,7 +96,7 @@ class FileLimit:
 
 
 @contextmanager
-def _still(those: Those) -> Iterator[int | None]:
+def _still(find_processes: Those) -> Iterator[int | None]:
     """Stop the processes during the block. Yield the monotonic time of the first stop, or None if there was none.
 
     The search is repeated to find children forked before their parent stopped, which may take a while.
@@ -105,7 +105,7 @@ def _still(those: Those) -> Iterator[int | None]:
     since = None
     try:
         while True:
-            fresh = [process for process in those() if process not in handles]
+            fresh = [process for process in find_processes() if process not in handles]
             if not fresh:
                 break
             for process in fresh:

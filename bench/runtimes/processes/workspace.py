@@ -82,7 +82,8 @@ def clean() -> Removed:
     workspaces = processes = 0
     for directory in abandoned():
         recorded = _recorded(directory)
-        if _alive(recorded[0]) if recorded else start_of(_maker(directory)) is not None:
+        is_owner_alive = _alive(recorded[0]) if recorded else start_of(_maker(directory)) is not None
+        if is_owner_alive:
             continue  # earlier versions take no lock
         alive = set(marked(f"{directory}/", {child.pid for child in recorded[1:] if _alive(child)}))
         for pid in alive:
@@ -108,9 +109,12 @@ def cpu_of(pid: int, *, ended_children: bool = False) -> float:
     if not sys.platform.startswith("linux"):
         return 0.0
     try:
-        ticks = sum(map(int, _fields(pid)[11 : 15 if ended_children else 13]))  # user and system, then the children's
+        user, system, children_user, children_system = map(int, _fields(pid)[11:15])
     except (OSError, ValueError):
         return 0.0
+    ticks = user + system
+    if ended_children:
+        ticks += children_user + children_system
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
@@ -136,6 +140,7 @@ def marked(beginning: str, started: Collection[int] = ()) -> Iterator[int]:
             variables = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
             if any(variable.startswith(prefix) for variable in variables):
                 roots.add(pid)
+
     for pid in parents:
         ancestor = pid
         while ancestor not in roots and ancestor in parents:

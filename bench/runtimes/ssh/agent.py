@@ -126,8 +126,8 @@ class Agent:
         except OSError:
             sent = len(child.unsent)
         del child.unsent[:sent]
-        wanted = selectors.EVENT_READ | (selectors.EVENT_WRITE if child.unsent else 0)
-        self.selector.modify(child.line, wanted, name)
+        events = selectors.EVENT_READ | (selectors.EVENT_WRITE if child.unsent else 0)
+        self.selector.modify(child.line, events, name)
 
     def ended(self, name: str) -> None:
         """Close a server's socket, kill its process group, and report its exit code."""
@@ -149,39 +149,43 @@ class Agent:
             os.replace(shutil.move(BUNDLE_ARCHIVE, f"{cached}.{os.getpid()}"), cached)
         if not os.path.exists(cached):
             return False
+
         with open(cached, "rb") as file:
             if hashlib.file_digest(file, "sha256").hexdigest() != digest:
                 return False
             with zipfile.ZipFile(file) as archive:
                 for entry in archive.infolist():
                     os.chmod(archive.extract(entry, BUNDLE), (entry.external_attr >> 16) & 0o777)
+
         with contextlib.suppress(OSError):  # Another agent may be removing them too.
             os.utime(cached)
-            for old in sorted(glob.glob(os.path.join(bundle_cache(), "*.zip")), key=os.path.getmtime)[:-CACHED_BUNDLES]:
+            oldest_first = sorted(glob.glob(os.path.join(bundle_cache(), "*.zip")), key=os.path.getmtime)
+            for old in oldest_first[:-CACHED_BUNDLES]:
                 os.unlink(old)
+
         directory = os.path.abspath(os.path.join(BUNDLE, directory))
         os.makedirs(directory, exist_ok=True)
-        self.import_path += [os.path.normpath(os.path.join(directory, each)) for each in import_path]
+        self.import_path += [os.path.normpath(os.path.join(directory, path)) for path in import_path]
         return True
 
     def do_spawn(self, id: str, module: str, log: str, tidies: bool = False, directory: str = ".") -> None:
-        mine, its = socket.socketpair()
+        parent_end, child_end = socket.socketpair()
         os.makedirs("logs", exist_ok=True)
         environment = {**os.environ, "PYTHONPATH": os.pathsep.join(self.import_path)}
-        with its, open(os.path.join("logs", log), "ab") as output:
+        with child_end, open(os.path.join("logs", log), "ab") as output:
             process = subprocess.Popen(
-                [sys.executable, "-m", module, str(its.fileno())],
+                [sys.executable, "-m", module, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
-                pass_fds=[its.fileno()],
+                pass_fds=[child_end.fileno()],
                 start_new_session=True,
                 cwd=directory,
                 env=environment,
             )
-        mine.setblocking(False)
-        self.children[id] = Child(process, mine, tidies)
-        self.selector.register(mine, selectors.EVENT_READ, id)
+        parent_end.setblocking(False)
+        self.children[id] = Child(process, parent_end, tidies)
+        self.selector.register(parent_end, selectors.EVENT_READ, id)
 
     def do_data(self, id: str, data: str) -> None:
         child = self.children.get(id)
@@ -228,6 +232,7 @@ class Firewall:
         nft = shutil.which("nft", path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
         if nft is None:
             raise OSError("nft is not installed (Debian: nftables)")
+
         sudo = [] if os.geteuid() == 0 else ["sudo", "-n"]
         if sudo and (not shutil.which("sudo") or subprocess.run([*sudo, nft, "-v"], capture_output=True).returncode):
             raise OSError(f"the user is not root, and `sudo -n {nft}` is refused: allow it with NOPASSWD in sudoers")
@@ -272,8 +277,8 @@ class Firewall:
             errors.append(line.decode(errors="replace").strip())
         if errors:
             raise OSError(f"nft: {errors[0]}")
-        found = [each["counter"] for each in json.loads(line.decode())["nftables"] if "counter" in each]
-        return {each["name"][1:]: each["packets"] for each in found}
+        counters = [entry["counter"] for entry in json.loads(line.decode())["nftables"] if "counter" in entry]
+        return {entry["name"][1:]: entry["packets"] for entry in counters}
 
     def say(self, command: str) -> None:
         assert self.nft.stdin is not None
@@ -341,10 +346,11 @@ def stop(number: int, frame: FrameType | None) -> None:
 
 def main() -> None:
     """Run the agent in this file's directory."""
-    mine = os.path.dirname(os.path.abspath(__file__))
-    os.chdir(mine)
+    directory = os.path.dirname(os.path.abspath(__file__))
+    os.chdir(directory)
     for number in (signal.SIGHUP, signal.SIGTERM, signal.SIGINT):
         signal.signal(number, stop)
+
     agent = Agent()
     lock = os.open(LOCK, os.O_RDWR | os.O_CREAT, 0o600)
     try:
@@ -353,7 +359,7 @@ def main() -> None:
             say({"lacks": reason})
             return
         fcntl.flock(lock, fcntl.LOCK_EX)
-        forget(mine)
+        forget(directory)
         with zipfile.ZipFile(ARCHIVE) as archive:
             archive.extractall(CODE)
         os.unlink(ARCHIVE)
@@ -364,7 +370,7 @@ def main() -> None:
         pass  # the bench is gone
     finally:
         agent.close()
-        shutil.rmtree(mine, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 if __name__ == "__main__":

@@ -68,7 +68,7 @@ _DECODER: Final = msgspec.json.Decoder(Said)
 class RemoteAgent:
     """Uploads the agent and its code to a host, starts it, and sends it requests.
 
-    `lost` is "" while the agent is reachable, and the reason afterwards. It counts as lost after `silence` seconds
+    `lost` is "" while the agent is reachable, and the reason afterwards. It counts as lost after `idle_timeout` seconds
     without a message. Raises UsageError if it cannot be started.
     """
 
@@ -91,7 +91,8 @@ class RemoteAgent:
             self.address = self.seen_from = ""
             """The host's address and this machine's, if SSH reaches the host directly."""
             if isinstance(transport.sock, socket.socket):
-                self.address, self.seen_from = transport.sock.getpeername()[0], transport.sock.getsockname()[0]
+                self.address = transport.sock.getpeername()[0]
+                self.seen_from = transport.sock.getsockname()[0]
             self.directory = PLACE + secrets.token_hex(8)
             self._upload(upload.installed)
             self._channel = transport.open_session(timeout=CONNECT)
@@ -106,10 +107,12 @@ class RemoteAgent:
         except BaseException:
             self._client.close()
             raise
+
         self._heard = time.monotonic()
-        self._threads = [threading.Thread(target=each, daemon=True) for each in (self._read, self._watch)]
+        self._threads = [threading.Thread(target=task, daemon=True) for task in (self._read, self._watch)]
         for thread in self._threads:
             thread.start()
+
         try:
             self.offset = self._measure()
             if upload.bundle.manifest.files:
@@ -139,7 +142,8 @@ class RemoteAgent:
         """Find the addresses of a host that SSH reaches through another. Raises OSError if there is no direct route."""
         if not self.address:
             with dial(self.listens, self.told.port, CONNECT) as end:
-                self.address, self.seen_from = self.listens, end.getsockname()[0]
+                self.address = self.listens
+                self.seen_from = end.getsockname()[0]
 
     def ask(self, verb: str, kind: Any = Any, **more: object) -> Any:
         """Send a request, and return its response as the type `kind`.
@@ -158,8 +162,9 @@ class RemoteAgent:
             raise LostError(self.lost) from None
         finally:
             del self._answers[number]
-        if value is self:
+        if value is self:  # The sentinel for a lost connection.
             raise LostError(self.lost)
+
         try:
             return msgspec.convert(value, kind)
         except msgspec.ValidationError as error:
@@ -287,13 +292,15 @@ class RemoteAgent:
 
     def _measure(self) -> int:
         """Estimate how far the host's monotonic clock is ahead (nanoseconds), from the fastest of ten round trips."""
-        best = (1 << 62, 0)
+        samples = []
         for _ in range(10):
             before = time.monotonic_ns()
-            theirs = self.ask("clock", int)
+            remote_time: int = self.ask("clock", int)
             after = time.monotonic_ns()
-            best = min(best, (after - before, theirs - (before + after) // 2))
-        return best[1]
+            midpoint = (before + after) // 2
+            samples.append((after - before, remote_time - midpoint))
+        _, offset = min(samples)
+        return offset
 
     # Threads
 

@@ -39,18 +39,21 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
         accepts_new: bool = False,
         accepts_changed: bool = False,
     ) -> None:
-        self._name, self._accepts_new, self._accepts_changed = name, accepts_new, accepts_changed
+        self._name = name
+        self._accepts_new = accepts_new
+        self._accepts_changed = accepts_changed
         self._principal = principal
         self._file = file
         self._keys: dict[str, dict[bytes, str]] = {"": {}, AUTHORITY: {}, REVOKED: {}}
-        """For each marker its keys, with their types."""
+        """The keys and their types, by the marker of their line. Ordinary host keys have the marker ""."""
         for marker, kind, key in _entries(name, lines):
             self._keys.setdefault(marker, {})[key] = kind
 
     def transport(self, *arguments: Any, **options: Any) -> paramiko.Transport:
         """A transport that asks first for the types of keys that can be verified."""
         kinds = set(self._keys[""].values())
-        kinds |= {"rsa-sha2-512", "rsa-sha2-256"} if "ssh-rsa" in kinds else set()
+        if "ssh-rsa" in kinds:
+            kinds |= {"rsa-sha2-512", "rsa-sha2-256"}
         certified = bool(self._keys[AUTHORITY])
 
         class Transport(paramiko.Transport):
@@ -116,6 +119,7 @@ def _signer(blob: PublicBlob, principal: str) -> bytes | None:
         certificate.verify_cert_signature()
     except (ValueError, InvalidSignature, UnsupportedAlgorithm):
         return None
+
     principals = certificate.valid_principals
     if (
         certificate.type is not serialization.SSHCertificateType.HOST

@@ -24,7 +24,8 @@ class Login:
     """An authentication strategy for paramiko. The key in the file `identity` is offered first."""
 
     def __init__(self, route: Route, identity: str | None, *, only_identities: bool) -> None:
-        self._route, self._identity = route, identity
+        self._route = route
+        self._identity = identity
         self._only_identities = only_identities or route.identities_only
         self._has_locked_key = False
 
@@ -41,17 +42,20 @@ class Login:
         raise paramiko.PasswordRequiredException if self._has_locked_key else paramiko.AuthenticationException
 
     def _candidates(self, in_agent: Sequence[paramiko.PKey]) -> Iterator[paramiko.PKey]:
+        """Yield the keys with their certificates first, and then the plain keys."""
         files = [*filter(None, [self._identity]), *self._route.identities]
-        files = files or [os.path.expanduser(each) for each in DEFAULT_IDENTITIES]
+        files = files or [os.path.expanduser(path) for path in DEFAULT_IDENTITIES]
         keys = [key for file in files if (key := self._key_in(file, in_agent)) is not None]
         if not self._only_identities:
-            keys += [key for key in in_agent if not any(key is each for each in keys)]
-        beside = (f"{_private_file(file)}-cert.pub" for file in files)
-        for certificate in (*self._route.certificates, *beside):
+            keys += [key for key in in_agent if not any(key is listed for listed in keys)]
+
+        default_certificates = (f"{_private_file(file)}-cert.pub" for file in files)
+        for certificate in (*self._route.certificates, *default_certificates):
             if owner := _owner(certificate, [*keys, *in_agent]):
-                own, owner.public_blob = owner.public_blob, PublicBlob.from_file(certificate)
+                original_blob = owner.public_blob
+                owner.public_blob = PublicBlob.from_file(certificate)  # Attached for this attempt only.
                 yield owner
-                owner.public_blob = own
+                owner.public_blob = original_blob
         yield from keys
 
     def _key_in(self, file: str, in_agent: Sequence[paramiko.PKey]) -> paramiko.PKey | None:

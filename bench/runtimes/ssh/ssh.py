@@ -45,7 +45,8 @@ class Connection(paramiko.SSHClient):
 
 def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int = 0) -> Connection:
     """A connection to a host, through `jumps` or as `~/.ssh/config` says. Raises UsageError."""
-    route, client = route_to(host), Connection()
+    route = route_to(host)
+    client = Connection()
     known = _known(remote, route) if remote.check else None
     client.set_missing_host_key_policy(known or _Anybody())
     try:
@@ -57,7 +58,9 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
     except (OSError, EOFError, UsageError, paramiko.SSHException) as error:
         client.close()
         reason = getattr(error, "strerror", None) or getattr(error, "text", None) or error
-        raise UsageError(f"{host}: cannot be reached{f' through {jumps[-1]}' if jumps else ''}: {reason}") from None
+        through = f" through {jumps[-1]}" if jumps else ""
+        raise UsageError(f"{host}: cannot be reached{through}: {reason}") from None
+
     login: Any = Login(route, remote.identity, only_identities=remote.identity is not None and depth == 0)
     try:
         client.connect(
@@ -87,11 +90,13 @@ def _open(route: Route, client: Connection) -> socket.socket | paramiko.Channel:
         return transport.open_channel("direct-tcpip", (route.name, route.port), ("127.0.0.1", 0), timeout=CONNECT)
     if not route.command:
         return dial(route.name, route.port, CONNECT)
-    ours, its = socket.socketpair()
-    with its:  # as ssh does, by the user's shell
+    parent_end, child_end = socket.socketpair()
+    with child_end:  # as ssh does, by the user's shell
         command = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {route.command}"]
-        client.proxy = subprocess.Popen(command, stdin=its.fileno(), stdout=its.fileno(), stderr=subprocess.DEVNULL)
-    return ours
+        client.proxy = subprocess.Popen(
+            command, stdin=child_end.fileno(), stdout=child_end.fileno(), stderr=subprocess.DEVNULL
+        )
+    return parent_end
 
 
 def _known(remote: Remote, route: Route) -> KnownHost:

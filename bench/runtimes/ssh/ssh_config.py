@@ -61,23 +61,25 @@ def route_to(host: Host) -> Route:
     settings = _from_ssh(host) if shutil.which("ssh") else _from_file(host)
     first = {keyword: values[0] for keyword, values in settings.items() if values[0] != "none"}
     name = first.get("hostname", "%h").replace("%h", host.name).lower()
-    port, user = first.get("port", str(SSH)), first.get("user") or getpass.getuser()
+    port = first.get("port", str(SSH))
+    user = first.get("user") or getpass.getuser()
     if not port.isdecimal():
         raise UsageError(f"{CONFIG} cannot be used: the port of {host.name} is {port!r}, not a number")
+
     tokens = {"h": name, "p": port, "r": user, "n": host.name, "k": first.get("hostkeyalias", host.name)}
     tokens |= _local_tokens(tokens)
-    known = first.get("userknownhostsfile", "~/.ssh/known_hosts"), first.get("globalknownhostsfile", "")
+    known_hosts_files = first.get("userknownhostsfile", "~/.ssh/known_hosts"), first.get("globalknownhostsfile", "")
     jumps = _expanded(first.get("proxyjump", ""), tokens).split(",")
-    identities = _paths((each for each in settings.get("identityfile", ()) if each != "none"), tokens)
+    identities = _paths((entry for entry in settings.get("identityfile", ()) if entry != "none"), tokens)
     is_unchecked = first.get("stricthostkeychecking", "").lower() in ("no", "off", "false")
     return Route(
         name=name,
         port=int(port),
         user=user,
         identities=[path for path in identities if os.path.isfile(path)],
-        known_hosts=_paths(re.split(r" (?=[/~%$])", " ".join(known).strip()), tokens),
+        known_hosts=_paths(re.split(r" (?=[/~%$])", " ".join(known_hosts_files).strip()), tokens),
         key_alias=first.get("hostkeyalias"),
-        jumps=[_jump_host(each.strip().removeprefix("ssh://")) for each in jumps if each],
+        jumps=[_jump_host(entry.strip().removeprefix("ssh://")) for entry in jumps if entry],
         certificates=_paths(settings.get("certificatefile", ()), tokens),
         agent=_agent(settings.get("identityagent", ["SSH_AUTH_SOCK"])[0], tokens),
         identities_only=first.get("identitiesonly", "").lower() in ("yes", "true"),
@@ -119,11 +121,17 @@ def _local_tokens(tokens: Mapping[str, str]) -> dict[str, str]:
 def _from_ssh(host: Host) -> Settings:
     """The settings that ssh would use. It connects to nothing."""
     command = ["ssh", "-G", "-T", "-o", "IdentityFile=none"]  # so that it lists no default keys
-    command += [*(("-p", str(host.port)) if host.has_port else ()), *(("-l", host.user) if host.user else ())]
-    home, registered = os.path.expanduser("~"), _registered_home()
+    if host.has_port:
+        command += ["-p", str(host.port)]
+    if host.user:
+        command += ["-l", host.user]
+
+    home = os.path.expanduser("~")
+    registered = _registered_home()
     if home != registered:  # ssh does not look at HOME
         config = os.path.expanduser(CONFIG)
         command += ["-F", config if os.path.exists(config) else os.devnull]
+
     try:
         done = subprocess.run(
             [*command, "--", host.name], stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE
@@ -133,10 +141,12 @@ def _from_ssh(host: Host) -> Settings:
     if done.returncode:
         reason = os.fsdecode(done.stderr).strip().splitlines() or [f"ssh -G exited with code {done.returncode}"]
         raise UsageError(f"{CONFIG} cannot be used for {host}: {reason[0]}")
+
     settings: Settings = {}
     for line in os.fsdecode(done.stdout).splitlines():
         keyword, _, value = line.partition(" ")
         if keyword == "userknownhostsfile" and home != registered:
+            # ssh has expanded `~` to the home directory in /etc/passwd. Undo that, so that HOME applies.
             value = re.sub(rf"(^| )(?!{re.escape(home)}/){re.escape(registered.rstrip('/'))}/", r"\1~/", value)
         settings.setdefault(keyword, []).append(value)
     return settings
@@ -151,8 +161,8 @@ def _registered_home() -> str:
 
 def _from_file(host: Host) -> Settings:
     """The settings in the sections of the file that apply to the host."""
-    given = {"port": host.port if host.has_port else None, "user": host.user}
-    settings = {keyword: [str(value)] for keyword, value in given.items() if value}
+    explicit = {"port": host.port if host.has_port else None, "user": host.user}
+    settings = {keyword: [str(value)] for keyword, value in explicit.items() if value}
     applies = True
     for keyword, words in _lines():
         if keyword == "host":
@@ -172,6 +182,7 @@ def _lines() -> Iterator[tuple[str, list[str]]]:
     for number, line in enumerate(text.split("\n"), 1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
+        # The groups are the keyword, the rest of the line, and that rest without its comment.
         parts = re.fullmatch(r"""(\w+)(?:\s*=\s*|\s+)(((?:[^"'\\]|"[^"\\]*"|'[^'\\]*')+?)(?:\s+#.*)?)""", line.strip())
         keyword = parts[1].lower() if parts else ""
         if parts is None or keyword in NEED_SSH:

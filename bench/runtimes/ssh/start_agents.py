@@ -21,7 +21,9 @@ def reach(hosts: Sequence[Host], remote: Remote, code: Upload) -> tuple[list[Rem
 
     with ThreadPoolExecutor(len(hosts)) as pool:
         started = list(pool.map(start, hosts))
-    return [each for each in started if not isinstance(each, str)], [each for each in started if isinstance(each, str)]
+    agents = [result for result in started if not isinstance(result, str)]
+    problems = [result for result in started if isinstance(result, str)]
+    return agents, problems
 
 
 def require_none(problems: Sequence[str]) -> None:

@@ -9,7 +9,6 @@ import paramiko
 from paramiko.common import OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
 ENTERS_WITHIN = 5.0
-"""Seconds for which an entrance waits for its connection."""
 
 
 def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: float) -> socket.socket:
@@ -27,7 +26,7 @@ def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: floa
 
 
 def entrance(end: socket.socket) -> tuple[str, int]:
-    """Return a local endpoint that accepts one connection within `ENTERS_WITHIN` seconds, and relays it to `end`."""
+    """Return a local endpoint that accepts one connection within the timeout, and relays it to `end`."""
     listener = socket.create_server(("127.0.0.1", 0))
     listener.settimeout(ENTERS_WITHIN)
     endpoint: tuple[str, int] = listener.getsockname()

@@ -31,21 +31,29 @@ class Upload:
 
 def upload_for(test: Test, tested: System) -> Upload:
     """Packages are sent with all their modules, because they may import each other dynamically."""
-    modules = [tested.deploy.__module__]
-    if tested.database is not None:
-        declaring = os.path.basename(test.system.rpartition(":")[0]).removesuffix(".py")
-        modules += [declaring, type(tested.database).__module__]
-    packages = sorted({name.partition(".")[0] for name in modules} - {PACKAGE, ""})
-    users = [source for package in packages for source in _sources(package)]
-    ours = [*_sources(PACKAGE, "*.py"), *(source for part in PARTS for source in _sources(f"{PACKAGE}.{part}"))]
+    user_sources = [source for package in _user_packages(test, tested) for source in _sources(package)]
+    installed = list(_sources(PACKAGE, "*.py"))
+    installed += [source for part in PARTS for source in _sources(f"{PACKAGE}.{part}")]
+    installed += [(name, path) for name, path in user_sources if not is_in_project(path)]
+
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False) as archive:
-        for name, path in (*ours, *((name, path) for name, path in users if not is_in_project(path))):
+        for name, path in installed:
             archive.write(path, name)
+
     # An absolute path or a bare name in --binary means a program on the host.
-    local = tuple((name, path) for name, path in test.binaries if os.sep in path and not os.path.isabs(path))
-    files = [UserFile(path.parents[name.count("/")], name) for name, path in users if path.match(name)]
-    return Upload(buffer.getvalue(), bundle_of([replace(test, binaries=local)], files))
+    local_binaries = tuple((name, path) for name, path in test.binaries if os.sep in path and not os.path.isabs(path))
+    files = [UserFile(path.parents[name.count("/")], name) for name, path in user_sources if path.match(name)]
+    return Upload(buffer.getvalue(), bundle_of([replace(test, binaries=local_binaries)], files))
+
+
+def _user_packages(test: Test, system: System) -> list[str]:
+    """Return the top-level packages, other than Splitbrain, that define the system or its adapter."""
+    modules = [system.deploy.__module__]
+    if system.database is not None:
+        declaring_module = os.path.basename(test.system.rpartition(":")[0]).removesuffix(".py")
+        modules += [declaring_module, type(system.database).__module__]
+    return sorted({name.partition(".")[0] for name in modules} - {PACKAGE, ""})
 
 
 def _sources(name: str, pattern: str = "**/*.py") -> Iterator[tuple[str, Path]]:

@@ -23,6 +23,8 @@ ALL = 0x0003
 CHECKSUM_AT = {socket.IPPROTO_TCP: 16, socket.IPPROTO_UDP: 6}
 BUFFER = 8 << 20
 SO_RCVBUFFORCE = 33
+SOURCE_ADDRESS = slice(12, 16)
+DESTINATION_ADDRESS = slice(16, 20)
 
 
 def begin(name: str, delay: float, jitter: float, sources: "set[bytes]") -> None:
@@ -35,20 +37,23 @@ def begin(name: str, delay: float, jitter: float, sources: "set[bytes]") -> None
     control.bind(f"\0{name}")
     if os.fork():
         return
+
     for descriptor in range(3):
         os.dup2(os.open(os.devnull, os.O_RDWR), descriptor)
-    waiting: collections.deque[tuple[float, bytes]] = collections.deque()
+    waiting: collections.deque[tuple[float, bytes]] = collections.deque()  # (due time, packet)
     while True:
-        ready = select.select([tap, control], [], [], max(0, waiting[0][0] - time.monotonic()) if waiting else 1)[0]
+        timeout = max(0, waiting[0][0] - time.monotonic()) if waiting else 1
+        ready, _, _ = select.select([tap, control], [], [], timeout)
+        is_stopping = control in ready
         if tap in ready:
             packet, (interface, protocol, *_) = tap.recvfrom(1 << 16)
-            if protocol == IPV4 and interface != "lo" and packet[12:16] in sources:
+            if protocol == IPV4 and interface != "lo" and packet[SOURCE_ADDRESS] in sources:
                 waiting.append((time.monotonic() + delay + random.uniform(-jitter, jitter), packet))
-        while waiting and (control in ready or waiting[0][0] <= time.monotonic()):
+        while waiting and (is_stopping or waiting[0][0] <= time.monotonic()):
             packet = with_checksum(waiting.popleft()[1])
             with contextlib.suppress(OSError):
-                sender.sendto(packet, (socket.inet_ntoa(packet[16:20]), 0))
-        if control in ready or (not ready and not _is_connected(sources)):
+                sender.sendto(packet, (socket.inet_ntoa(packet[DESTINATION_ADDRESS]), 0))
+        if is_stopping or (not ready and not _is_connected(sources)):
             os._exit(0)
 
 
@@ -59,13 +64,22 @@ def end(name: str) -> None:
 
 def with_checksum(packet: bytes) -> bytes:
     """Return the packet with its TCP or UDP checksum (RFC 1071), which virtual interfaces leave incomplete."""
-    start, is_fragment = 4 * (packet[0] & 15), int.from_bytes(packet[6:8], "big") & 0x3FFF
-    if packet[9] not in CHECKSUM_AT or is_fragment:
+    header_length = 4 * (packet[0] & 15)
+    total_length = int.from_bytes(packet[2:4], "big")
+    is_fragment = int.from_bytes(packet[6:8], "big") & 0x3FFF
+    protocol = packet[9]
+    if protocol not in CHECKSUM_AT or is_fragment:
         return packet
-    packet, at = packet[: int.from_bytes(packet[2:4], "big")], start + CHECKSUM_AT[packet[9]]
-    summed = packet[12:20] + struct.pack("!HH", packet[9], len(packet) - start) + packet[start:at] + packet[at + 2 :]
-    total = int.from_bytes(summed + bytes(len(summed) % 2), "big") % 0xFFFF
-    return packet[:at] + struct.pack("!H", 0xFFFF - total) + packet[at + 2 :]
+
+    packet = packet[:total_length]
+    offset = header_length + CHECKSUM_AT[protocol]
+    before, after = packet[:offset], packet[offset + 2 :]
+    addresses = packet[SOURCE_ADDRESS] + packet[DESTINATION_ADDRESS]
+    pseudo_header = addresses + struct.pack("!HH", protocol, len(packet) - header_length)
+    data = pseudo_header + before[header_length:] + after
+    padding = bytes(len(data) % 2)
+    word_sum = int.from_bytes(data + padding, "big") % 0xFFFF  # The ones' complement sum of the 16-bit words.
+    return before + struct.pack("!H", 0xFFFF - word_sum) + after
 
 
 def _is_connected(sources: "set[bytes]") -> bool:

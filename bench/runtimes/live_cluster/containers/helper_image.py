@@ -31,12 +31,16 @@ def helper_image(engine: Engine, *, with_nft: bool) -> str:
     """Return the helper image's name, building the image if needed. Raises UsageError if that is impossible."""
     if engine.ask("images", "--quiet", f"{NAME}:latest"):
         return NAME
-    nft, machine = system_program("nft"), os.uname().machine
-    fits = sys.platform == "linux" and engine.architecture() in (machine, _MACHINES.get(machine))
-    if not fits or (with_nft and not nft):
-        either = "install nftables, or " * (sys.platform == "linux" and not nft)
+    nft = system_program("nft")
+    machine = os.uname().machine
+    is_compatible = sys.platform == "linux" and engine.architecture() in (machine, _MACHINES.get(machine))
+    if not is_compatible or (with_nft and not nft):
+        either = "install nftables, or " if sys.platform == "linux" and not nft else ""
         raise UsageError(f"a helper container is needed: {either}build its image with `{ADVICE}`")
-    programs = {"python3": os.path.realpath(sys.executable), **({"nft": nft} if nft else {})}
+
+    programs = {"python3": os.path.realpath(sys.executable)}
+    if nft:
+        programs["nft"] = nft
     modules = output_of((programs["python3"], *PYTHON, "-c", _MODULES)).decode().splitlines()
     versions = [(path, os.stat(path).st_mtime) for path in (*programs.values(), *modules)]
     name = f"{NAME}:{hashlib.sha256(repr(versions).encode()).hexdigest()[:12]}"
@@ -58,8 +62,10 @@ def import_programs(engine: Engine, name: str, programs: Mapping[str, str], file
             archive.add(path)
         for program, path in programs.items():
             link = tarfile.TarInfo(f"programs/{program}")
-            link.type, link.linkname = tarfile.SYMTYPE, path
+            link.type = tarfile.SYMTYPE
+            link.linkname = path
             archive.addfile(link)
+
     folders = ":".join(sorted({*map(os.path.dirname, libraries)}))
     engine.ask(
         "import", "--change", f"ENV PATH=/programs LD_LIBRARY_PATH={folders}", "-", name, given=packed.getvalue()

@@ -31,7 +31,9 @@ class Links:
 
     def __init__(self, cluster: RunningCluster, run: str, guardian: GuardianLine) -> None:
         assert cluster.containers is not None
-        self._containers, self._run, self._guardian = cluster.containers, run, guardian
+        self._containers = cluster.containers
+        self._run = run
+        self._guardian = guardian
         self._engine = Engine(cluster.containers.engine)
         self._image = ""
         self._helpers: set[str] = set()
@@ -39,12 +41,14 @@ class Links:
 
     def require(self, families: Sequence[Family]) -> None:
         """Check that these faults can be injected in every server's namespace, without affecting real traffic."""
-        servers = {node: each for node, each in self._running().items() if node in self._containers.servers}
+        servers = {node: server for node, server in self._running().items() if node in self._containers.servers}
         try:
             self._start_helpers(servers)
-            steps = [self._rules(node, each, self._run, dropping(self._run, ())) for node, each in servers.items()]
+            steps = [self._rules(node, server, self._run, dropping(self._run, ())) for node, server in servers.items()]
             if "packets.delay" in families:
-                steps += [self._delay(node, each, self._run, ("0", "0", "192.0.2.0")) for node, each in servers.items()]
+                steps += [
+                    self._delay(node, server, self._run, ("0", "0", "192.0.2.0")) for node, server in servers.items()
+                ]
             self._do(steps)
             self._guardian.ask("undo", steps).result()
         except UsageError as error:
@@ -58,34 +62,35 @@ class Links:
         A server on the minority side is also cut off from auxiliary containers, such as Patroni's etcd. Proxies and
         clients still reach it.
         """
-        running, fault = self._running(), unit.fault
-        table, is_cut = f"{self._run}_{fault.unit}", fault.family == "partition"
+        running = self._running()
+        fault = unit.fault
+        table = f"{self._run}_{fault.unit}"
+        is_cut = fault.family == "partition"
         minority = outnumbered(unit, list(self._containers.servers)) if is_cut else ()
-        others = [name for name, member in self._containers.others.items() if not member.ports]
+        auxiliaries = [name for name, member in self._containers.others.items() if not member.ports]
         targets = {node: running[node] for _, node in unit.grudge if node in running}
         self._start_helpers(targets)
 
         def addresses(names: Iterable[str]) -> list[str]:
             return [address for name in names if name in running for address in running[name].addresses]
 
-        def of_node(node: str, container: Container) -> Iterator[UndoableCommand]:
-            lost = addresses(others) if node in minority else []
-            sources = addresses(source for source, destination in unit.grudge if destination == node) + lost
+        def steps_at(node: str, container: Container) -> Iterator[UndoableCommand]:
+            cut_auxiliaries = addresses(auxiliaries) if node in minority else []
+            sources = addresses(source for source, destination in unit.grudge if destination == node) + cut_auxiliaries
             if sources and not is_cut:
                 yield self._delay(
                     node, container, table, (f"{fault.delay / SECOND}", f"{fault.jitter / SECOND}", *sources)
                 )
             if sources:
-                yield self._rules(node, container, table, dropping(table, sources, lost, delayed=not is_cut))
+                yield self._rules(node, container, table, dropping(table, sources, cut_auxiliaries, delayed=not is_cut))
 
-        return [step for node, container in targets.items() for step in of_node(node, container)]
+        return [step for node, container in targets.items() for step in steps_at(node, container)]
 
     def _running(self) -> dict[str, Container]:
         members = self._containers.servers | self._containers.others
-        found = {each.name: each for each in self._engine.inspect(member.name for member in members.values())}
-        return {
-            name: found[each.name] for name, each in members.items() if each.name in found and found[each.name].runs
-        }
+        containers = self._engine.inspect(member.name for member in members.values())
+        running = {container.name: container for container in containers if container.runs}
+        return {node: running[member.name] for node, member in members.items() if member.name in running}
 
     def _rules(self, node: str, container: Container, table: str, rules: str) -> UndoableCommand:
         if enter := nsenter(container):
@@ -93,9 +98,11 @@ class Links:
             undo = self._unless_gone(container, (*nft, removal(table)))
         else:  # The rules persist even if the helper has been removed.
             nft = self._docker("exec", self._helper(container), "nft")
-            anew = self._docker("run", "--rm", *beside(container), "--entrypoint=nft", self._image, removal(table))
-            runs = self._docker("ps", "--quiet", f"--filter=id={container.id}")
-            undo = f"{shlex.join((*nft, removal(table)))} || {{ {_if_listed(runs, anew)}; }}"
+            remove_in_new_helper = self._docker(
+                "run", "--rm", *beside(container), "--entrypoint=nft", self._image, removal(table)
+            )
+            list_container = self._docker("ps", "--quiet", f"--filter=id={container.id}")
+            undo = f"{shlex.join((*nft, removal(table)))} || {{ {_if_listed(list_container, remove_in_new_helper)}; }}"
         return _step(f"rules {table}", node, shlex.join((*nft, rules)), undo)
 
     def _delay(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> UndoableCommand:
@@ -110,13 +117,13 @@ class Links:
     def _start_helpers(self, servers: dict[str, Container]) -> None:
         with self._lock:
             new = {
-                node: each
-                for node, each in servers.items()
-                if not nsenter(each) and self._helper(each) not in self._helpers
+                node: server
+                for node, server in servers.items()
+                if not nsenter(server) and self._helper(server) not in self._helpers
             }
             if new:
                 self._image = self._image or helper_image(self._engine, with_nft=True)
-                self._do([self._helper_step(node, each) for node, each in new.items()])
+                self._do([self._helper_step(node, server) for node, server in new.items()])
                 self._helpers.update(map(self._helper, new.values()))
 
     def _helper_step(self, node: str, container: Container) -> UndoableCommand:
@@ -137,10 +144,12 @@ class Links:
 
         A namespace that we cannot see may still exist, so the engine must confirm that the process has exited.
         """
-        runs = shlex.join(self._docker("ps", "--quiet", f"--filter=id={container.id}"))
-        pid = shlex.join(self._docker("inspect", "--format={{.State.Pid}}", container.id))
-        old = container.described["State"]["Pid"]
-        has_ended = f'id=$({runs}) && {{ [ -z "$id" ] || {{ pid=$({pid}) && [ "$pid" != {old} ]; }}; }}'
+        list_container = shlex.join(self._docker("ps", "--quiet", f"--filter=id={container.id}"))
+        print_pid = shlex.join(self._docker("inspect", "--format={{.State.Pid}}", container.id))
+        old_pid = container.described["State"]["Pid"]
+        has_ended = (
+            f'id=$({list_container}) && {{ [ -z "$id" ] || {{ pid=$({print_pid}) && [ "$pid" != {old_pid} ]; }}; }}'
+        )
         return f"if [ -e {shlex.quote(namespace(container))} ]; then {shlex.join(command)}; else {has_ended}; fi"
 
     def _docker(self, *words: str) -> tuple[str, ...]:

@@ -34,11 +34,14 @@ class Locator:
     def addresses(self, further: Mapping[str, Member]) -> dict[str, Address]:
         """The present addresses of the servers, and of the first ports of further containers."""
         members = {**self._servers, **further}
-        found = {each.name: each for each in self._engine.inspect({member.name for member in members.values()})}
-        owners = self._engine.inspect({each.network_owner for each in found.values()} - {""})
-        for name, each in found.items():
-            if each.runs and each.network_owner:
-                found[name] = next((owner for owner in owners if owner.is_called(each.network_owner)), each)
+        found = {
+            container.name: container
+            for container in self._engine.inspect({member.name for member in members.values()})
+        }
+        owners = self._engine.inspect({container.network_owner for container in found.values()} - {""})
+        for name, container in found.items():
+            if container.runs and container.network_owner:
+                found[name] = next((owner for owner in owners if owner.is_called(container.network_owner)), container)
         located = {name: self._address(found.get(member.name), member.ports[0]) for name, member in members.items()}
         return located | self._followed()
 
@@ -55,32 +58,36 @@ class Locator:
     def _followed(self) -> dict[str, Address]:
         """Return the addresses from the cluster file, updated for containers that have restarted."""
         placements = self._cluster.placements if self._cluster.containers else {}
-        node_by_container = {each.name: node for node, each in placements.items() if node not in self._servers}
+        node_by_container = {
+            placement.name: node for node, placement in placements.items() if node not in self._servers
+        }
         return {
-            node: _moved(self._cluster.nodes[node], placements[node], each)
-            for each in self._engine.inspect(node_by_container)
-            if (node := node_by_container.get(each.name)) and each.runs
+            node: _moved(self._cluster.nodes[node], placements[node], container)
+            for container in self._engine.inspect(node_by_container)
+            if (node := node_by_container.get(container.name)) and container.runs
         }
 
     def _address(self, container: Container | None, port: int) -> Address:
         if container is None or not container.runs:
             return self._refusing()
-        inside = {name: each for name, each in container.networks.items() if each.get("IPAddress")}
+        networks = {name: settings for name, settings in container.networks.items() if settings.get("IPAddress")}
         if self._is_local:
             if container.on_host or port in container.published:
                 return container.published.get(port) or Address("127.0.0.1", port)
             # Without the network's bridge, its addresses would lead to other machines, as with Docker Desktop.
             bridges = {name for _, name in socket.if_nameindex()}
-            for each in inside.values():
-                if f"br-{each['NetworkID'][:12]}" in bridges:
-                    return Address(each["IPAddress"], port)
-        if not inside and not container.on_host:
+            for settings in networks.values():
+                if f"br-{settings['NetworkID'][:12]}" in bridges:
+                    return Address(settings["IPAddress"], port)
+        if not networks and not container.on_host:
             raise UsageError(f"{container.name} has no IPv4 address: publish its port {port}")
-        network = next((name for name in inside if name in self._tunnels), next(iter(inside), "host"))
+
+        first_network = next(iter(networks), "host")
+        network = next((name for name in networks if name in self._tunnels), first_network)  # Reuse a tunnel.
         if network not in self._tunnels:
             self._tunnels[network] = Tunnel(self._engine, network)
-        goal = Address(inside[network]["IPAddress"] if inside else "127.0.0.1", port)
-        return self._tunnels[network].entrance((container.name, port), goal)
+        target = Address(networks[network]["IPAddress"] if networks else "127.0.0.1", port)
+        return self._tunnels[network].entrance((container.name, port), target)
 
     def _refusing(self) -> Address:
         """Return an address that refuses connections. A stopped container's old address may have been reassigned."""

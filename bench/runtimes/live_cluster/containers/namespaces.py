@@ -18,7 +18,8 @@ def namespace(container: Container) -> str:
 def nsenter(container: Container) -> tuple[str, ...]:
     """Return the command prefix that runs a local program in the container's network, or () if impossible."""
     is_possible = os.geteuid() == 0 and os.path.exists(namespace(container)) and system_program("nft")
-    return (program, f"--net={namespace(container)}") if is_possible and (program := system_program("nsenter")) else ()
+    program = system_program("nsenter") if is_possible else ""
+    return (program, f"--net={namespace(container)}") if program else ()
 
 
 def beside(container: Container) -> tuple[str, ...]:

@@ -23,15 +23,21 @@ def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator)
     A port that balances over replicas is skipped, because their stale reads are not a bug in the cluster.
     """
     others = cluster.containers.others if cluster.containers else {}
-    ports = {
-        f"{name}:{port}": Member(each.id, each.name, (port,)) for name, each in others.items() for port in each.ports
+    candidates = {
+        f"{name}:{port}": Member(member.id, member.name, (port,))
+        for name, member in others.items()
+        for port in member.ports
     }
-    addresses = locator.addresses(ports) if ports else {}
+    addresses = locator.addresses(candidates) if candidates else {}
     with ThreadPoolExecutor(16) as pool:
-        roles = dict(zip(ports, pool.map(lambda key: _roles(cluster, client, addresses[key]), ports), strict=True))
-    usable = [key for key in ports if roles[key] and roles[key].isdisjoint(READ_ONLY)]
-    best_last = sorted(usable, key=lambda key: (roles[key] == {LEADER}, -ports[key].ports[0]))
-    return {key.rpartition(":")[0]: ports[key] for key in best_last}
+        roles = dict(
+            zip(candidates, pool.map(lambda key: _roles(cluster, client, addresses[key]), candidates), strict=True)
+        )
+
+    usable = [key for key in candidates if roles[key] and roles[key].isdisjoint(READ_ONLY)]
+    # Of a proxy's ports, the last one in this order wins. Ties go to the lowest port.
+    best_last = sorted(usable, key=lambda key: (roles[key] == {LEADER}, -candidates[key].ports[0]))
+    return {key.rpartition(":")[0]: candidates[key] for key in best_last}
 
 
 def _roles(cluster: RunningCluster, client: ClusterClient, address: Address) -> set[str]:

@@ -19,7 +19,8 @@ class Relay:
     """Reads frames from the descriptor `source`, and writes them to `sink`."""
 
     def __init__(self, source: int, sink: int) -> None:
-        self._source, self._sink = os.fdopen(source, "rb"), os.fdopen(sink, "wb")
+        self._source = os.fdopen(source, "rb")
+        self._sink = os.fdopen(sink, "wb")
         self._writing = threading.Lock()
         self._waiting: dict[int, queue.SimpleQueue[bytes]] = {}
         self._last = 0
@@ -40,7 +41,8 @@ class Relay:
                 number, length = HEADER.unpack(header)
                 data = self._source.read(length)
                 if number > self._last:
-                    self._last, self._waiting[number] = number, queue.SimpleQueue()
+                    self._last = number
+                    self._waiting[number] = queue.SimpleQueue()
                     threading.Thread(target=self._serve, args=(number, socket.socket(), data), daemon=True).start()
                 elif waiting := self._waiting.get(number):
                     waiting.put(data)

@@ -12,14 +12,14 @@ NAME_SERVER: Final = "127.0.0.11"
 
 
 def dropping(table: str, sources: Collection[str], goals: Collection[str] = (), *, delayed: bool = False) -> str:
-    """Return a table that drops packets from `sources` and to `goals`. `delayed` admits copies resent on loopback."""
-    before = 'iifname != "lo" ' if delayed else ""
-    # Before the tracking of connections, which would otherwise see a delayed packet twice.
-    arriving = (
-        f"chain arriving {{ type filter hook prerouting priority -450; {''.join(_drops(before, 'saddr', sources))}}};"
-    )
-    leaving = f"chain leaving {{ type filter hook output priority 0; {''.join(_drops('', 'daddr', goals))}}};"
-    return f"table inet {table} {{ {arriving} {leaving if goals else ''} }}"
+    """Return a table that drops packets from and to these addresses. `delayed` admits copies resent on loopback."""
+    condition = 'iifname != "lo" ' if delayed else ""
+    inbound_rules = "".join(_drops(condition, "saddr", sources))
+    outbound_rules = "".join(_drops("", "daddr", goals))
+    # The priority precedes connection tracking, which would otherwise see a delayed packet twice.
+    inbound = f"chain arriving {{ type filter hook prerouting priority -450; {inbound_rules}}};"
+    outbound = f"chain leaving {{ type filter hook output priority 0; {outbound_rules}}};" if goals else ""
+    return f"table inet {table} {{ {inbound} {outbound} }}"
 
 
 def removal(table: str) -> str:
@@ -29,9 +29,12 @@ def removal(table: str) -> str:
 
 def listed(listing: str) -> tuple[str, ...]:
     """The rules in a listing of nft, each with its table, as in "`ip saddr 10.0.0.2 drop` in the table inet mine"."""
-    rules, table, in_chain = [], "", False
+    rules = []
+    table = ""
+    in_chain = False
     for line in listing.splitlines():
-        depth, text = len(line) - len(line.lstrip("\t")), line.strip()
+        depth = len(line) - len(line.lstrip("\t"))
+        text = line.strip()
         if text.startswith("table ") and depth == 0:
             table = text.removesuffix(" {")
         elif text and depth == 1:
@@ -44,10 +47,11 @@ def listed(listing: str) -> tuple[str, ...]:
 def outnumbered(unit: Unit, nodes: Sequence[str]) -> list[str]:
     """Return the nodes that cannot receive from a majority in a partition. In a tie, return the fault's targets."""
     sender_counts = {node: sum((other, node) not in unit.grudge for other in nodes) for node in nodes}
-    return [node for node in nodes if 2 * sender_counts[node] < len(nodes) + (node in unit.chosen)]
+    half = len(nodes) / 2
+    return [node for node, count in sender_counts.items() if count < half or (count == half and node in unit.chosen)]
 
 
-def _drops(before: str, field: str, addresses: Collection[str]) -> Iterator[str]:
+def _drops(condition: str, field: str, addresses: Collection[str]) -> Iterator[str]:
     for family in ("ip", "ip6"):
-        if own := sorted(address for address in addresses if (":" in address) == (family == "ip6")):
-            yield f"{before}{family} {field} {{ {', '.join(own)} }} drop; "
+        if matching := sorted(address for address in addresses if (":" in address) == (family == "ip6")):
+            yield f"{condition}{family} {field} {{ {', '.join(matching)} }} drop; "

@@ -54,17 +54,20 @@ class Inspector:
 
     def snapshot(self, *, may_use_helpers: bool) -> Snapshot:
         """The containers as they are now. Only root sees their rules without a helper container."""
-        image, found = "", self._containers()
-        if may_use_helpers and self._engine and not all(nsenter(each) for each in self._servers(found).values()):
+        image = ""
+        found = self._containers()
+        if may_use_helpers and self._engine and not all(nsenter(server) for server in self._servers(found).values()):
             with suppress(UsageError):  # the first fault that needs the image says what is missing
                 image = helper_image(self._engine, with_nft=True)
         return Snapshot(self._states(found, image), image)
 
     def differences(self, before: Snapshot, patience: float) -> tuple[Difference, ...]:
-        """The differences from a snapshot. Health checks have `patience` seconds to pass again."""
+        """Return the differences from a snapshot. Wait up to the timeout for health checks to pass again."""
 
         def awaits_check(found: Mapping[str, Container]) -> bool:
-            return any(is_less_healthy(before.states.get(name, GONE), _state(each)) for name, each in found.items())
+            return any(
+                is_less_healthy(before.states.get(name, GONE), _state(container)) for name, container in found.items()
+            )
 
         end = time.monotonic() + patience
         while awaits_check(found := self._containers()) and time.monotonic() < end:
@@ -104,21 +107,27 @@ class Inspector:
     def _containers(self) -> dict[str, Container]:
         found: dict[str, Container] = {}
         for engine, names in self._names.items():
-            by_name = {each.name: each for each in engine.inspect(names.values())}
-            found |= {name: by_name[its] for name, its in names.items() if its in by_name}
+            by_name = {container.name: container for container in engine.inspect(names.values())}
+            found |= {
+                name: by_name[container_name] for name, container_name in names.items() if container_name in by_name
+            }
         return found
 
     def _servers(self, found: Mapping[str, Container]) -> dict[str, Container]:
         """Return the running servers that are not on the host network, and so have separate firewall rules."""
         return {
-            name: each for name, each in found.items() if name in self._cluster.nodes and each.runs and not each.on_host
+            name: container
+            for name, container in found.items()
+            if name in self._cluster.nodes and container.runs and not container.on_host
         }
 
     def _states(self, found: Mapping[str, Container], image: str) -> dict[str, State]:
         servers = self._servers(found)
         with ThreadPoolExecutor(8) as pool:
-            rules = dict(zip(servers, pool.map(lambda each: self._rules(each, image), servers.values()), strict=True))
-        return {name: _state(each, rules.get(name)) for name, each in found.items()}
+            rules = dict(
+                zip(servers, pool.map(lambda container: self._rules(container, image), servers.values()), strict=True)
+            )
+        return {name: _state(container, rules.get(name)) for name, container in found.items()}
 
     def _rules(self, server: Container, image: str) -> tuple[str, ...] | None:
         with suppress(UsageError):  # the kernel may lack nftables

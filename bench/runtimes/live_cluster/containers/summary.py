@@ -23,6 +23,6 @@ def summary(
         for name, member in containers.others.items()
         if name in addresses
     ]
-    alone = [name for name in containers.others if name not in addresses]
-    alone += [f"{name} (not running)" for name in containers.ended]
-    return [*lines, f"not targeted: {', '.join(alone)}"] if alone else lines
+    untargeted = [name for name in containers.others if name not in addresses]
+    untargeted += [f"{name} (not running)" for name in containers.ended]
+    return [*lines, f"not targeted: {', '.join(untargeted)}"] if untargeted else lines

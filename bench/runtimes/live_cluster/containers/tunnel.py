@@ -25,17 +25,18 @@ class Tunnel:
         options = ("--rm", "--interactive", "--log-driver=none", "--cap-drop=ALL", f"--network={network}")
         program = ("--entrypoint=python3", helper_image(engine, with_nft=False), *PYTHON)
         command = (*engine.command, "run", *options, *program, "-c", Path(relay.__file__).read_text("utf-8"))
-        (source, its_sink), (its_source, sink) = os.pipe(), os.pipe()
+        source, helper_stdout = os.pipe()
+        helper_stdin, sink = os.pipe()
         self._process = subprocess.Popen(
             command,
-            stdin=its_source,
-            stdout=its_sink,
+            stdin=helper_stdin,
+            stdout=helper_stdout,
             stderr=subprocess.PIPE,
             env=engine.environment,
             start_new_session=True,
         )
-        os.close(its_source)
-        os.close(its_sink)
+        os.close(helper_stdin)
+        os.close(helper_stdout)
         is_ready = bool(os.read(source, relay.HEADER.size))
         self._relay = relay.Relay(source, sink)
         self._goals: dict[object, Address] = {}
@@ -46,7 +47,7 @@ class Tunnel:
             raise UsageError(f"a helper container in the network {network} cannot be started: {message[-300:]}")
 
     def entrance(self, key: object, goal: Address) -> Address:
-        """Return a local address that forwards to `goal` from now on. The same key always gets the same address."""
+        """Return a local address that forwards to `target` from now on. The same key always gets the same address."""
         self._goals[key] = goal
         if key not in self._entrances:
             self._entrances[key] = socket.create_server(("127.0.0.1", 0))
@@ -54,14 +55,14 @@ class Tunnel:
         return Address(*self._entrances[key].getsockname())
 
     def close(self) -> None:
-        for entrance in self._entrances.values():
-            with entrance, suppress(OSError):
-                entrance.shutdown(socket.SHUT_RDWR)
+        for listener in self._entrances.values():
+            with listener, suppress(OSError):
+                listener.shutdown(socket.SHUT_RDWR)
         self._relay.close()
         self._process.communicate()
 
     def _accept(self, key: object) -> None:
-        with suppress(OSError):  # the entrance is closed
+        with suppress(OSError):  # The listener is closed.
             while True:
                 end, _ = self._entrances[key].accept()
                 self._relay.carry(end, self._goals[key].host, self._goals[key].port)

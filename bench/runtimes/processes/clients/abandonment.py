@@ -19,7 +19,7 @@ class Abandoned(BaseException):
 
 
 def on_interrupt(line: int, is_given_up: Callable[[], bool]) -> None:
-    """Make `interrupt` raise Abandoned if `is_given_up()`. Must be called in the main thread.
+    """Make `interrupt` raise Abandoned if `is_cancelled()`. Must be called in the main thread.
 
     The handler first shuts down the process's network connections without a protocol goodbye, as if the process had
     died.

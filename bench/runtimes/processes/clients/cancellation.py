@@ -12,11 +12,11 @@ from .mailbox import Mailbox
 from .worker import GiveUp, Idle
 
 GRACE: Final = 20 * MILLISECOND
-"""The time that it has to abandon the operation. A driver in C may not notice that it is interrupted."""
+"""The time that a worker has to abandon its operation. A driver in C may not notice that it is interrupted."""
 
 
 class Recall:
-    """Discards the worker's responses until it reports `Idle`. `ended` receives whether it did so in time."""
+    """Discards the worker's responses until it reports `Idle`. `on_end` receives whether it did so in time."""
 
     def __init__(self, worker: Worker, mailbox: Mailbox[Any], timers: Timers, ended: Callable[[bool], None]) -> None:
         self._line = worker.line
@@ -29,7 +29,7 @@ class Recall:
         timers.call(GRACE, self._end, False)
 
     def cancel(self) -> None:
-        """Do not call `ended`."""
+        """Do not call `on_end`."""
         self._ended = None
 
     def _end(self, is_idle: bool) -> None:

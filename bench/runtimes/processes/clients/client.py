@@ -26,14 +26,14 @@ from .worker import Order, Raised, Sending, WorkerLocation, packed
 class Client:
     """`contact` returns the server for the next connection. Completions and unexpected errors go to `mailbox`.
 
-    With `timers`, a worker may survive the timeout of its operation. The next operation then waits for its `Recall`.
+    With `timers`, a worker may survive the timeout of its operation. The next operation waits for the `Cancellation`.
     """
 
     _open: int | None
     """The number of the pending operation, if any."""
     _recall: Recall | None
     _waiting: Invocation | None
-    """The operation that was invoked during the recall."""
+    """The operation that was invoked during the cancellation."""
     _site: Site | None
     _server: str
     _renew: bool
@@ -58,7 +58,7 @@ class Client:
         self._start()
 
     def invoke(self, op: Invocation) -> None:
-        """Send an operation to the worker, or queue it until a recall has ended."""
+        """Send an operation to the worker, or queue it until a cancellation has ended."""
         if self._recall is not None:
             self._waiting = op
             self._recorder.sent(op.operation, "")
@@ -66,14 +66,17 @@ class Client:
         if self._worker.line.closed:  # the worker has died
             self._start()
         site = self._contact()
-        order: Order = astuple(op), None if site is self._site else packed(site), self._renew
-        self._open, self._site, self._renew = op.operation, site, False
+        changed_site = None if site is self._site else packed(site)
+        order: Order = astuple(op), changed_site, self._renew
+        self._open = op.operation
+        self._site = site
+        self._renew = False
         self._recorder.sent(op.operation, self._server)
         with suppress(OSError):  # `_read` reports the end of the worker
             self._worker.line.send_bytes(pickle.dumps(order))
 
     def discard(self) -> None:
-        """Abandon the pending operation, and recall or replace its worker. A worker that has responded is kept."""
+        """Cancel the pending operation, or replace its worker. A worker that has responded is kept."""
         if self._open is None:
             return
         if self._timers is not None and self._recall is None:
@@ -107,14 +110,22 @@ class Client:
         line = self._worker.line
         if not line.closed:
             self._mailbox.forget(line)
-            (line.close if self._open is None else self._worker.end)()
+            if self._open is None:
+                line.close()  # An idle worker then disconnects and exits.
+            else:
+                self._worker.end()
 
     def _start(self) -> None:
         self._take(self._launcher.start(self._place))
 
     def _take(self, worker: Worker) -> None:
-        self._worker, self._recall, self._waiting = worker, None, None
-        self._open, self._site, self._server, self._renew = None, None, "", False
+        self._worker = worker
+        self._recall = None
+        self._waiting = None
+        self._open = None
+        self._site = None
+        self._server = ""
+        self._renew = False
         self._mailbox.watch(self._worker.line, self._read)
 
     def _read(self) -> None:

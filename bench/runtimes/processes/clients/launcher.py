@@ -80,11 +80,12 @@ class _Child:
     """The launcher as an ordinary child of the bench."""
 
     def __init__(self, variables: Mapping[str, str]) -> None:
-        (control, its_control), (self.descriptors, its_descriptors) = socket.socketpair(), socket.socketpair()
+        control, child_control = socket.socketpair()
+        self.descriptors, child_descriptors = socket.socketpair()
         self.control = self.line(control)
         program = f"import {', '.join(PRELOADED)}; from {worker.__name__} import main; main()"
-        with its_control, its_descriptors:
-            inherited = [its_control.fileno(), its_descriptors.fileno()]
+        with child_control, child_descriptors:
+            inherited = [child_control.fileno(), child_descriptors.fileno()]
             self._process = subprocess.Popen(
                 [sys.executable, "-P", "-u", "-c", program, *map(str, inherited)],
                 stdin=subprocess.DEVNULL,
@@ -111,25 +112,26 @@ class Processes:
         self._numbers = count()
         self._lock = threading.Lock()
         self._process = process
-        self._control, self._descriptors = process.control, process.descriptors
+        self._control = process.control
+        self._descriptors = process.descriptors
         try:
             problem = self._load(partial(Adapter, *adapter))
-            if problem and all(map(self._load, by_name)):
+            if problem and all(self._load(fallback) != "" for fallback in by_name):
                 raise ContractError(f"{type(adapter.connector).__name__} cannot be loaded: {problem}: {ADVICE}")
         except BaseException:
             self.close()
             raise
 
     def start(self, place: WorkerLocation) -> Worker:
-        ours, its = socket.socketpair()
-        with ours, its, self._lock:
+        parent_end, worker_end = socket.socketpair()
+        with parent_end, worker_end, self._lock:
             number = next(self._numbers)
             try:
                 self._control.send((number, place))
-                socket.send_fds(self._descriptors, [b"."], [its.fileno()])
+                socket.send_fds(self._descriptors, [b"."], [worker_end.fileno()])
             except OSError:
                 raise WorldError("the client launcher process exited") from None
-            line = self._process.line(ours)
+            line = self._process.line(parent_end)
         return Worker(line, partial(self._end, number, line), partial(self._request, Interrupt(number)))
 
     def close(self) -> None:
@@ -163,20 +165,20 @@ class Threads:
         self._sessions: dict[MessagePipe, Session] = {}
 
     def start(self, place: WorkerLocation) -> Worker:
-        ours, its = (Connection(end.detach()) for end in socket.socketpair())
-        threading.Thread(target=self._serve, args=(place, ours, its), daemon=True).start()
-        return Worker(ours, partial(self._end, ours))
+        parent_end, worker_end = (Connection(end.detach()) for end in socket.socketpair())
+        threading.Thread(target=self._serve, args=(place, parent_end, worker_end), daemon=True).start()
+        return Worker(parent_end, partial(self._end, parent_end))
 
     def close(self) -> None:
         """Do nothing, because each thread exits when its pipe closes."""
 
-    def _serve(self, place: WorkerLocation, ours: MessagePipe, its: Connection) -> None:
-        with its:
+    def _serve(self, location: WorkerLocation, parent_end: MessagePipe, worker_end: Connection) -> None:
+        with worker_end:
             try:
-                worker.move(place)
-                worker.serve(self._adapter, its, partial(self._sessions.__setitem__, ours))
+                worker.move(location)
+                worker.serve(self._adapter, worker_end, partial(self._sessions.__setitem__, parent_end))
             except WorldError as error:
-                worker.refuse(its, error)
+                worker.refuse(worker_end, error)
 
     def _end(self, line: MessagePipe) -> None:
         line.close()
@@ -219,12 +221,14 @@ class Caller:
             ended.end()
 
     def _message(self, function: Callable[..., Any], sites: Sequence[Site | list[Site]]) -> bytes:
-        site, message = self._pickled.get(function, (None, b""))
-        if site is not sites[0] or sites[1:]:
-            packed = [[*map(worker.packed, each)] if isinstance(each, list) else worker.packed(each) for each in sites]
-            message = pickle.dumps(Call(function, packed))
-            if isinstance(sites[0], Site) and not sites[1:]:
-                self._pickled[function] = sites[0], message
+        cached_site, message = self._pickled.get(function, (None, b""))
+        if len(sites) == 1 and sites[0] is cached_site:
+            return message
+
+        packed = [[*map(worker.packed, site)] if isinstance(site, list) else worker.packed(site) for site in sites]
+        message = pickle.dumps(Call(function, packed))
+        if len(sites) == 1 and isinstance(sites[0], Site):
+            self._pickled[function] = sites[0], message
         return message
 
 

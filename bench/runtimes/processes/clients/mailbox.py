@@ -58,5 +58,5 @@ class Mailbox(Generic[T]):
         return self._events.popleft() if self._events else None
 
     def close(self) -> None:
-        for each in (self._selector, self._bell, self._ear):
-            each.close()
+        for resource in (self._selector, self._bell, self._ear):
+            resource.close()

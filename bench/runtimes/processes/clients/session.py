@@ -114,10 +114,12 @@ class Session:
 
     def _carry_out(self, op: Invocation) -> Result:
         monotonic_ns, sleep = self._clock.monotonic_ns, self._clock.sleep
-        now, before = monotonic_ns() / SECOND, self._asked
+        now = monotonic_ns() / SECOND
+        before = self._asked
         self._asked = now
         if now - before > self._database.longest_silence:
             self.renew()
+
         started = monotonic_ns()
         try:
             if self._connection is None:
@@ -125,7 +127,8 @@ class Session:
             connection = self._connection
         except Exception as error:
             reason = self._reason(error)
-            self.server, self.span = self._server(), (started, monotonic_ns())
+            self.server = self._server()
+            self.span = (started, monotonic_ns())
             sleep(REST)
             return "fail", None, f"no connection: {_words(reason)}"
         self.server = "" if self.reconnects else self._server()
@@ -135,19 +138,23 @@ class Session:
             output = self._invoke(connection, op)
         except Exception as error:
             self.span = started, monotonic_ns()
-            reason = self._reason(error)
-            if not self.reconnects:
-                self.server = self._server()
-                if not isinstance(reason, Refused):
-                    self.disconnect()
-            if isinstance(reason, ClientExited):
-                self.client_exit = str(reason)
-            if isinstance(reason, Unreachable):
-                self.disconnect()
-                sleep(REST)
-            return outcome_of(op, reason), None, _words(reason)
-        self.span, self.server = (started, monotonic_ns()), self._server()
+            return self._handle_failure(op, self._reason(error))
+        self.span = (started, monotonic_ns())
+        self.server = self._server()
         return "ok", output, None
+
+    def _handle_failure(self, op: Invocation, reason: Exception) -> Result:
+        """Return the result of an operation that raised an error, and drop the connection if it cannot be reused."""
+        if not self.reconnects:
+            self.server = self._server()
+            if not isinstance(reason, Refused):
+                self.disconnect()
+        if isinstance(reason, ClientExited):
+            self.client_exit = str(reason)
+        if isinstance(reason, Unreachable):
+            self.disconnect()
+            self._clock.sleep(REST)
+        return outcome_of(op, reason), None, _words(reason)
 
     def _invoke(self, connection: Connection, op: Invocation) -> Value:
         assert self.site is not None
@@ -188,10 +195,12 @@ class Session:
         addresses, ports = self.site.addresses, self.site.ports
         if text in addresses:
             return text
+
         host, _, port = text.rpartition(":")
         for name, own in self.site.localhost_ports.items():
             if port in map(str, own):
                 return name
+
         matches = [
             name
             for name, address in addresses.items()

@@ -86,11 +86,11 @@ class GiveUp(NamedTuple):
 
 
 class Idle(NamedTuple):
-    """The reply to `GiveUp` if nothing of the operation is left in the worker. Otherwise there is no reply."""
+    """The reply to `Cancel` if nothing of the operation is left in the worker. Otherwise there is no reply."""
 
 
 class Interrupt(NamedTuple):
-    """Asks the launcher to wake the worker with this number, which has been sent `GiveUp`."""
+    """Asks the launcher to wake the worker with this number, which has been sent `Cancel`."""
 
     worker: int
 
@@ -142,8 +142,10 @@ def launch(requests: int, lines: int) -> None:
             elif isinstance(request, Interrupt):
                 interrupt(workers[request.worker])
             elif isinstance(request, tuple):
-                with Line(socket.recv_fds(descriptors, 1, 1)[1][0]) as line:
-                    workers[request[0]] = _fork(adapter, request[1], line, (control, descriptors))
+                number, location = request
+                _, received_fds, _, _ = socket.recv_fds(descriptors, 1, 1)
+                with Line(received_fds[0]) as line:
+                    workers[number] = _fork(adapter, location, line, (control, descriptors))
     _dismiss(workers.values())
 
 
@@ -151,7 +153,9 @@ def serve(
     adapter: Adapter, line: Line, opened: Callable[[Session], None] = lambda _: None, *, is_traced: bool = False
 ) -> None:
     """Run a worker: serve operations and calls until the pipe closes. `opened` receives the session."""
-    reported_server, incoming, reader = "", select.poll(), LineReader(line.fileno())
+    reported_server = ""
+    incoming = select.poll()
+    reader = LineReader(line.fileno())
     incoming.register(line, select.POLLIN)
 
     def sends_to(server: str) -> None:
@@ -175,9 +179,11 @@ def serve(
                     session.disconnect()
                     if has_leftovers(line.fileno()):
                         continue
-                    data, reported_server = pickle.dumps(Idle()), ""
+                    data = pickle.dumps(Idle())
+                    reported_server = ""
                 else:
-                    data, reported_server = _obey(session, request), session.server
+                    data = _obey(session, request)
+                    reported_server = session.server
                     if session.client_exit:
                         line.send(ProgramExited(session.client_exit))
             except BaseException as error:
@@ -249,18 +255,18 @@ def _unpacked(site: Site) -> Site:
     return replace(site, tls=resolve("splitbrain.systems.running.settings:tls_context")(site.settings))
 
 
-def _fork(adapter: Adapter, place: WorkerLocation, line: Line, others: Iterable[Line | socket.socket]) -> int:
+def _fork(adapter: Adapter, location: WorkerLocation, line: Line, others: Iterable[Line | socket.socket]) -> int:
     launcher = os.getpid()
     if pid := os.fork():
         return pid
     try:
-        for each in others:
-            each.close()
+        for inherited in others:
+            inherited.close()
         os.set_inheritable(line.fileno(), False)
         os.setpgid(0, 0)
-        move(place)
+        move(location)
         die_with(launcher)  # after the move, because new credentials cancel it
-        serve(adapter, line, is_traced=bool(place.address))
+        serve(adapter, line, is_traced=bool(location.address))
     except WorldError as error:
         refuse(line, error)
     finally:
@@ -268,14 +274,14 @@ def _fork(adapter: Adapter, place: WorkerLocation, line: Line, others: Iterable[
 
 
 def _allow_interrupts(line: Line, reader: LineReader, session: Session) -> None:
-    def is_given_up() -> bool:
+    def is_cancelled() -> bool:
         if not (session.is_busy and (line.poll() or reader.unread)):
             return False
         if session.reconnects:  # Its driver would send the operation again.
             os._exit(0)
         return True
 
-    on_interrupt(line.fileno(), is_given_up)
+    on_interrupt(line.fileno(), is_cancelled)
 
 
 def _kill(pid: int) -> None:
@@ -307,7 +313,7 @@ def _obey(session: Session, order: Order) -> bytes:
 
 
 def _call(database: Database, call: Call) -> Any:
-    sites = ([*map(_unpacked, each)] if isinstance(each, list) else _unpacked(each) for each in call.sites)
+    sites = ([*map(_unpacked, site)] if isinstance(site, list) else _unpacked(site) for site in call.sites)
     try:
         return call.function(database, *sites)
     except Exception as error:
@@ -320,10 +326,11 @@ def _portable(error: BaseException) -> bytes:
     """Pickle an error with its traceback. Use a base class for the many driver errors that do not survive pickling."""
     trace = Traceback(error.__traceback__)
     try:
-        if type(pickle.loads(data := pickle.dumps(Raised(error, trace))).error) is type(error):
+        data = pickle.dumps(Raised(error, trace))
+        if type(pickle.loads(data).error) is type(error):
             return data
     except Exception:
         pass
     bases = (databases.Refused, databases.Unknown, OSError, SplitbrainError)
-    base = next((each for each in bases if isinstance(error, each)), None)
+    base = next((kind for kind in bases if isinstance(error, kind)), None)
     return pickle.dumps(Raised(base(str(error)) if base else RuntimeError(f"{type(error).__name__}: {error}"), trace))

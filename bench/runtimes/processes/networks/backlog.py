@@ -39,9 +39,13 @@ class Backlog:
         size = len(segment.data)
         if segment.flags & SYN or not (size or segment.flags & (FIN | RST)):
             return frame
-        repeated = (self._ends.get(segment.connection, segment.sequence) - segment.sequence) % WRAP
-        if not size or repeated < size or repeated > WRAP // 2:
-            self._waiting.append(segment.part(repeated, size) if 0 < repeated < size else segment)
+
+        # The sender retransmits held data, so queue only the bytes that are not queued yet.
+        queued_until = self._ends.get(segment.connection, segment.sequence)
+        overlap = (queued_until - segment.sequence) % WRAP
+        follows_gap = overlap > WRAP // 2  # The difference was negative.
+        if not size or overlap < size or follows_gap:
+            self._waiting.append(segment.part(overlap, size) if 0 < overlap < size else segment)
             self._ends[segment.connection] = (segment.sequence + size) % WRAP
             self.valve.count(segment.connection)
         return segment.part(0, 0).frame if size else None

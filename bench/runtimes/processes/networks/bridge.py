@@ -13,7 +13,6 @@ from .namespaces import Spaces, ip
 from .nft import Rules, counters, table
 
 _FRAME = 1514
-"""Bytes of the longest frame."""
 _PARTS = 10_000
 """Rates are rounded to ten-thousandths, because nftables generates random integers."""
 
@@ -71,10 +70,11 @@ class Bridge:
             self._seen[unit] = packets
         return {unit: count for unit, count in counts.items() if count}
 
-    def _add(self, src: str, dst: str, unit: int, chosen: str) -> None:
+    def _add(self, src: str, dst: str, unit: int, selector: str) -> None:
         if unit not in self._links:
-            self._rules.run(table(unit, chosen))
-            self._links[unit], self._seen[unit] = set(), 0
+            self._rules.run(table(unit, selector))
+            self._links[unit] = set()
+            self._seen[unit] = 0
         self._links[unit].add((src, dst))
         self._rules.run(f"add element bridge u{unit} links {{ {self._element(src, dst)} }}")
 
@@ -93,8 +93,11 @@ def dropped(fault: Fault) -> str:
 
 def main() -> None:
     """Make the network that the bench asks for, and change its rules until the bench has ended."""
-    made = opened(Bridge)
-    while made and obey(*made):
+    started = opened(Bridge)
+    if started is None:
+        return
+    control, bridge = started
+    while obey(control, bridge):
         pass
 
 

@@ -14,7 +14,6 @@ T = TypeVar("T")
 
 _LENGTH: Final = struct.Struct(">I")
 LARGEST: Final = 1 << 16
-"""Bytes that are read at once, at most."""
 LONGEST: Final = 1 << 28
 """The exclusive limit on a frame's size, in bytes."""
 
@@ -41,7 +40,7 @@ class End(Protocol):
 
 
 class Channel(Generic[T]):
-    """One end of a channel. Incoming frames are decoded, in order, as the type `said`."""
+    """One end of a channel. Incoming frames are decoded, in order, as `frame_type`."""
 
     def __init__(self, end: End, said: Any) -> None:
         self._socket = end
@@ -80,6 +79,7 @@ class Channel(Generic[T]):
             data = b""
         if not data:
             raise ClosedError
+
         buffer = self._buffer
         buffer += data
         while len(buffer) >= _LENGTH.size:

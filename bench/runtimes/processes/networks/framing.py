@@ -112,7 +112,9 @@ class Outgoing(asyncio.Protocol):
         secret: bytes,
     ) -> None:
         self._loop = loop
-        self._src, self._dst, self._secret = src, dst, secret
+        self._src = src
+        self._dst = dst
+        self._secret = secret
         self._place: SocketAddress = ("", 0)
         self._new_socket = new_socket
         self._transport: asyncio.Transport | None = None

@@ -16,9 +16,9 @@ from .channel import LARGEST
 
 
 class Between:
-    """The helper process of the network `name`. `ready` holds the node locations that it sent at startup.
+    """The helper process of the network `name`. `locations` holds the nodes' addresses or ports.
 
-    `way` is its command prefix, `module` is the module to run, and `own` is called with its pid. Raises UsageError if
+    `prefix` precedes its command, `module` is the module to run, and `own` is called with its pid. Raises UsageError if
     it cannot create the network, and WorldError if it exits.
     """
 
@@ -27,21 +27,22 @@ class Between:
     ) -> None:
         self._name = name
         self._lock = threading.Lock()  # interceptors ask from their own threads
-        self._control, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._control, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._control.settimeout(PATIENCE)
-        with its:
+        with child_end:
             self.process = subprocess.Popen(
-                [*way, sys.executable, "-m", module, str(its.fileno())],
+                [*way, sys.executable, "-m", module, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
-                pass_fds=[its.fileno()],
+                pass_fds=[child_end.fileno()],
                 process_group=0,
                 env={**os.environ, "PYTHONPATH": search_path()},
             )
+
         own(self.process.pid)
         try:
-            verdict, self.ready = self.ask(os.getpid(), *arguments)
-            if verdict != "ready":
+            status, self.ready = self.ask(os.getpid(), *arguments)
+            if status != "ready":
                 raise UsageError(f"--network {name} is unavailable: {self.ready}: use --network loopback")
         except BaseException:
             self.close()

@@ -41,12 +41,12 @@ def opened(make: Callable[..., Middle]) -> tuple[socket.socket, Middle] | None:
     parent, *arguments = pickle.loads(data)
     die_with(parent)
     try:
-        middle = make(*arguments)
+        network = make(*arguments)
     except OSError as error:
         control.send(pickle.dumps(("failed", error.strerror or str(error))))
         return None
-    control.send(pickle.dumps(("ready", middle.places())))
-    return control, middle
+    control.send(pickle.dumps(("ready", network.places())))
+    return control, network
 
 
 def obey(control: socket.socket, middle: Middle) -> bool:

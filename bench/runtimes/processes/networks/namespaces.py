@@ -76,6 +76,7 @@ class Spaces:
         for setting, value in _SETTINGS.items():
             with suppress(OSError):
                 Path("/proc/sys", setting).write_text(value)
+
         _call("setns", self._home, _CLONE_NEWNET)
         with suppress(OSError):
             Path("/proc/sys/net/ipv6/conf", interface, "disable_ipv6").write_text("1")

@@ -63,7 +63,7 @@ WAYS: Sequence[Sequence[str]] = (("unshare", "--net"), ("unshare", "--user", "--
 class Network(FaultyNetwork, Protocol):
     """A network of nodes, on this machine or on remote hosts.
 
-    `wire` lists the fault families that the network applies to packets. The nodes apply other link faults to messages.
+    The network applies the families in `packet_faults` to packets. The nodes apply other link faults to messages.
     """
 
     wire: frozenset[Family]
@@ -77,7 +77,7 @@ class Network(FaultyNetwork, Protocol):
         ...
 
     def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
-        """The address and port at which `src` reaches `dst`, which listens at `place`."""
+        """The address and port at which `src` reaches `dst`, which listens at `endpoint`."""
         ...
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
@@ -85,7 +85,7 @@ class Network(FaultyNetwork, Protocol):
         ...
 
     def carries(self, src: str, dst: str) -> bool:
-        """Return whether the network applies the faults in `wire` between these two nodes."""
+        """Return whether the network applies its `packet_faults` between these two nodes."""
         ...
 
 
@@ -125,48 +125,11 @@ class Loopback:
         pass
 
 
-class Namespaces:
-    """A namespace for each node, connected by a helper process of one of the `KINDS`.
+class _HelperNetwork:
+    """A network whose faults are applied by a helper process (helper_process.py)."""
 
-    Needs root or unprivileged user namespaces. `own` is called with the helper's pid. If the kind supports it, `seed`
-    determines the packet faults, and delivered packets are written to `capture`. Raises UsageError if this machine
-    cannot create the network.
-    """
-
-    def __init__(
-        self,
-        nodes: Sequence[str],
-        own: Callable[[int], None],
-        seed: int = 0,
-        capture: Path | None = None,
-        kind: NetworkKind = SWITCHED,
-    ) -> None:
-        self.wire = CARRIED[kind.name]
-        self._way, reason = _way_in(kind)
-        if reason:
-            raise _unavailable(kind.name, reason, external=False)
-        file = None if capture is None else str(capture.absolute())
-        self._between = Between(kind.name, self._way, kind.module, own, tuple(nodes), seed, file)
-        self._places: dict[str, tuple[str, str]] = self._between.ready
-
-    def prefix(self, node: str) -> Sequence[str]:
-        users = ["--preserve-credentials", f"--user=/proc/{self._between.process.pid}/ns/user"]
-        users = users if "--user" in self._way else []
-        return ("nsenter", *users, f"--net={self._places[node][1]}", "--")
-
-    def files(self, node: str) -> Sequence[str]:
-        """The files of the namespaces that a process enters, in this order, to be where the node is."""
-        users = [f"/proc/{self._between.process.pid}/ns/user"] if "--user" in self._way else []
-        return (*users, self._places[node][1])
-
-    def address(self, node: str) -> str:
-        return self._places[node][0]
-
-    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
-        return place
-
-    def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
-        return self._between.new_socket(node, kind)
+    def __init__(self, helper: Between) -> None:
+        self._between = helper
 
     def carries(self, src: str, dst: str) -> bool:
         return True
@@ -188,7 +151,52 @@ class Namespaces:
         self._between.close()
 
 
-class Proxies:
+class Namespaces(_HelperNetwork):
+    """A namespace for each node, connected by a helper process of one of the `KINDS`.
+
+    Needs root or unprivileged user namespaces. `own` is called with the helper's pid. If the kind supports it, `seed`
+    determines the packet faults, and delivered packets are written to `capture`. Raises UsageError if this machine
+    cannot create the network.
+    """
+
+    def __init__(
+        self,
+        nodes: Sequence[str],
+        own: Callable[[int], None],
+        seed: int = 0,
+        capture: Path | None = None,
+        kind: NetworkKind = SWITCHED,
+    ) -> None:
+        self.wire = CARRIED[kind.name]
+        self._way, reason = _way_in(kind)
+        if reason:
+            raise _unavailable(kind.name, reason, external=False)
+        file = None if capture is None else str(capture.absolute())
+        super().__init__(Between(kind.name, self._way, kind.module, own, tuple(nodes), seed, file))
+        self._places: dict[str, tuple[str, str]] = self._between.ready
+        """Each node's address, and the path of its network namespace."""
+
+    def prefix(self, node: str) -> Sequence[str]:
+        users = ["--preserve-credentials", f"--user=/proc/{self._between.process.pid}/ns/user"]
+        users = users if "--user" in self._way else []
+        return ("nsenter", *users, f"--net={self._places[node][1]}", "--")
+
+    def files(self, node: str) -> Sequence[str]:
+        """The files of the namespaces that a process enters, in this order, to be where the node is."""
+        users = [f"/proc/{self._between.process.pid}/ns/user"] if "--user" in self._way else []
+        return (*users, self._places[node][1])
+
+    def address(self, node: str) -> str:
+        return self._places[node][0]
+
+    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+        return place
+
+    def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+        return self._between.new_socket(node, kind)
+
+
+class Proxies(_HelperNetwork):
     """The loopback interface, with a proxy for each direction between two nodes (proxies.py). Needs no privileges.
 
     `own` is called with the pid of the proxy process. `seed` seeds the faults.
@@ -197,13 +205,13 @@ class Proxies:
     wire = CARRIED["proxies"]
 
     def __init__(self, nodes: Sequence[str], own: Callable[[int], None], seed: int = 0) -> None:
-        self._between = Between("proxies", (), f"{__package__}.proxies", own, tuple(nodes), seed)
+        super().__init__(Between("proxies", (), f"{__package__}.proxies", own, tuple(nodes), seed))
         self._ports: dict[tuple[str, str], int] = self._between.ready
         self._targets: dict[str, SocketAddress] = {}
         self._relays: dict[tuple[str, SocketAddress], SocketAddress] = {}
 
     def relay(self, src: str, addresses: Mapping[str, str], place: SocketAddress) -> SocketAddress:
-        """Return the endpoint that `src` must use to reach `place`: a proxy if that is on another server."""
+        """Return the address that `src` must use to reach `endpoint`: a proxy if that is on another server."""
         dst = next((name for name, address in addresses.items() if address == place[0]), src)
         if dst == src or not src:
             return place
@@ -228,25 +236,6 @@ class Proxies:
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
         return new_socket(kind)
 
-    def carries(self, src: str, dst: str) -> bool:
-        return True
-
-    def cut(self, src: str, dst: str, unit: int) -> None:
-        self._between.ask("cut", src, dst, unit)
-
-    def disturb(self, src: str, dst: str, fault: Fault) -> None:
-        self._between.ask("disturb", src, dst, fault)
-
-    def mend(self, src: str, dst: str, unit: int) -> None:
-        self._between.ask("mend", src, dst, unit)
-
-    def take_counts(self) -> Mapping[int, int]:
-        counts: dict[int, int] = self._between.ask("take_counts")
-        return counts
-
-    def close(self) -> None:
-        self._between.close()
-
 
 def missing(name: str = SWITCHED.name, *, external: bool = False) -> str:
     """Return why the named network is unavailable on this machine, or "" if it is available.
@@ -260,7 +249,8 @@ def missing(name: str = SWITCHED.name, *, external: bool = False) -> str:
 
 def best(*, external: bool = False) -> str:
     """Probe this machine, and return the name of its best available network."""
-    return next(name for name in (BEST_EXTERNAL if external else BEST) if not missing(name, external=external))
+    candidates = BEST_EXTERNAL if external else BEST
+    return next(name for name in candidates if not missing(name, external=external))
 
 
 def enabling_step(name: str) -> str:
@@ -270,7 +260,7 @@ def enabling_step(name: str) -> str:
     kind = KINDS[name]
     if not all(map(shutil.which, kind.tools)):
         return f"install {kind.packages}"
-    has_namespaces = any(_probe(*way, "true").returncode == 0 for way in WAYS)
+    has_namespaces = any(_probe(*prefix, "true").returncode == 0 for prefix in WAYS)
     return "use a kernel with veth, bridge and nftables support" if has_namespaces else namespace_remedy()
 
 
@@ -297,7 +287,7 @@ def _unavailable(name: str, reason: str, *, external: bool) -> UsageError:
 
 
 def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:
-    """Return (the first working prefix in `WAYS`, ""), or ((), the reason why none works)."""
+    """Return (the first working one of `UNSHARE_PREFIXES`, ""), or ((), the reason why none works)."""
     absent = [tool for tool in kind.tools if shutil.which(tool) is None]
     if absent:
         return (), f"{', '.join(absent)} not found (Debian: {kind.packages})"

@@ -33,24 +33,25 @@ class Rule:
         self.fault = fault
         self.random = random
         self.free = 0
+        """With a bandwidth limit, the time at which the queued packets will have passed."""
         self.count = 0
 
     def queue(self, size: int, now: int) -> int | None:
         """Queue a packet, and return when its last byte passes. Return None if it would wait too long."""
-        passes = max(self.free, now) + size * SECOND // self.fault.bandwidth
-        if passes - now > LONGEST + size * SECOND // self.fault.bandwidth:
+        starts_at = max(self.free, now)
+        if starts_at - now > LONGEST:
             return None
-        self.free = passes
-        return passes
+        self.free = starts_at + size * SECOND // self.fault.bandwidth
+        return self.free
 
 
 class Way:
     """One direction of a link. `cuts` maps the id of each active partition to its count of dropped packets.
 
-    While `faulty` is false, packets may bypass `fates`.
+    While `faulty` is false, packets may bypass `apply_faults`.
     """
 
-    __slots__ = ("_gone", "_latest", "_rules", "cuts", "faulty", "rejecting")
+    __slots__ = ("_latest", "_rules", "_unreported_counts", "cuts", "faulty", "rejecting")
 
     def __init__(self) -> None:
         self.cuts: dict[int, int] = {}
@@ -59,7 +60,7 @@ class Way:
         self.faulty = False
         self._rules: dict[int, Rule] = {}
         self._latest = 0
-        self._gone: dict[int, int] = {}
+        self._unreported_counts: dict[int, int] = {}
 
     def cut(self, unit: int) -> None:
         """Start dropping all packets, including delayed ones."""
@@ -81,11 +82,11 @@ class Way:
         rule = self._rules.pop(unit, None)
         count = self.cuts.pop(unit, 0) + (rule.count if rule else 0)
         if count:
-            self._gone[unit] = self._gone.get(unit, 0) + count
+            self._unreported_counts[unit] = self._unreported_counts.get(unit, 0) + count
 
     def take_counts(self) -> Mapping[int, int]:
         """Return how many packets each fault has affected since the last call."""
-        counts, self._gone = self._gone, {}
+        counts, self._unreported_counts = self._unreported_counts, {}
         for unit, rule in self._rules.items():
             counts[unit] = counts.get(unit, 0) + rule.count
             rule.count = 0
@@ -108,7 +109,9 @@ class Way:
         """
         if self.drops():
             return ()
-        due, reorder_delay, copies = now, 0, 1
+        due = now
+        reorder_delay = 0
+        copies = 1
         for rule in self._rules.values():
             fault, random = rule.fault, rule.random
             if fault.family == "packets.bandwidth":
@@ -132,6 +135,7 @@ class Way:
                     copies += 1
                 else:
                     reorder_delay = max(reorder_delay, int(random.uniform(0.5, 1) * fault.delay))
+
         due = max(due, self._latest)
         if not reorder_delay:
             self._latest = due

@@ -77,7 +77,7 @@ class ProxiedLink(Link):
             if valve.holds(connection):
                 await self._changed.wait()
                 continue
-            if valve.idle(now) or connection is next(each for each in self._waiting if not valve.holds(each)):
+            if valve.idle(now) or connection is next(other for other in self._waiting if not valve.holds(other)):
                 size = valve.admit(len(chunk), now)
                 if not connection.is_closing():
                     connection.write(chunk[:size])
@@ -102,23 +102,23 @@ class Mesh:
 
     def places(self) -> dict[tuple[str, str], int]:
         """The port of each direction."""
-        return {ends: end.getsockname()[1] for ends, end in self._sockets.items()}
+        return {direction: listener.getsockname()[1] for direction, listener in self._sockets.items()}
 
     def new_socket(self, name: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
         """Create a TCP or UDP socket. All nodes share one network."""
         return new_socket(kind)
 
-    def target(self, dst: str, place: SocketAddress) -> None:
-        """Forward future connections for the node `dst` to the endpoint `place`."""
-        for ends, link in self._links.items():
-            if ends[1] == dst:
-                link.target = place
+    def target(self, dst: str, endpoint: SocketAddress) -> None:
+        """Forward future connections for the node `dst` to `endpoint`."""
+        for (_, receiver), link in self._links.items():
+            if receiver == dst:
+                link.target = endpoint
 
-    def relay(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+    def relay(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
         """Open one more proxy, for a server with several ports. On loopback it has the server's own address."""
-        end = listening(place[0] if place[0].startswith("127.") else LOOPBACK)
+        end = listening(endpoint[0] if endpoint[0].startswith("127.") else LOOPBACK)
         end.listen()
-        self._relays.append(asyncio.create_task(self._serve(src, dst, end, place)))
+        self._relays.append(asyncio.create_task(self._serve(src, dst, end, endpoint)))
         address, port = end.getsockname()
         return address, port
 
@@ -147,9 +147,9 @@ class Mesh:
         for (src, dst), end in self._sockets.items():
             await self._serve(src, dst, end)
 
-    async def _serve(self, src: str, dst: str, end: socket.socket, place: SocketAddress | None = None) -> None:
+    async def _serve(self, src: str, dst: str, end: socket.socket, endpoint: SocketAddress | None = None) -> None:
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            await connect((reader, writer), self._links[src, dst], self._links[dst, src], place)
+            await connect((reader, writer), self._links[src, dst], self._links[dst, src], endpoint)
 
         await asyncio.start_server(accept, sock=end)
 
@@ -161,40 +161,47 @@ def listening(address: str = LOOPBACK) -> socket.socket:
     return end
 
 
-async def connect(near: Ends, there: ProxiedLink, back: ProxiedLink, place: SocketAddress | None = None) -> None:
+async def connect(
+    near: Ends, outbound: ProxiedLink, inbound: ProxiedLink, endpoint: SocketAddress | None = None
+) -> None:
     """Connect an accepted connection to its target, and forward both directions until either side closes."""
-    if there.rejects():
-        reset(near[1])
+    _, near_writer = near
+    if outbound.rejects():
+        reset(near_writer)
         return
-    await there.opened()
+
+    await outbound.opened()
     try:
-        target = place or there.target
+        target = endpoint or outbound.target
         if target is None:
             raise ConnectionRefusedError
         far = await asyncio.open_connection(*target)
     except OSError:
-        near[1].close()
+        near_writer.close()
         return
     for _, writer in (near, far):
         writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    await asyncio.gather(carry(near, far, there), carry(far, near, back))
+    await asyncio.gather(carry(near, far, outbound), carry(far, near, inbound))
 
 
 async def carry(source: Ends, sink: Ends, link: ProxiedLink) -> None:
     """Forward data from `source` to `sink`, applying the link's faults."""
+    source_reader, source_writer = source
+    _, sink_writer = sink
     queue: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(DEPTH)
-    delivery = asyncio.create_task(deliver(queue, sink[1], link))
+    delivery = asyncio.create_task(deliver(queue, sink_writer, link))
     with suppress(OSError):
-        while chunk := await source[0].read(CHUNK):
+        while chunk := await source_reader.read(CHUNK):
             due = link.due(len(chunk), time.monotonic_ns())
             if due is None or link.rejects():
-                for _, writer in (source, sink):
-                    reset(writer)
+                reset(source_writer)
+                reset(sink_writer)
                 break
-            link.arrive(sink[1])
+            link.arrive(sink_writer)
             await queue.put((due, chunk))
-    link.arrive(sink[1])
-    await queue.put((0, b""))
+
+    link.arrive(sink_writer)
+    await queue.put((0, b""))  # The end of the stream.
     await delivery
 
 

@@ -48,17 +48,20 @@ class RoundTrips:
         """Add a quorum read to `early` if no round trip to a majority fits between its invocation and completion."""
         request_arrivals = self._reached(server, invoked)
         replies = sorted(self._reached(other, time)[server] for other, time in request_arrivals.items())
-        if replies[len(replies) // 2] > answered:
+        majority_replied_at = replies[len(replies) // 2]
+        if majority_replied_at > answered:
             self.early.append(operation)
 
     def _reached(self, source: str, time: float) -> Mapping[str, float]:
         """The earliest time at which each server can know what the source knows at `time` (Dijkstra)."""
-        left = {name: time if name == source else inf for name in self._servers}
+        unvisited = {name: time if name == source else inf for name in self._servers}
         reached = {}
-        while left:
-            near = min(left, key=left.__getitem__)
-            reached[near] = left.pop(near)
-            left = {name: min(best, self._arrival(near, name, reached[near])) for name, best in left.items()}
+        while unvisited:
+            nearest = min(unvisited, key=unvisited.__getitem__)
+            reached[nearest] = unvisited.pop(nearest)
+            unvisited = {
+                name: min(best, self._arrival(nearest, name, reached[nearest])) for name, best in unvisited.items()
+            }
         return reached
 
     def _arrival(self, src: str, dst: str, sent: float) -> float:

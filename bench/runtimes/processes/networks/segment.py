@@ -5,6 +5,11 @@ from typing import Final
 
 _IP, _TCP = 14, 34
 """Where the headers begin in a frame."""
+_IP_LENGTH, _IP_PROTOCOL, _IP_CHECKSUM, _IP_ADDRESSES = (_IP + offset for offset in (2, 9, 10, 12))
+_TCP_SEQUENCE, _TCP_ACK_NUMBER, _TCP_FLAGS, _TCP_CHECKSUM, _TCP_END = (_TCP + offset for offset in (4, 8, 13, 16, 20))
+"""The offsets of header fields in a frame. `_TCP_END` is the end of a header without options."""
+_IPV4_WITHOUT_OPTIONS: Final = 0x45
+_IPPROTO_TCP: Final = 6
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 WRAP: Final = 1 << 32
 _NO_OPTIONS: Final = 5 << 4
@@ -12,49 +17,52 @@ _NO_OPTIONS: Final = 5 << 4
 
 
 class Segment:
-    """A TCP segment in an Ethernet frame."""
+    """A TCP segment in an Ethernet frame. `connection` holds the bytes of its two ports."""
 
     def __init__(self, frame: bytes) -> None:
         self.frame = frame
         self.connection, self.sequence, offset, self.flags = struct.unpack_from("!4sI4xBB", frame, _TCP)
         self._begin = _TCP + (offset >> 4) * 4
-        self.data = frame[self._begin : _IP + int.from_bytes(frame[_IP + 2 : _IP + 4])]
+        self.data = frame[self._begin : _IP + int.from_bytes(frame[_IP_LENGTH : _IP_LENGTH + 2])]
 
     def part(self, start: int, stop: int) -> "Segment":
         """The segment with a slice of its data. An empty slice is a bare acknowledgement."""
         frame = bytearray(self.frame[: self._begin] + self.data[start:stop])
-        frame[_TCP + 13] = self.flags if start < stop == len(self.data) else ACK
-        struct.pack_into("!I", frame, _TCP + 4, (self.sequence + start) % WRAP)
+        frame[_TCP_FLAGS] = self.flags if start < stop == len(self.data) else ACK
+        struct.pack_into("!I", frame, _TCP_SEQUENCE, (self.sequence + start) % WRAP)
         return Segment(_sealed(frame))
 
     def reset_for_receiver(self) -> bytes:
         """The frame of a reset that takes this segment's place."""
         frame = bytearray(self.frame[: self._begin])
-        frame[_TCP + 13] = RST | ACK
+        frame[_TCP_FLAGS] = RST | ACK
         return _sealed(frame)
 
     def reset_for_sender(self) -> bytes:
         """The frame of a reset that responds to this segment, as if its port were closed."""
-        frame = bytearray(self.frame[: _TCP + 20])
-        for start, size in ((0, 6), (_IP + 12, 4), (_TCP, 2)):  # Swap the MAC addresses, IP addresses and ports.
-            middle, stop = start + size, start + 2 * size
+        frame = bytearray(self.frame[:_TCP_END])
+        for start, size in ((0, 6), (_IP_ADDRESSES, 4), (_TCP, 2)):  # Swap the MAC addresses, IP addresses and ports.
+            middle = start + size
+            stop = start + 2 * size
             frame[start:stop] = frame[middle:stop] + frame[start:middle]
-        expected = int.from_bytes(frame[_TCP + 8 : _TCP + 12]) if self.flags & ACK else 0
+        expected = int.from_bytes(frame[_TCP_ACK_NUMBER : _TCP_ACK_NUMBER + 4]) if self.flags & ACK else 0
         end = self.sequence + len(self.data) + bool(self.flags & (SYN | FIN))
-        struct.pack_into("!IIBB", frame, _TCP + 4, expected, end % WRAP, _NO_OPTIONS, RST | ACK)
+        struct.pack_into("!IIBB", frame, _TCP_SEQUENCE, expected, end % WRAP, _NO_OPTIONS, RST | ACK)
         return _sealed(frame)
 
 
 def is_tcp(frame: bytes) -> bool:
-    return len(frame) >= _TCP + 20 and frame[_IP] == 0x45 and frame[_IP + 9] == 6
+    return len(frame) >= _TCP_END and frame[_IP] == _IPV4_WITHOUT_OPTIONS and frame[_IP_PROTOCOL] == _IPPROTO_TCP
 
 
 def _sealed(frame: bytearray) -> bytes:
     """The frame with its length and checksums filled in."""
-    struct.pack_into("!H", frame, _IP + 2, len(frame) - _IP)
-    frame[_IP + 10 : _IP + 12] = frame[_TCP + 16 : _TCP + 18] = bytes(2)
-    frame[_IP + 10 : _IP + 12] = _checksum(bytes(frame[_IP:_TCP]))
-    frame[_TCP + 16 : _TCP + 18] = _checksum(struct.pack("!HH", 6, len(frame) - _TCP) + frame[_IP + 12 :])
+    struct.pack_into("!H", frame, _IP_LENGTH, len(frame) - _IP)
+    frame[_IP_CHECKSUM : _IP_CHECKSUM + 2] = frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = bytes(2)
+    frame[_IP_CHECKSUM : _IP_CHECKSUM + 2] = _checksum(bytes(frame[_IP:_TCP]))
+    frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = _checksum(
+        struct.pack("!HH", _IPPROTO_TCP, len(frame) - _TCP) + frame[_IP_ADDRESSES:]
+    )
     return bytes(frame)
 
 

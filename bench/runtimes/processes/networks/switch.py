@@ -58,10 +58,11 @@ class Switch:
         self.ports = {port.fileno(): port for port in ports.values()}
         self._ways = {(src, dst): Way() for src in names for dst in names if src != dst}
         addresses = {name: address.packed for name, address in self._spaces.addresses.items()}
-        self._links = {(src, dst): Route(way, ports[dst], Backlog()) for (src, dst), way in self._ways.items()}
+        self._links = {(src, dst): Route(link, ports[dst], Backlog()) for (src, dst), link in self._ways.items()}
         self._routes = {addresses[src] + addresses[dst]: route for (src, dst), route in self._links.items()}
         self._held: set[Route] = set()
         self._late: list[tuple[int, int, bytes, Route]] = []
+        """A heap of (due time, sequence number, frame, route)."""
         self._sequence = 0
 
     def places(self) -> dict[str, tuple[str, str]]:
@@ -78,7 +79,8 @@ class Switch:
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         """Start applying the fault to packets from `src` to `dst`."""
-        route, random = self._links[src, dst], stream(self._seed, "packets", str(fault.unit), src, dst)
+        route = self._links[src, dst]
+        random = stream(self._seed, "packets", str(fault.unit), src, dst)
         if fault.family == "links.hold":
             route.backlog.hold(fault, random)
             self._held.add(route)
@@ -99,19 +101,21 @@ class Switch:
         return dict(counts)
 
     def forward(self, port: socket.socket) -> None:
-        """Forward up to `_AT_ONCE` frames from a port, so that other ports get their turn."""
+        """Forward a limited number of frames from a port, so that other ports get their turn."""
         routes = self._routes
         for _ in range(_AT_ONCE):
             try:
                 frame = port.recv(LARGEST)
             except OSError:
                 return
-            route = routes.get(frame[26:34])
+            route = routes.get(frame[26:34])  # The source and destination IP addresses.
             if route is None:
                 continue
             if route.way.rejecting and is_tcp(frame):
                 self._reject(Segment(frame), port, route)
-            elif passing := route.backlog.take(frame) if route in self._held else frame:
+            elif route not in self._held:
+                self._pass(frame, route)
+            elif passing := route.backlog.take(frame):
                 self._pass(passing, route)
 
     def release(self) -> float | None:
@@ -127,7 +131,8 @@ class Switch:
             if not route.way.drops():
                 self._send(frame, route.out)
         times = [due for route in self._held if (due := route.backlog.due) is not None]
-        times += [self._late[0][0]] if self._late else []
+        if self._late:
+            times.append(self._late[0][0])
         return max(0, min(times) - now) / 1e9 if times else None
 
     def _reject(self, segment: Segment, source: socket.socket, route: Route) -> None:

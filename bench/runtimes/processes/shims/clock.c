@@ -44,7 +44,7 @@ static const clockid_t ids[CLOCKS] = {CLOCK_REALTIME, CLOCK_MONOTONIC, CLOCK_MON
    is being written. */
 struct control {
     uint64_t sequence;
-    uint64_t answers; /* the number of reads that returned a wrong time */
+    uint64_t skewed_reads; /* the number of reads that returned a wrong time */
     uint64_t attached; /* how many processes have opened this file */
     struct state {
         int64_t offset;
@@ -168,7 +168,7 @@ static int64_t told(int clock) {
         return machine(ids[clock]);
     struct reading seen = look(clock);
     if (seen.error)
-        __atomic_add_fetch(&control->answers, 1, __ATOMIC_RELAXED);
+        __atomic_add_fetch(&control->skewed_reads, 1, __ATOMIC_RELAXED);
     return seen.machine + seen.error;
 }
 

@@ -17,7 +17,10 @@ _CLOCKS: Final = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_MONOTONI
 _MONOTONIC: Final = 1
 _SEQUENCE, _ANSWERS, _ATTACHED, _STATES = range(4)
 _OFFSET, _RATE, _GAINED, _ANCHOR, _STATE = 0, 1, 2, 6, 10
-"""The words of the control file and of each of its two states, as in clock.c."""
+"""Word indices in the control file and in each of its two states, as in clock.c.
+
+A change is written to the unused state. The sequence number is odd meanwhile, and then selects the new state.
+"""
 
 
 class ClockShim:
@@ -62,9 +65,8 @@ class ClockShim:
         words[_SEQUENCE] += 1  # From here on, readers wait for the new state.
         for index, clock in enumerate(_CLOCKS):
             now = time.clock_gettime_ns(clock)
-            words[new + _GAINED + index] = words[old + _GAINED + index] + _part(
-                now - words[old + _ANCHOR + index], words[old + _RATE]
-            )
+            elapsed = now - words[old + _ANCHOR + index]
+            words[new + _GAINED + index] = words[old + _GAINED + index] + _part(elapsed, words[old + _RATE])
             words[new + _ANCHOR + index] = now
         words[new + _OFFSET] = offset
         words[new + _RATE] = rate

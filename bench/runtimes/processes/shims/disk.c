@@ -26,7 +26,7 @@ struct control {
     uint32_t syncs, writes; /* the fault for each: a value of the enum above */
     uint64_t syncs_often, writes_often; /* probabilities, scaled by 2^32 */
     uint64_t seed;
-    uint64_t asked; /* the number of calls that were eligible to fail */
+    uint64_t draws; /* the number of calls that were eligible to fail */
     uint64_t attached; /* how many processes have opened this file */
     uint64_t syncs_failed, syncs_lied, writes_failed, writes_full, writes_short;
     char below[4096]; /* the directory, ending with a slash */
@@ -77,7 +77,7 @@ static void count(uint64_t *counter) { __atomic_add_fetch(counter, 1, __ATOMIC_R
 
 /* Whether the n-th call is one of those that fail: a hash of its number (splitmix64; Steele, Lea, Flood 2014). */
 static int drawn(uint64_t often) {
-    uint64_t z = control->seed + __atomic_fetch_add(&control->asked, 1, __ATOMIC_RELAXED) * 0x9e3779b97f4a7c15u;
+    uint64_t z = control->seed + __atomic_fetch_add(&control->draws, 1, __ATOMIC_RELAXED) * 0x9e3779b97f4a7c15u;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
     z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
     return ((z ^ (z >> 31)) >> 32) < often;

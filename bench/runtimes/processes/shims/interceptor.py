@@ -51,7 +51,7 @@ class Interceptor:
         self.path = f"/proc/{os.getpid()}/fd/{self._folder}/{control.name}"  # the path of a socket must be short
         self._door = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._door.bind(self.path)
-        kinds = ",".join(kind for kind, wanted in (("syncs", syncs), ("connects", route)) if wanted)
+        kinds = ",".join(kind for kind, is_enabled in (("syncs", syncs), ("connects", route)) if is_enabled)
         self.prefix = (sys.executable, "-I", "-S", seccomp.__file__, self.path, kinds)
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
@@ -65,6 +65,7 @@ class Interceptor:
             os.close(self._folder)
 
     def _serve(self) -> None:
+        """Receive each new program's seccomp listener on the control socket, and handle the calls on all listeners."""
         listeners: set[int] = set()
         poll = select.poll()
         poll.register(self._door, select.POLLIN)
@@ -95,8 +96,9 @@ class Interceptor:
             except OSError as failure:
                 error = failure.errno
         elif self.stalled:
-            return
-        fcntl.ioctl(listener, _SEND, struct.pack("=QqiI", identity, 0, -(error or 0), _CONTINUE * (error is None)))
+            return  # Without a response, the sync never returns.
+        flags = _CONTINUE if error is None else 0
+        fcntl.ioctl(listener, _SEND, struct.pack("=QqiI", identity, 0, -(error or 0), flags))
 
     def _redirect(self, thread: int, descriptor: int, pointer: int, length: int) -> int | None:
         """Connect the caller's socket to the proxy. Return the errno, or None to let the original call proceed."""
@@ -112,13 +114,17 @@ class Interceptor:
             target = self._route(requested)
             if target == requested:
                 return None
-            process = pidfd_open(int(Path(f"/proc/{thread}/status").read_text().split("Tgid:")[1].split()[0]))
+            # Connecting a duplicate of the caller's descriptor connects its socket.
+            status = Path(f"/proc/{thread}/status").read_text()
+            pid = int(status.split("Tgid:")[1].split()[0])
+            process = pidfd_open(pid)
             stack.callback(os.close, process)
             copy = self._libc.syscall(_PIDFD_GETFD, process, descriptor, 0)
             if copy < 0:
                 return ctypes.get_errno()
             if stack.enter_context(socket.socket(fileno=copy)).type != socket.SOCK_STREAM:
                 return None
-            address[host], address[2:4] = socket.inet_aton(target[0]), target[1].to_bytes(2)
+            address[host] = socket.inet_aton(target[0])
+            address[2:4] = target[1].to_bytes(2)
             error = ctypes.get_errno() if self._libc.connect(copy, bytes(address), len(address)) else 0
             return 0 if error == errno.EISCONN else error  # a signal made the program repeat its call

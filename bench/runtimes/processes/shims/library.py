@@ -23,7 +23,7 @@ def library(name: str, directory: Path) -> Path:
     Raises UsageError if the compiler is missing or fails, or if the directory's path cannot be used in LD_PRELOAD.
     """
     directory = directory.resolve()
-    if any(each in str(directory) for each in APART):
+    if any(separator in str(directory) for separator in APART):
         raise UsageError(f"{directory}: a library cannot be loaded from here; use a path without spaces or colons")
     source = Path(__file__).with_name(f"{name}.c")
     text = b"".join(file.read_bytes() for file in (source, *sorted(source.parent.glob("*.h"))))

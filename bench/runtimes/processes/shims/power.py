@@ -35,7 +35,8 @@ def written_through(directory: Path, processes: Iterable[int]) -> Path | None:
     for process in processes:
         for link in Path(f"/proc/{process}/fd").glob("*"):
             with suppress(OSError):
-                flags = int(Path(f"/proc/{process}/fdinfo/{link.name}").read_text().split("flags:")[1].split()[0], 8)
+                fdinfo = Path(f"/proc/{process}/fdinfo/{link.name}").read_text()
+                flags = int(fdinfo.split("flags:")[1].split()[0], 8)
                 if flags & os.O_DSYNC and link.readlink().is_relative_to(directory.resolve()):
                     return link.readlink()
     return None

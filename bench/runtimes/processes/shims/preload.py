@@ -11,6 +11,8 @@ from typing import BinaryIO, Final
 
 from splitbrain.errors import UsageError
 
+_E_PHOFF, _E_SHOFF, _E_PHENTSIZE, _E_SHENTSIZE, _E_SHSTRNDX = 32, 40, 54, 58, 62
+"""The offsets of fields in a 64-bit ELF header; see elf(5)."""
 _INTERPRETER: Final = 3
 _MOST: Final = 8
 """How many interpreters of scripts are followed."""
@@ -40,8 +42,8 @@ def objection(program: str) -> str:
 
 def together(*environments: Mapping[str, str]) -> dict[str, str]:
     """Merge the environments of several shims. This process's own LD_PRELOAD libraries come last."""
-    merged = {name: value for each in environments for name, value in each.items()}
-    libraries = [each["LD_PRELOAD"] for each in (*environments, os.environ) if each.get("LD_PRELOAD")]
+    merged = {name: value for variables in environments for name, value in variables.items()}
+    libraries = [variables["LD_PRELOAD"] for variables in (*environments, os.environ) if variables.get("LD_PRELOAD")]
     return {**merged, "LD_PRELOAD": ":".join(libraries)} if libraries else merged
 
 
@@ -63,7 +65,9 @@ def _of_binary(path: Path, file: BinaryIO) -> str:
         return f"{path} is not an ELF executable"
     if kind != ours:
         return f"{path} has a different architecture or word size than this Python"
-    loader, sections = _loader(file), set(_sections(file))
+
+    loader = _loader(file)
+    sections = set(_sections(file))
     if b".go.buildinfo" in sections or b".note.go.buildid" in sections:
         return f"{path} is a Go program, which bypasses libc for clock and file system calls"
     if not loader:
@@ -86,7 +90,7 @@ def _identity(file: BinaryIO) -> tuple[int, int, int] | None:
 
 def _loader(file: BinaryIO) -> bytes:
     """Return the path of the dynamic loader, or b"" if there is none. Like the shims, this supports only 64-bit ELF."""
-    for entry in _table(file, 32, 54):
+    for entry in _table(file, _E_PHOFF, _E_PHENTSIZE):
         kind, _, offset, _, _, size = struct.unpack_from("=IIQQQQ", entry)
         if kind == _INTERPRETER:
             file.seek(offset)
@@ -96,25 +100,27 @@ def _loader(file: BinaryIO) -> bytes:
 
 def _sections(file: BinaryIO) -> Iterator[bytes]:
     """The names of its sections."""
-    headers = [struct.unpack_from("=IIQQQQ", entry) for entry in _table(file, 40, 58)]
-    file.seek(62)
-    (position,) = struct.unpack("=H", file.read(2))
-    if position >= len(headers):
+    headers = [struct.unpack_from("=IIQQQQ", entry) for entry in _table(file, _E_SHOFF, _E_SHENTSIZE)]
+    file.seek(_E_SHSTRNDX)
+    (names_index,) = struct.unpack("=H", file.read(2))
+    if names_index >= len(headers):
         return
-    file.seek(headers[position][4])
-    names = file.read(headers[position][5])
-    for header in headers:
-        yield names[header[0] :].split(b"\0", 1)[0]
+
+    *_, names_offset, names_size = headers[names_index]
+    file.seek(names_offset)
+    names = file.read(names_size)
+    for name_offset, *_ in headers:
+        yield names[name_offset:].split(b"\0", 1)[0]
 
 
-def _table(file: BinaryIO, where: int, shape: int) -> list[bytes]:
-    """Return an ELF table's entries. The header has its offset at `where`, and its entry size and count at `shape`."""
-    file.seek(where)
+def _table(file: BinaryIO, offset_field: int, size_field: int) -> list[bytes]:
+    """Return an ELF table's entries. In the header, the number of entries follows their size."""
+    file.seek(offset_field)
     (offset,) = struct.unpack("=Q", file.read(8))
-    file.seek(shape)
-    size, number = struct.unpack("=HH", file.read(4))
+    file.seek(size_field)
+    size, count = struct.unpack("=HH", file.read(4))
     file.seek(offset)
-    return [entry for entry in (file.read(size) for _ in range(number)) if len(entry) >= 40]
+    return [entry for entry in (file.read(size) for _ in range(count)) if len(entry) >= 40]
 
 
 def _privileged(path: Path) -> bool:

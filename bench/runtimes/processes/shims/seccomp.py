@@ -44,7 +44,11 @@ _NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
 
 
 def program(machine: Machine, kinds: Collection[str]) -> bytes:
-    """The filter in BPF. It hides io_uring, through which a program could sync and connect unseen."""
+    """The filter in BPF. It hides io_uring, through which a program could sync and connect unseen.
+
+    An instruction is (opcode, instructions to skip if true, to skip if false, operand). Loads read `seccomp_data`,
+    which has the call's number at offset 0, the architecture at 4, and the arguments from 16.
+    """
     steps = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, machine.audit), _ALLOW, (_LOAD, 0, 0, 0)]
     steps += [(_IF_EQUAL, 0, 1, _IO_URING_SETUP), _ENOSYS]
     if "connects" in kinds:
@@ -68,12 +72,12 @@ def install(path: str, kinds: str) -> None:
     machine = MACHINES[os.uname().machine]
     code = program(machine, kinds.split(","))
     buffer = ctypes.create_string_buffer(code)
-    described = struct.pack("HP", len(code) // 8, ctypes.addressof(buffer))
+    sock_fprog = struct.pack("HP", len(code) // 8, ctypes.addressof(buffer))
     libc = ctypes.CDLL(None, use_errno=True)
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as bench:
         bench.connect(path)
         libc.prctl(_NO_NEW_PRIVS, *map(ctypes.c_ulong, (1, 0, 0, 0)))
-        listener = libc.syscall(machine.seccomp, _SET_MODE_FILTER, _NEW_LISTENER, described)
+        listener = libc.syscall(machine.seccomp, _SET_MODE_FILTER, _NEW_LISTENER, sock_fprog)
         if listener < 0:
             number = ctypes.get_errno()
             raise OSError(number, f"this kernel does not let Splitbrain intercept {kinds}: {os.strerror(number)}")
