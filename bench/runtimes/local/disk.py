@@ -68,6 +68,13 @@ class FileDisk(Disk):
         except OSError as error:
             raise self._unwritable(error) from None
 
+    def sync_file(self) -> None:
+        """Block until the flushed records are durable. Any thread may call this."""
+        try:
+            os.fdatasync(self.file)
+        except OSError as error:
+            raise self._unwritable(error) from None
+
     def close(self) -> None:
         os.close(self.file)
 

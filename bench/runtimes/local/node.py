@@ -5,7 +5,6 @@ event, it calls `on_trigger`, which blocks until the node may continue.
 """
 
 import asyncio
-import os
 import socket
 import traceback
 from collections import deque
@@ -327,10 +326,14 @@ class LocalNode:
         disk, epoch = self.host.disk, self.host.epoch
         mark = disk.mark()
         if isinstance(disk, FileDisk):
-            future = self._loop.run_in_executor(None, os.fdatasync, disk.file)
-            future.add_done_callback(lambda _: self._synced(epoch, mark))
+            future = self._loop.run_in_executor(None, disk.sync_file)
+            future.add_done_callback(lambda done: self._file_synced(done, epoch, mark))
         else:
             self._loop.call_soon(self._synced, epoch, mark)
+
+    def _file_synced(self, sync: asyncio.Future[None], epoch: int, mark: int) -> None:
+        sync.result()  # A failure goes to the loop's exception handler, and the outputs stay held.
+        self._synced(epoch, mark)
 
     def _synced(self, epoch: int, mark: int) -> None:
         if epoch != self.host.epoch or not self.host.up:

@@ -17,7 +17,7 @@ from splitbrain.bench.runtimes.local.runtime import LocalRuntime
 from splitbrain.bench.runtimes.processes import workspace as owned
 from splitbrain.bench.runtimes.processes.networks.network import missing
 from splitbrain.bench.runtimes.processes.workspace import start_of
-from splitbrain.errors import ContractError
+from splitbrain.errors import ContractError, WorldError
 from splitbrain.histories.store import load
 from splitbrain.reports.model.record import NO_PROMISE
 from splitbrain.support.units import SECOND
@@ -62,6 +62,18 @@ def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytes
     with world() as opened:
         driver = Driver(opened)
         assert [driver.told("look", "s2") for _ in range(3)] == ["0:", "0:", "0:"]
+
+
+@pytest.mark.slow
+def test_a_failed_sync_ends_the_run_without_a_response(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    disk = tmp_path / "disk"
+    disk.symlink_to(os.devnull)  # It accepts writes, but fdatasync fails with EINVAL.
+    monkeypatch.setattr("splitbrain.bench.runtimes.local.machines.ThisMachine.disk", lambda *_: str(disk))
+    with world() as opened:
+        driver = Driver(opened)
+        assert driver.told("note", "s1", "a") == "noted"
+        with pytest.raises(WorldError, match="disk: cannot be written: Invalid argument"):
+            driver.told("note-synced", "s1", "b")
 
 
 @pytest.mark.slow
