@@ -76,7 +76,9 @@ def execute_test(
     prepared: PreparedRun, writer: RunWriter, progress: Callable[[Progress], None] | None, pcap: bool, keep_data: bool
 ) -> ExecutedRun:
     """Start the nodes, and drive the clients through the faults and the recovery."""
-    test, system, workload = prepared.test, prepared.system, prepared.workload
+    test = prepared.test
+    system = prepared.system
+    workload = prepared.workload
     on_progress = progress or (lambda _: None)
     has_monitors = bool(system.monitors) and prepared.kind.inspect is not None
     live_checker = watch_of(prepared, has_monitors=has_monitors)
@@ -121,25 +123,32 @@ def execute_test(
                 recorded, servers=with_contacts(recorded.servers, history, recorded.trace.transfers)
             )
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
-        finished = with_failed_programs(finished) if test.workload == TESTS else finished
+        if test.workload == TESTS:
+            finished = with_failed_programs(finished)
         warnings = (
             *unpromised(system, prepared.deployment),
             *warnings_of(test, system, finished, live_checker, has_monitors),
             *lints(history, understood=has_bundled_client(test.system, system)),
         )
-        invocations = (event for event in events.events if isinstance(event, Invocation)) if recorded.spans else ()
-        requested = {event.operation: event.time for event in invocations}
-        timing = Timing(
-            due_at=summary.due_at,
-            requested=requested,
-            first_final=summary.first_final,
-            chosen=chosen_faults,
-            timeouts=summary.timeouts,
-            undone_at=summary.undone_at,
-            aimed_at={unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units},
-            affected_messages=recorded.affected_messages,
-        )
+        timing = _timing_of(finished, events.events, chosen_faults)
     return ExecutedRun(finished, events.events, warnings, live_checker, timing)
+
+
+def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tuple[Fault, ...]) -> Timing:
+    summary = finished.summary
+    requested_at = {}
+    if finished.world.spans:
+        requested_at = {event.operation: event.time for event in events if isinstance(event, Invocation)}
+    return Timing(
+        due_at=summary.due_at,
+        requested=requested_at,
+        first_final=summary.first_final,
+        chosen=chosen_faults,
+        timeouts=summary.timeouts,
+        undone_at=summary.undone_at,
+        aimed_at={unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units},
+        affected_messages=finished.world.affected_messages,
+    )
 
 
 def _faults_of(

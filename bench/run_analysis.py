@@ -66,7 +66,9 @@ class RunAnalysis:
 
     def check(self) -> None:
         """Run the workload's checkers, and report the result of each stage. Tracing gets the rest of their budget."""
-        prepared, executed, summary = self._prepared, self._executed, self._finished.summary
+        prepared = self._prepared
+        executed = self._executed
+        summary = self._finished.summary
         budget = budget_of(self._settings.budget)
         self._on_progress(Progress("judging", summary.ended_at, summary.operations))
         with INTERRUPTS.held():
@@ -93,7 +95,9 @@ class RunAnalysis:
     @breakpoints_disabled()
     def build_trace(self, cpu_seconds: float) -> None:
         """Trace a failure, and complete the server record. `cpu_seconds` is the cost of the run up to its verdict."""
-        prepared, finished, verdicts = self._prepared, self._finished, self._checked.verdicts
+        prepared = self._prepared
+        finished = self._finished
+        verdicts = self._checked.verdicts
         log, servers = finished.world.trace, self._servers
         key_events, is_interrupted = None, False
         try:
@@ -124,7 +128,9 @@ class RunAnalysis:
 
     def save(self) -> None:
         """Write the report, the trace and the logs."""
-        finished, record, checkers = self._finished, self.result.record, self._prepared.workload.checkers
+        finished = self._finished
+        record = self.result.record
+        checkers = self._prepared.workload.checkers
         servers = self._servers and msgspec.structs.replace(self._servers, events=finished.world.events)
         self._on_progress(Progress("writing the report", record.ended_at, finished.summary.operations))
         self._writer.write_remaining(record, self._checked, finished, servers, checkers, self._trace)
@@ -135,7 +141,9 @@ class RunAnalysis:
             return checked
         from .checking.lost_writes import named_as, of_single_server, with_final_reads  # Only failures need it.
 
-        prepared, finished, live_checker = self._prepared, self._finished, self._executed.live_checker
+        prepared = self._prepared
+        finished = self._finished
+        live_checker = self._executed.live_checker
         servers = prepared.deployment.servers
         if len(servers) == 1:
             checked = of_single_server(
@@ -160,8 +168,8 @@ class RunAnalysis:
 
         failed = CheckedRun(self.result.record, self._finished.history, self._checked.verdicts)
         rerun = TraceRerun(self._prepared, failed, self._remaining_seconds, self.result.events)
-        with_trials = self._settings.keep_valid and self._settings.trials
-        self._trace = rerun.trace(tried=with_trials, minimal=self._is_minimal)
+        with_counterfactuals = self._settings.keep_valid and self._settings.trials
+        self._trace = rerun.trace(tried=with_counterfactuals, minimal=self._is_minimal)
         guarantee = replay_guarantee(self._prepared.test, self._finished.world.trace, rerun.equal)
         with INTERRUPTS.held():
             self._update_result(msgspec.structs.replace(self.result.record, again=guarantee), self._checked)

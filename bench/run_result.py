@@ -106,8 +106,8 @@ class RunResult:
 
         Raises RunDirectoryError if it cannot be written.
         """
-        keep: Callable[[RunResult, Path], RunResult] = resolve("splitbrain.bench.run:keep")
-        saved = self if self.directory else keep(self, run_path(Path("runs"), REPORT_FOLDER, self.test))
+        save: Callable[[RunResult, Path], RunResult] = resolve("splitbrain.bench.run:keep")
+        saved = self if self.directory else save(self, run_path(Path("runs"), REPORT_FOLDER, self.test))
         if saved.directory is None or not (saved.directory / REPORT).is_file():
             raise RunDirectoryError("; ".join(saved.unwritten) or f"{saved.directory}: there is no {REPORT}")
         return saved.directory / REPORT
@@ -117,14 +117,15 @@ class RunResult:
         """The record with a failure's key events. An unsaved run of simulated Python code is rerun to trace them."""
         if self.record.story is not None or not self.found_by:
             return self.record
-        prepared, story = prepare(self.test, self.plan), None
+        prepared = prepare(self.test, self.plan)
+        key_events = None
         failed = CheckedRun(self.record, self.history, self.verdicts)
         if prepared.kind.inspect is not None:
             from .diagnosis.trace_rerun import TraceRerun  # Only failures need it.
 
             trace = TraceRerun(prepared, failed, Budget().seconds, self.events).trace()
-            story = summarize_trace(trace)
-        return msgspec.structs.replace(self.record, story=story or summarize_history(failed))
+            key_events = summarize_trace(trace)
+        return msgspec.structs.replace(self.record, story=key_events or summarize_history(failed))
 
     @property
     def exit_code(self) -> int:

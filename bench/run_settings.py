@@ -52,7 +52,7 @@ class Recording:
 
 @dataclass(frozen=True, kw_only=True)
 class RunSettings:
-    """The options of `run`, which documents them. `on_result` is its `tell` callback."""
+    """The options of `run`, which documents them. `on_result` is its `tell`, and `find_required_faults` `trials`."""
 
     directory: Path | None
     progress: Callable[[Progress], None] | None
@@ -86,11 +86,11 @@ def resolve_test(test: object, system: str | System | None, options: RunArgument
     return from_keywords(target, options)
 
 
-def validate_arguments(directory: object, progress: object, tell: object) -> None:
+def validate_arguments(directory: object, progress: object, on_result: object) -> None:
     """Raise UsageError if one of these arguments of `run` has the wrong type."""
     if progress is not None and not callable(progress):
         raise argument_error("progress must be a function that takes a Progress", progress)
-    if tell is not None and not callable(tell):
-        raise argument_error("tell must be a function that takes a RunResult", tell)
+    if on_result is not None and not callable(on_result):
+        raise argument_error("tell must be a function that takes a RunResult", on_result)
     if directory is not None and not isinstance(directory, str | PathLike):
         raise argument_error("directory must be a path, as in run(test, 'runs/mine')", directory)

@@ -223,7 +223,8 @@ class RunWriter:
         """Write the remaining files, the most important first. Ctrl-C skips those not yet written."""
         if self._run_dir is None:
             return
-        runtime_record, effects = finished.world, {effect.unit: effect for effect in finished.effects}
+        runtime_record = finished.world
+        effects = {effect.unit: effect for effect in finished.effects}
         units = {unit.fault.unit: unit for unit in finished.summary.units}
         fault_rows = [
             {"fault": fault, "unit": units.get(fault.unit), "effect": effects[fault.unit]} for fault in finished.faults

@@ -26,7 +26,8 @@ class TimeBudget:
     """A limit of `seconds` of CPU time and `wall_seconds` of elapsed time, counted from its creation."""
 
     def __init__(self, seconds: float = inf, wall_seconds: float = inf) -> None:
-        self.seconds, self.wall_seconds = seconds, wall_seconds
+        self.seconds = seconds
+        self.wall_seconds = wall_seconds
         self._cpu_at_start = living_time()
         self._started_at = self._checked_at = monotonic()
 

@@ -1,6 +1,12 @@
 """Checks each interpretation of an ambiguous history file, and finds the ambiguity that decides the verdict.
 
-A *question* is one ambiguity, such as the meaning of a response. A *reading* makes one choice for each question.
+For example, a write with the response "error" may have failed, or its outcome may be unknown. If no read returns its
+value, both choices give the same verdict, and the user need not be asked. Otherwise the result lists each choice with
+its verdict and its command-line options.
+
+Each `Ambiguity` has several choices, of which the first is the default. An *interpretation* is the file as it is read
+with some explicit choices, and defaults for the rest. A choice can reveal further ambiguities, so the interpretations
+form a tree, whose root has only defaults.
 """
 
 from collections import deque
@@ -18,11 +24,11 @@ from splitbrain.histories.history import History
 from splitbrain.histories.time_limit import OutOfTimeError, time_limit
 
 MOST: Final = 100
-"""The search gives up once it has checked more than this many readings of one file."""
+"""The search gives up once it has checked more than this many interpretations of one file."""
 
 
 class Alternative(Struct, frozen=True):
-    """One choice for a question, with its verdict and the command-line options that select it."""
+    """One choice for an ambiguity, with its verdict and the command-line options that select it."""
 
     label: str
     grade: str
@@ -30,18 +36,18 @@ class Alternative(Struct, frozen=True):
     advice: str = ""
     """The advice to show if no option selects this choice."""
     next_question: str = ""
-    """The subject of another question that still decides the verdict. If it is set, `grade` is `unknown`."""
+    """The subject of another ambiguity that still decides the verdict. If it is set, `grade` is `unknown`."""
 
 
 class Comparison(Struct, frozen=True):
-    """The result in a sentence. There are `alternatives` unless all readings agree."""
+    """The result in a sentence. There are `alternatives` unless all interpretations agree."""
 
     sentence: str
     alternatives: tuple[Alternative, ...] = ()
 
 
 class ReadingGrade(Struct, frozen=True):
-    """The result of checking one reading."""
+    """The result of checking one interpretation."""
 
     grade: str
     has_model: bool
@@ -50,7 +56,15 @@ class ReadingGrade(Struct, frozen=True):
 
 
 class _GradedReading(Struct, frozen=True):
-    """One reading, with the `questions` that its `options` leave open. `grade` is empty if no model fits it."""
+    """A checked interpretation of the file.
+
+    Attributes:
+        options: The explicit choices.
+        ambiguities: The ambiguities that these choices leave open.
+        grade: The verdict, or "" if the file cannot be read like this or no model fits.
+        unused: The keys of the options that had no effect.
+        has_only_writes: Whether it has no violation only because nothing but writes completed.
+    """
 
     options: Options
     questions: Sequence[Ambiguity]
@@ -59,48 +73,71 @@ class _GradedReading(Struct, frozen=True):
     has_only_writes: bool = False
 
     def contradicts(self, grade: str) -> bool:
-        """Ignore a reading in which nothing succeeded, because some word in the file must mean success."""
-        return grade == "invalid" if self.has_only_writes else self.grade not in ("", "vacuous", grade)
+        if self.has_only_writes:
+            return grade == "invalid"
+        # Ignore an interpretation in which nothing succeeded, because some word in the file must mean success.
+        return self.grade not in ("", "vacuous", grade)
 
     def answering(self, count: int) -> Options:
-        """Return the options, extended with the default choices for the first `count` questions."""
-        taken = (next(iter(each.choices.values())) for each in self.questions[:count])
-        return {key: value for each in (self.options, *taken) for key, value in each.items() if key not in self.unused}
+        """Return the options, extended with the default choices for the first `count` ambiguities."""
+        options = dict(self.options)
+        for ambiguity in self.questions[:count]:
+            default_choice = next(iter(ambiguity.choices.values()))
+            options.update(default_choice)
+        return {key: value for key, value in options.items() if key not in self.unused}
 
 
 class _Fork(Struct, frozen=True):
-    """The question to ask. If the search `is_cut_short`, the verdict is not known to depend on it."""
+    """The ambiguity that the user must resolve. If the search `is_cut_short`, it may not decide the verdict."""
 
     question: Ambiguity
     is_cut_short: bool = False
 
 
-def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
-    """Check readings breadth-first from the default one, until two disagree. They share the time limit.
+def compare(history: History, check_history: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
+    """Check interpretations until two disagree. They share the time limit.
 
-    Raises OutOfTimeError if time runs out before a reading has a verdict, because that is not a disagreement.
+    Raises OutOfTimeError if time runs out before an interpretation has a verdict, because that is not a disagreement.
     """
-    readings = _Readings(history, judge, budget)
-    first = readings.judged({})
-    fork = readings.fork_of(first)
-    if fork is None:
-        subjects = ", or ".join(each.subject for each in first.questions)
+    search = _Readings(history, check_history, budget)
+    default = search.judged({})
+    decisive = search.fork_of(default)
+    if decisive is None:
+        subjects = ", or ".join(ambiguity.subject for ambiguity in default.questions)
         agreement = f"the file does not specify {subjects}; every interpretation gives this verdict"
-        return Comparison(agreement if first.grade else "")
-    question = fork.question
-    alternatives = [readings.alternative(label, options) for label, options in question.choices.items()]
-    if question.doubt:
-        alternatives.append(Alternative(question.doubt.label, "unknown", "", question.doubt.advice))
-    beginning = "There are too many interpretations to check. Specify" if fork.is_cut_short else "It depends on"
-    return Comparison(f"{beginning} {question.subject}:", tuple(alternatives))
+        return Comparison(agreement if default.grade else "")
+    ambiguity = decisive.question
+    alternatives = [search.alternative(label, options) for label, options in ambiguity.choices.items()]
+    if ambiguity.doubt:
+        alternatives.append(Alternative(ambiguity.doubt.label, "unknown", "", ambiguity.doubt.advice))
+    beginning = "There are too many interpretations to check. Specify" if decisive.is_cut_short else "It depends on"
+    return Comparison(f"{beginning} {ambiguity.subject}:", tuple(alternatives))
+
+
+def _can_change(ambiguity: Ambiguity, grade: str) -> bool:
+    """Return False if the other choices can only confirm this verdict."""
+    if grade == "valid":
+        return not ambiguity.only_excuses
+    if grade == "invalid":
+        return not ambiguity.only_adds
+    return True
+
+
+def _has_uncheckable_choice(ambiguity: Ambiguity, grade: str) -> bool:
+    """Return whether a choice that no option can select might change this verdict."""
+    if ambiguity.doubt is None:
+        return False
+    return not (ambiguity.doubt.only_adds and grade == "invalid")
 
 
 class _Readings:
-    """Checks the readings of one file, and caches their verdicts."""
+    """Checks the interpretations of one file, and caches their verdicts."""
 
-    def __init__(self, history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> None:
+    def __init__(
+        self, history: History, check_history: Callable[[History, Budget], ReadingGrade], budget: Budget
+    ) -> None:
         self._history = history
-        self._judge = judge
+        self._judge = check_history
         self._budget = budget
         self._end = None if budget.seconds is None else monotonic() + budget.seconds
         self._judged: dict[Hashable, _GradedReading] = {}
@@ -111,71 +148,83 @@ class _Readings:
             self._judged[key] = self._read_and_judge(options)
         return self._judged[key]
 
-    def fork_of(self, first: _GradedReading) -> _Fork | None:
-        """Return the open question of this reading that leads to a different verdict, or None if all choices agree."""
-        queue = deque[tuple[_GradedReading, Ambiguity | None]]([(first, None)])
-        count = 1
+    def fork_of(self, root: _GradedReading) -> _Fork | None:
+        """Return the ambiguity of `root` that leads to a different verdict, or None. The search is breadth-first."""
+        # Each entry has an interpretation, and the ambiguity of the root from which it descends.
+        queue = deque[tuple[_GradedReading, Ambiguity | None]]([(root, None)])
+        checked_count = 1
         while queue:
             parent, origin = queue.popleft()
-            for index, question in enumerate(parent.questions):
-                if {"valid": question.only_excuses, "invalid": question.only_adds}.get(parent.grade):
+            for index, ambiguity in enumerate(parent.questions):
+                if not _can_change(ambiguity, parent.grade):
                     continue
-                others = self._other_answers(parent, index)
-                count += len(others)
-                root_question = origin or question
-                is_settled = question.doubt is None or (question.doubt.only_adds and parent.grade == "invalid")
-                if not is_settled and parent is first and first.grade:
-                    return _Fork(root_question)
-                if any(each.contradicts(first.grade) for each in others):
-                    return _Fork(root_question)
-                if count > MOST or self._is_late():
-                    return _Fork(root_question, is_cut_short=True)
-                queue += [(each, root_question) for each in others]
+                children = self._other_answers(parent, index)
+                checked_count += len(children)
+
+                root_ambiguity = origin or ambiguity
+                if parent is root and root.grade and _has_uncheckable_choice(ambiguity, root.grade):
+                    return _Fork(root_ambiguity)
+                if any(child.contradicts(root.grade) for child in children):
+                    return _Fork(root_ambiguity)
+                if checked_count > MOST or self._is_late():
+                    return _Fork(root_ambiguity, is_cut_short=True)
+                queue += [(child, root_ambiguity) for child in children]
         return None
 
     def alternative(self, label: str, options: Options) -> Alternative:
-        """Return the result of making only this choice, with any question that still decides the verdict."""
+        """Return the result of making only this choice, with any ambiguity that still decides the verdict."""
         try:
-            reading = self.judged(options)
-            fork = self.fork_of(reading)
+            interpretation = self.judged(options)
+            decisive = self.fork_of(interpretation)
         except OutOfTimeError:
             return Alternative(label, "unknown", command_line(options))
-        command = command_line(reading.answering(0))
-        if fork is not None:
-            return Alternative(label, "unknown", command, next_question=fork.question.subject)
-        return Alternative(label, reading.grade or "unknown", command)
+        command = command_line(interpretation.answering(0))
+        if decisive is not None:
+            return Alternative(label, "unknown", command, next_question=decisive.question.subject)
+        return Alternative(label, interpretation.grade or "unknown", command)
 
     def _other_answers(self, parent: _GradedReading, index: int) -> list[_GradedReading]:
-        _, *choices = parent.questions[index].choices.values()
-        readings = []
+        """Check each non-default choice for the ambiguity at `index`, with the defaults for earlier ambiguities."""
+        _default, *choices = parent.questions[index].choices.values()
+        interpretations = []
         for choice in choices:
-            reading = self.judged({**parent.answering(index), **choice})
-            if index and not reading.grade:  # A choice for an earlier question may conflict with this one.
-                reading = self.judged({**parent.options, **choice})
-            readings.append(reading)
-        return readings
+            interpretation = self.judged({**parent.answering(index), **choice})
+            if (
+                index and not interpretation.grade
+            ):  # The default for an earlier ambiguity may conflict with this choice.
+                interpretation = self.judged({**parent.options, **choice})
+            interpretations.append(interpretation)
+        return interpretations
 
     def _read_and_judge(self, options: Options) -> _GradedReading:
-        history, budget, end = self._history, self._budget, self._end
         try:
-            with time_limit(None if end is None else end - monotonic()):
-                read = history.reread(options) if options and history.reread else history
-            checked = self._judge(
-                read, budget if end is None else replace(budget, seconds=max(end - monotonic(), 0.001))
-            )
-        except HistoryError:  # the file does not allow this reading
-            return _GradedReading(options, () if options or not history.reading else history.reading.questions, "")
-        except UsageError:  # the level or the model that the user has named does not fit this reading
+            history = self._read_with(options)
+            result = self._judge(history, self._remaining_budget())
+        except HistoryError:  # The file does not allow this interpretation.
+            if options or not self._history.reading:
+                return _GradedReading(options, (), grade="")
+            return _GradedReading(options, self._history.reading.questions, grade="")
+        except UsageError:  # The level or model that the user named does not fit this interpretation.
             if not options:
                 raise
-            return _GradedReading(options, (), "")
-        if checked.interrupted:
+            return _GradedReading(options, (), grade="")
+
+        if result.interrupted:
             raise KeyboardInterrupt
-        if checked.grade == "unknown" and self._is_late():
+        if result.grade == "unknown" and self._is_late():
             raise OutOfTimeError
-        reading = read.reading or FieldMapping()
-        grade = checked.grade if checked.has_model else ""
-        return _GradedReading(options, reading.questions, grade, reading.unused, checked.has_only_writes)
+        mapping = history.reading or FieldMapping()
+        grade = result.grade if result.has_model else ""
+        return _GradedReading(options, mapping.questions, grade, mapping.unused, result.has_only_writes)
+
+    def _read_with(self, options: Options) -> History:
+        with time_limit(None if self._end is None else self._end - monotonic()):
+            return self._history.reread(options) if options and self._history.reread else self._history
+
+    def _remaining_budget(self) -> Budget:
+        if self._end is None:
+            return self._budget
+        return replace(self._budget, seconds=max(self._end - monotonic(), 0.001))
 
     def _is_late(self) -> bool:
         return self._end is not None and monotonic() > self._end

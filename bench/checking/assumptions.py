@@ -1,4 +1,8 @@
-"""Finds an assumption that may be the only reason why a history is invalid."""
+"""Finds an assumption that may be the only reason why a history is invalid.
+
+For example, keys are assumed to start empty. If transactions read 0 from keys that were never written, the history is
+checked again with `--initial 0`, and the user sees both verdicts.
+"""
 
 from collections.abc import Iterator
 from shlex import quote
@@ -47,20 +51,21 @@ class Assumption(Struct, frozen=True):
 
     def alternatives(self, grade: str) -> tuple[Alternative, ...]:
         """Return both choices with their verdicts. `grade` is the verdict of the other choice."""
-        return Alternative(self.taken[0], "invalid", self.taken[1]), Alternative(self.other[0], grade, self.other[1])
+        taken_label, taken_options = self.taken
+        other_label, other_options = self.other
+        return Alternative(taken_label, "invalid", taken_options), Alternative(other_label, grade, other_options)
 
     def notes(self, grade: str, sentence: str) -> tuple[str, ...]:
         """Describe the other choice's verdict, unless that choice is unusual and does not make the history valid."""
-        return (
-            (f"with {self.other[1]} it is {verdict_name(grade)}: {sentence}",)
-            if self.asks_if or grade == "valid"
-            else ()
-        )
+        if not self.asks_if and grade != "valid":
+            return ()
+        _, options = self.other
+        return (f"with {options} it is {verdict_name(grade)}: {sentence}",)
 
 
-def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
+def doubted(choice: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
     """Return a doubtful assumption behind an invalid verdict, or None."""
-    if by.guessed and store.final and by.model is not None and by.model.name == "counter":
+    if choice.guessed and store.final and choice.model is not None and choice.model.name == "counter":
         return Assumption(
             "which reads must return the total",
             ("all reads", "--model counter"),
@@ -68,32 +73,44 @@ def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | N
             replace(store, workload="pn-counter"),
         )
     findings: Any = verdict.details.get("findings", ())
-    is_unwritten = any(each["anomaly"] == "value nobody wrote" for each in findings)
-    if not is_unwritten or verdict.checker not in transactions.EVERY or by.history.initial is not None:
-        return None
-    unwritten = {canonical(pair): pair for pair in _unwritten(by.history)}.values()
-    values, values_by_key = (
-        {canonical(value): value for _, value in unwritten},
-        {str(key): value for key, value in unwritten},
-    )
-    if not unwritten or (len(values) > 1 and len(values_by_key) < len(unwritten)):
-        return None
-    first: Value = next(iter(values.values())) if len(values) == 1 else (BY_KEY, tuple(values_by_key.items()))
-    initial_json = as_json(first) if len(values) == 1 or len(values_by_key) <= _LISTED else '{"KEY": VALUE, …}'
-    other = format_model_value(first), f"--initial {quote(initial_json)}"
-    subject = "the initial value of the keys"
-    asks_if = ("valid", "unknown") if is_default(first) else ()
-    return Assumption(subject, ("nothing", "--initial null"), other, store, as_json(first), asks_if)
+    has_unwritten_value = any(finding["anomaly"] == "value nobody wrote" for finding in findings)
+    if has_unwritten_value and verdict.checker in transactions.EVERY and choice.history.initial is None:
+        return _assumption_about_initial_values(choice.history, store)
+    return None
 
 
-def doubted_deletes(by: CheckerChoice, history: History, store: Store) -> Assumption | None:
+def doubted_deletes(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
     """Question the value of deleted keys. If missing keys read as 0 initially, they may do so after a delete too."""
-    kind, _, first = by.model.name.partition(":") if by.guessed and by.model else ("", "", "")
-    if kind not in OF_VALUES or first not in ("0", '""', "false") or "delete" not in functions(history):
+    if not choice.guessed or not choice.model:
         return None
-    name = f"{kind}:{first}"
-    taken, other = ("nothing", f"--model {kind}"), (first, f"--model {quote(name)}")
-    return Assumption("the value of a deleted key", taken, other, store, first, model=by_name(name))
+    kind, _, initial = choice.model.name.partition(":")
+    if kind not in OF_VALUES or initial not in ("0", '""', "false") or "delete" not in functions(history):
+        return None
+    name = f"{kind}:{initial}"
+    taken = ("nothing", f"--model {kind}")
+    other = (initial, f"--model {quote(name)}")
+    return Assumption("the value of a deleted key", taken, other, store, initial, model=by_name(name))
+
+
+def _assumption_about_initial_values(history: History, store: Store) -> Assumption | None:
+    """Propose the values that were read but never written as initial values, unless a key has several of them."""
+    reads = {canonical(read): read for read in _unwritten(history)}.values()
+    values = {canonical(value): value for _, value in reads}
+    values_by_key = {str(key): value for key, value in reads}
+    is_uniform = len(values) == 1
+    if not reads or (not is_uniform and len(values_by_key) < len(reads)):
+        return None
+
+    initial: Value = next(iter(values.values())) if is_uniform else (BY_KEY, tuple(values_by_key.items()))
+    argument = as_json(initial) if is_uniform or len(values_by_key) <= _LISTED else '{"KEY": VALUE, …}'
+    return Assumption(
+        "the initial value of the keys",
+        taken=("nothing", "--initial null"),
+        other=(format_model_value(initial), f"--initial {quote(argument)}"),
+        store=store,
+        initial=as_json(initial),
+        asks_if=("valid", "unknown") if is_default(initial) else (),
+    )
 
 
 def _unwritten(history: History) -> Iterator[tuple[Value, Value]]:

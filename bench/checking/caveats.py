@@ -43,7 +43,7 @@ def _operations_left(run: RunMetrics) -> str:
     if not test.open_ended or run.requested >= test.operations or test.plan or not test.has_explicit_operations:
         return ""
     share = f"{run.requested:,} of {test.operations:,} operations"
-    successes = (each.completed or 0 for each in run.operations if each.outcome == "ok" and each.invoked < run.end)
+    successes = (op.completed or 0 for op in run.operations if op.outcome == "ok" and op.invoked < run.end)
     started_at = run.played.summary.started_at
     if test.is_counted and run.end - max(successes, default=started_at) >= test.time:
         return f"the run ended after {share}, because none succeeded for {duration(test.time)}: pass --time"
@@ -65,7 +65,9 @@ def _operations_exceeded(run: RunMetrics) -> str:
 
 
 def _no_failover(run: RunMetrics) -> str:
-    test, model, tested = run.test, run.system.fault_model, run.tested
+    test = run.test
+    model = run.system.fault_model
+    tested = run.tested
     if test.probe is not None and tested.failovers == 0:
         leader = ", ".join(run.leaders.at(run.end))
         advice = (
@@ -89,15 +91,15 @@ def _no_failover(run: RunMetrics) -> str:
         advice = "try more seeds for longer faults (--seeds 20)"
     else:
         advice = "omit --time so that the run waits for a failover"
-    longest = max((stop - start for start, stop in (span_of(each, run.end) for each in run.on_leaders)), default=0)
+    longest = max((stop - start for start, stop in (span_of(effect, run.end) for effect in run.on_leaders)), default=0)
     return f"no failover was tested, although the leader was unavailable for up to {duration(longest)}: {advice}"
 
 
 def _unanswered(run: RunMetrics) -> str:
     """Return the caveat for final requests that never succeeded, or ""."""
     final = run.final_operations
-    requests = {(each.f, each.key, each.input) for each in final}
-    unsuccessful = requests - {(each.f, each.key, each.input) for each in final if each.outcome == "ok"}
+    requests = {(op.f, op.key, op.input) for op in final}
+    unsuccessful = requests - {(op.f, op.key, op.input) for op in final if op.outcome == "ok"}
     if not unsuccessful:
         return ""
     share = f"{len(unsuccessful):,} of {pluralize(len(requests), 'final request')}"

@@ -97,24 +97,25 @@ class _Graded(Verdict):
 
 def _verdict(checked: CheckResult) -> Verdict:
     """Merge the verdicts of all checkers into one that has the overall grade."""
-    validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
+    validity = _VALIDITY.get(checked.grade, Validity.UNKNOWN)
+    reason = checked.sentence
     reason = renamed(reason, names_in_file(checked.history.labels))
     if checked.grade == "vacuous" and not all(checked.verdicts):
         reason = f"there was nothing to check: {reason}"
     if checked.alternatives:
         reason += "".join(
-            f"\n  {each.label} → {'ambiguous' if each.next_question else verdict_name(each.grade)}: "
-            f"{each.advice or each.options}"
-            for each in checked.alternatives
+            f"\n  {choice.label} → {'ambiguous' if choice.next_question else verdict_name(choice.grade)}: "
+            f"{choice.advice or choice.options}"
+            for choice in checked.alternatives
         )
     verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST.index(verdict.validity))
-    first = verdicts[0]
-    if len(verdicts) > 1 or (first.validity, first.reason) != (validity, reason):
-        evidence = tuple(each for verdict in verdicts for each in verdict.evidence)
-        first = replace(first, validity=validity, reason=reason, evidence=evidence, judged=checked.operations_judged)
+    worst = verdicts[0]
+    if len(verdicts) > 1 or (worst.validity, worst.reason) != (validity, reason):
+        evidence = tuple(item for verdict in verdicts for item in verdict.evidence)
+        worst = replace(worst, validity=validity, reason=reason, evidence=evidence, judged=checked.operations_judged)
     if checked.grade != validity:
-        first = _Graded(first.checker, validity, reason, first.evidence, first.details, first.judged, checked.grade)
-    return first.of(checked.history)
+        worst = _Graded(worst.checker, validity, reason, worst.evidence, worst.details, worst.judged, checked.grade)
+    return worst.of(checked.history)
 
 
 _VALIDITY = {"valid": Validity.VALID, "invalid": Validity.INVALID, "crashed": Validity.INVALID}

@@ -1,6 +1,9 @@
 """Checks a file, a run directory or a `History`. The command line and `splitbrain.check` both call this module.
 
-A *reading* is one interpretation of a file's fields and responses (see ambiguous_input.py).
+1. Load the history.
+2. If the file is ambiguous, check each interpretation of it (ambiguous_input.py).
+3. Choose the checkers (checker_choice.py), and run them in stages.
+4. If the history is invalid, test whether an assumption is the only reason (assumptions.py).
 """
 
 import os
@@ -66,50 +69,53 @@ _OUT_OF_TIME: Final = (
 )
 
 
-def check_history(given: str | History, asked: CheckOptions, budget: Budget, name: str = "") -> Iterator[CheckResult]:
+def check_history(
+    source: str | History, options: CheckOptions, budget: Budget, name: str = ""
+) -> Iterator[CheckResult]:
     """Check a history, or the one at a path. The first result has the verdict, and later results add detail.
 
     Results are labelled with `name`, which defaults to the path. Raises HistoryError for an unreadable file or an
     operation that the model does not know, and ContractError for a model whose steps are malformed.
     """
-    if not isinstance(given, str):
-        yield from _Check(asked, budget, name).results(given)
+    if not isinstance(source, str):
+        yield from _Check(options, budget, name).results(source)
         return
-    file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else file_of(given)
+    run_history = os.path.join(source, HISTORY)
+    file = run_history if os.path.isfile(run_history) else file_of(source)
     clock = Deadline(budget)
     try:
         with time_limit(budget.seconds):
-            history = _loaded(file, asked)
+            history = _loaded(file, options)
     except OutOfTimeError:
-        why = "timed out while reading the file: increase --time"
-        yield undecided(History(), asked, budget, name or given, why)
+        reason = "timed out while reading the file: increase --time"
+        yield undecided(History(), options, budget, name or source, reason)
         return
     # A short history gets the full budget, because its loading time was spent on imports.
     budget = clock.left() if len(history) >= BETWEEN_LOOKS else budget
-    if history.reading is not None and not asked.is_shared:
-        require_effect(history.reading.unused, asked.options)
-    if history.reading and not (history.reading.questions or history.reading.answers or asked.own_model):
+    if history.reading is not None and not options.is_shared:
+        require_effect(history.reading.unused, options.options)
+    if history.reading and not (history.reading.questions or history.reading.answers or options.own_model):
         history = history.with_source(file=None)  # its bytes need not be kept
-    check = _Check(replace(asked, store=store_of(file, history.reading)), budget, name or given, run_of(file))
+    check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
     try:
         yield from check.results(history)
     except OperationError as error:
-        raise _with_line(error, history, file, asked) from None
+        raise _with_line(error, history, file, options) from None
 
 
-def undecided(history: History, asked: CheckOptions, budget: Budget, name: str, why: str) -> CheckResult:
+def undecided(history: History, options: CheckOptions, budget: Budget, name: str, reason: str) -> CheckResult:
     """The result `unknown`, for a history that was not checked."""
-    return _Check(asked, budget, name).undecided(history, None, why)
+    return _Check(options, budget, name).undecided(history, None, reason)
 
 
-def _loaded(file: str, asked: CheckOptions) -> History:
+def _loaded(file: str, options: CheckOptions) -> History:
     """Load a history. It may lack timestamps if the level needs only the order of each client's operations."""
     try:
-        return load_with(file, asked.format, asked.options)
+        return load_with(file, options.format, options.options)
     except NoTimesError:
-        if asked.level not in WITHOUT_TIMES:
+        if options.level not in WITHOUT_TIMES:
             raise
-    return load_with(file, asked.format, {**asked.options, **field_option("call")})
+    return load_with(file, options.format, {**options.options, **field_option("call")})
 
 
 class _Check(Struct, frozen=True):
@@ -120,42 +126,42 @@ class _Check(Struct, frozen=True):
     name: str
     run: "Path | None" = None
 
-    def results(self, given: History) -> Iterator[CheckResult]:
-        """Yield the result of each stage, or one question if an ambiguity or an assumption decides the verdict."""
-        history = _reread_for(self.asked, given)
+    def results(self, source: History) -> Iterator[CheckResult]:
+        """Yield the result of each stage, or one unknown result if an ambiguity or assumption decides the verdict."""
+        history = _reread_for(self.asked, source)
 
         try:
-            readings = self._compare_readings(history)
+            comparison = self._compare_readings(history)
         except OutOfTimeError:
             yield self.undecided(history, history.reading, _OUT_OF_TIME)
             return
-        if readings is not None and readings.alternatives:
-            result = self.undecided(history, history.reading, readings.sentence)
-            yield replace(result, alternatives=readings.alternatives)
+        if comparison is not None and comparison.alternatives:
+            result = self.undecided(history, history.reading, comparison.sentence)
+            yield replace(result, alternatives=comparison.alternatives)
             return
 
         stages = self._stages(history)
         decided = next(stages)
 
-        question, notes = self._doubt_assumption(history, decided)
-        if question is not None:
-            yield question
+        ambiguous_result, notes = self._doubt_assumption(history, decided)
+        if ambiguous_result is not None:
+            yield ambiguous_result
             return
 
         for result in chain([decided], stages):
             choice = replace(result.choice, notes=(*result.choice.notes, *notes))
-            yield replace(result, choice=choice, agreement=readings.sentence if readings else "")
+            yield replace(result, choice=choice, agreement=comparison.sentence if comparison else "")
 
     def _compare_readings(self, history: History) -> "Comparison | None":
-        """Check each reading that the file allows. Return None if there is only one."""
+        """Check each interpretation that the file allows. Return None if there is only one."""
         if history.reading is None or not history.reading.questions:
             return None
         from .ambiguous_input import ReadingGrade, compare
 
-        def decide(read: History, left: Budget) -> ReadingGrade:
+        def decide(read: History, budget: Budget) -> ReadingGrade:
             if self._is_misread(read, history):
                 return ReadingGrade("unknown", has_model=False, interrupted=False)
-            result = next(replace(self, budget=left)._stages(read))
+            result = next(replace(self, budget=budget)._stages(read))
             has_model = result.verdicts[0].details.get("model", "") is not None
             return ReadingGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
 
@@ -171,61 +177,63 @@ class _Check(Struct, frozen=True):
         return not fits(model, self._named(read, has_workload=False))
 
     def _doubt_assumption(self, history: History, decided: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
-        """Return a question if the history is invalid only under a doubtful assumption, and otherwise notes about it.
-
-        For example, if transactions read 0 from keys that were never written, the initial value may be 0.
-        """
+        """Return a result with both verdicts if an assumption decides the verdict, and otherwise notes about it."""
         verdict = decided.verdicts[0]
         if verdict.validity is not Validity.INVALID or self.run is not None:
             return None, ()
         from .assumptions import doubted, doubted_deletes
 
         options = self.asked
-        doubt = doubted_deletes(decided.choice, decided.history, options.store)
-        doubt = doubt or (doubted(decided.choice, verdict, options.store) if options.initial is None else None)
-        if doubt is None:
+        assumption = doubted_deletes(decided.choice, decided.history, options.store)
+        if assumption is None and options.initial is None:
+            assumption = doubted(decided.choice, verdict, options.store)
+        if assumption is None:
             return None, ()
-        chosen = doubt.model or options.chosen
-        otherwise = replace(self, asked=replace(options, initial=doubt.initial, store=doubt.store, chosen=chosen))
+        chosen = assumption.model or options.chosen
+        otherwise = replace(
+            self, asked=replace(options, initial=assumption.initial, store=assumption.store, chosen=chosen)
+        )
         try:
             other = next(otherwise._stages(history))
         except HistoryError:  # The operations do not allow the other choice.
             return None, ()
-        if other.grade not in doubt.asks_if:
-            return None, doubt.notes(other.grade, other.sentence)
-        question = self.undecided(decided.history, decided.reading, f"It depends on {doubt.subject}:")
-        return replace(question, alternatives=doubt.alternatives(other.grade)), ()
+        if other.grade not in assumption.asks_if:
+            return None, assumption.notes(other.grade, other.sentence)
+        ambiguous_result = self.undecided(decided.history, decided.reading, f"It depends on {assumption.subject}:")
+        return replace(ambiguous_result, alternatives=assumption.alternatives(other.grade)), ()
 
     def _stages(self, original: History) -> Iterator[CheckResult]:
-        """Check one reading: normalize its operation names, choose the checkers, and run them."""
-        options, record = self.asked, self._record()
+        """Check one interpretation: normalize its operation names, choose the checkers, and run them."""
+        options = self.asked
+        record = self._record()
         is_left_open = self.run is None and options.chosen is None and options.level is None
-        of_maelstrom = maelstrom_workload(original, options.store, options.workload) if is_left_open else None
-        has_workload = self.run is not None or options.workload is not None or of_maelstrom is not None
-        history, reading = self._named(original, has_workload), original.reading
-        if has_workload and reading is not None:
-            reading = replace(reading, names=options.names)
+        maelstrom_name = maelstrom_workload(original, options.store, options.workload) if is_left_open else None
+        has_workload = self.run is not None or options.workload is not None or maelstrom_name is not None
+        history = self._named(original, has_workload)
+        mapping = original.reading
+        if has_workload and mapping is not None:
+            mapping = replace(mapping, names=options.names)
         notes: tuple[str, ...] = ()
         if options.own_model is not None:
             from splitbrain.checkers.models.user_models import fitted
 
             _, history, notes = astuple(fitted(options.own_model, history))
         try:
-            choice = self._choose(history, original.reading, of_maelstrom)
+            choice = self._choose(history, original.reading, maelstrom_name)
         except NoModelError as why:
-            yield self._as_recorded(replace(self.undecided(history, reading, str(why)), record=record))
+            yield self._as_recorded(replace(self.undecided(history, mapping, str(why)), record=record))
             return
         if options.initial is not None and history.initial is not None:
             choice = with_first_values(choice, history, options.engine)
-        if reading is not None and choice.model is not None and options.own_model is None:
-            choice = with_counts(choice, history, reading.with_meaning(COUNT), options.level, options.engine)
-            reading = with_ignored_answers(reading, history, choice)
+        if mapping is not None and choice.model is not None and options.own_model is None:
+            choice = with_counts(choice, history, mapping.with_meaning(COUNT), options.level, options.engine)
+            mapping = with_ignored_answers(mapping, history, choice)
         if options.level is not None and choice.model is not None:
             choice = at_level(choice, options.level)
         choice = replace(choice, notes=(*choice.notes, *notes))
         is_unfinished = self.run is not None and record is None
         for stage in _verdicts_of(choice, self.budget):
-            result = CheckResult(self.name, history, choice, stage, self.budget, record, reading, is_unfinished)
+            result = CheckResult(self.name, history, choice, stage, self.budget, record, mapping, is_unfinished)
             yield self._as_recorded(result)
 
     def _as_recorded(self, result: CheckResult) -> CheckResult:
@@ -238,8 +246,8 @@ class _Check(Struct, frozen=True):
         if record is not None and record.grade in ("invalid", "crashed"):
             return result
         if record is None or record.grade in ("unknown", "interrupted"):
-            why = "the run's own checkers reached no verdict and are not loaded: pass --workload or --model"
-            return replace(result, stage=_unknown(why))
+            reason = "the run's own checkers reached no verdict and are not loaded: pass --workload or --model"
+            return replace(result, stage=_unknown(reason))
         own = Verdict("of the run", Validity.VALID, f"according to the run's own checkers: {record.sentence}")
         return replace(result, stage=Verdicts((own,)))
 
@@ -262,73 +270,84 @@ class _Check(Struct, frozen=True):
             history = with_usual_names(history, options.names, known)
         return _without_left_out(history) if LEFT_OUT in options.names.values() else history
 
-    def _choose(self, history: History, reading: FieldMapping | None, of_maelstrom: str | None) -> CheckerChoice:
+    def _choose(self, history: History, mapping: FieldMapping | None, maelstrom_name: str | None) -> CheckerChoice:
         """Choose the checkers, preferring the user's choice to the run's. Raises NoModelError if none fits."""
         options = self.asked
-        if of_maelstrom is not None:
+        if maelstrom_name is not None:
             from .jepsen_stores import checkers_of_store
 
-            return checkers_of_store(history, of_maelstrom, options.store, options.engine)
+            return checkers_of_store(history, maelstrom_name, options.store, options.engine)
         if options.level is not None:
-            return checkers_at_level(history, options.level, options.chosen, options.engine, reading)
+            return checkers_at_level(history, options.level, options.chosen, options.engine, mapping)
         if options.chosen is None and options.workload is not None:
             return checkers_of_workload(history, options.workload, options.engine, self.run)
         if options.chosen is None and self.run is not None:
             return checkers_of_run(history, self.run, options.engine)
-        return checkers_for(history, options.chosen, options.engine, reading)
+        return checkers_for(history, options.chosen, options.engine, mapping)
 
-    def undecided(self, history: History, reading: FieldMapping | None, why: str) -> CheckResult:
+    def undecided(self, history: History, mapping: FieldMapping | None, reason: str) -> CheckResult:
         """Return `unknown`. A run's recorded violations still count, unless the user named a model or level."""
         choice = CheckerChoice(history, (), guessed=self.asked.chosen is None and self.asked.level is None)
-        return CheckResult(self.name, history, choice, _unknown(why), self.budget, reading=reading)
+        return CheckResult(self.name, history, choice, _unknown(reason), self.budget, reading=mapping)
 
 
-def _with_line(error: OperationError, history: History, file: str, asked: CheckOptions) -> HistoryError:
+def _with_line(error: OperationError, history: History, file: str, options: CheckOptions) -> HistoryError:
     """Add the operation's line number to the error, if it can be found."""
     from splitbrain.histories.line_numbers import line_of
 
-    line = line_of(history, error.operation, isinstance(error, AnswerError), file, asked.format, asked.options)
+    line = line_of(history, error.operation, isinstance(error, AnswerError), file, options.format, options.options)
     return error if line is None else error.at(file, line)
 
 
-def _reread_for(asked: CheckOptions, history: History) -> History:
+def _reread_for(options: CheckOptions, history: History) -> History:
     """Reread the file, using the user's model and initial values to resolve its ambiguities."""
-    if asked.own_model is not None:
+    if options.own_model is not None:
         return _for_own_model(history)
-    is_explicit = isinstance(asked.chosen, Model) or asked.initial is not None
-    if not is_explicit or history.reading is None or history.reread is None:
+    model = options.chosen if isinstance(options.chosen, Model) else None
+    if (model is None and options.initial is None) or history.reading is None or history.reread is None:
         return history
-    initial_tokens, known_functions = set[str](), set[str]()
-    if isinstance(model := asked.chosen, Model):
-        initial_tokens = {
-            model.name.partition(":")[2],
-            option_token(model.initial) if isinstance(model.initial, str | int) else "",
-        }
-        known_functions = {*model.functions, *model.others}
-    if asked.initial is not None:
-        initial_value = initial.parse(asked.initial)
-        initial_tokens |= {*map(option_token, (initial.of_keys(initial_value) or {"": initial_value}).values())}
-    initial_tokens = {*initial_tokens, *(each.strip('"') for each in initial_tokens)} - {"null"}
-    options: dict[tuple[str, str], str] = {}
-    reading = history.reading
-    doubts = [entry for each in reading.questions for choice in each.choices.values() for entry in choice.items()]
-    for f, kind in reading.names.items():
-        matching_tokens = {
-            *reading.answers.get(f, ()),
-            *(key.partition(":")[2] for (_, key), _ in doubts),
-        } & initial_tokens
-        options |= {
-            ("answers", f"{option_token(f)}:{each}"): "value" for each in matching_tokens if kind in ("read", "get")
-        }
-        fitting = [ours for key, ours in doubts if key == ("f", f) and ours in known_functions]
-        options |= {("f", f): fitting[0]} if len(fitting) == 1 else {}
-    return history.reread(options) if options else history
+    model_functions = set() if model is None else {*model.functions, *model.others}
+    choices = _implied_choices(history.reading, _initial_tokens(model, options.initial), model_functions)
+    return history.reread(choices) if choices else history
+
+
+def _initial_tokens(model: Model | None, initial_json: str | None) -> set[str]:
+    """Return the spellings of the initial values, other than null, from the model and from --initial."""
+    tokens: set[str] = set()
+    if model is not None:
+        tokens.add(model.name.partition(":")[2])  # As in "register:0".
+        tokens.add(option_token(model.initial) if isinstance(model.initial, str | int) else "")
+    if initial_json is not None:
+        value = initial.parse(initial_json)
+        values_by_key = initial.of_keys(value) or {"": value}
+        tokens.update(map(option_token, values_by_key.values()))
+    unquoted = {token.strip('"') for token in tokens}
+    return (tokens | unquoted) - {"null"}
+
+
+def _implied_choices(
+    mapping: FieldMapping, initial_tokens: set[str], model_functions: set[str]
+) -> dict[tuple[str, str], str]:
+    """Return the --answers and --f options that follow from the initial values and from the model's operations."""
+    candidates = [
+        entry for ambiguity in mapping.questions for choice in ambiguity.choices.values() for entry in choice.items()
+    ]
+    ambiguous_tokens = {key.partition(":")[2] for (_, key), _ in candidates}
+    choices: dict[tuple[str, str], str] = {}
+    for f, kind in mapping.names.items():
+        if kind in ("read", "get"):  # A response that equals an initial value is a value, not a status.
+            for token in {*mapping.answers.get(f, ()), *ambiguous_tokens} & initial_tokens:
+                choices["answers", f"{option_token(f)}:{token}"] = "value"
+        known_names = [name for key, name in candidates if key == ("f", f) and name in model_functions]
+        if len(known_names) == 1:
+            choices["f", f] = known_names[0]
+    return choices
 
 
 def _for_own_model(history: History) -> History:
     """Reread a history that was loaded without the user's model, unless the user has changed its operations."""
-    file, reading = history.source.file, history.reading
-    if file is None or history.reread is None or reading is None or reading.is_for_own_model:
+    file, mapping = history.source.file, history.reading
+    if file is None or history.reread is None or mapping is None or mapping.is_for_own_model:
         return history
     return history.reread({OWN_MODEL: ""}) if is_part(history.operations, file.loaded.operations) else history
 
@@ -357,13 +376,13 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         from splitbrain.checkers.models.contract import misstep
 
         models = filter(None, map(model_in, choice.checkers))
-        wrong = next(filter(None, (misstep(each, choice.history) for each in models)), "")
+        wrong = next(filter(None, (misstep(model, choice.history) for model in models)), "")
         if not wrong:
             raise
         raise ContractError(wrong) from error
 
 
-def _unknown(why: str) -> Verdicts:
+def _unknown(reason: str) -> Verdicts:
     """The verdict on a history for which no model was chosen."""
     details: dict[str, object] = {"model": None, "engines": {}, "by_key": []}
-    return Verdicts((Verdict("linearizable", Validity.UNKNOWN, why, details=details),))
+    return Verdicts((Verdict("linearizable", Validity.UNKNOWN, reason, details=details),))

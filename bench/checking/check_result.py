@@ -44,7 +44,7 @@ class CheckResult(Struct, frozen=True, dict=True):
     alternatives: "tuple[Alternative, ...]" = ()
     """The choices for an ambiguity that decides the verdict, if there is one."""
     agreement: str = ""
-    """The note that all readings of the file give this verdict, if there are several."""
+    """The note that all interpretations of the file give this verdict, if there are several."""
 
     @cached_property
     def graded(self) -> "tuple[Grade, str]":
@@ -55,7 +55,8 @@ class CheckResult(Struct, frozen=True, dict=True):
         if grade == "vacuous" and self.record is None:
             sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
         elif self.has_only_writes:
-            grade, sentence = "vacuous", f"{NOTHING_JUDGED}, because only writes completed: record reads too"
+            grade = "vacuous"
+            sentence = f"{NOTHING_JUDGED}, because only writes completed: record reads too"
         elif grade == "valid" and accepts_anything(self.choice):
             sentence += f", but {NOTHING_JUDGED}: the model allows any result"
         elif grade == "valid" and (caveats := caveats_of(self.history, self.choice, self.reading)):
@@ -122,8 +123,8 @@ class CheckResult(Struct, frozen=True, dict=True):
     @cached_property
     def warnings(self) -> tuple[str, ...]:
         """The remarks on how the history was read, followed by the signs of a bad recording."""
-        questions = {*map(str, self.reading.questions)} if self.reading else ()
-        return (*(each for each in self.history.warnings if each not in questions), *self.notes, *self.lints)
+        ambiguities = {*map(str, self.reading.questions)} if self.reading else ()
+        return (*(warning for warning in self.history.warnings if warning not in ambiguities), *self.notes, *self.lints)
 
     @property
     def notes(self) -> tuple[str, ...]:

@@ -55,10 +55,10 @@ class CheckerChoice(Struct, frozen=True):
 
 
 def checkers_for(
-    history: History, chosen: Model | Checker | None, engine: str | None = None, reading: FieldMapping | None = None
+    history: History, chosen: Model | Checker | None, engine: str | None = None, mapping: FieldMapping | None = None
 ) -> CheckerChoice:
     """Use the chosen model or checker, or infer one from the operations. Raises NoModelError if none fits."""
-    guessed = chosen is None
+    is_inferred = chosen is None
     if chosen is None and engine is None and transactions.are_transactions(history):
         chosen = transactions.isolation()
     if chosen is None and "watch" in functions(history) and functions(history) & {"follow", "final-watch"}:
@@ -66,11 +66,11 @@ def checkers_for(
     if chosen is None:
         from splitbrain.checkers.models.model_inference import recorded  # which loads all models
 
-        chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, reading)
+        chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, mapping)
     if not isinstance(chosen, Model):
-        return CheckerChoice(history, (chosen,), guessed=guessed)
+        return CheckerChoice(history, (chosen,), guessed=is_inferred)
     adapted = chosen.adapt(chosen, history)
-    return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
+    return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, is_inferred)
 
 
 def model_named(name: str) -> Model | Checker:
@@ -103,7 +103,7 @@ def level_named(name: str) -> str:
 
 
 def checkers_at_level(
-    history: History, level: str, chosen: Model | Checker | None, engine: str | None, reading: FieldMapping | None
+    history: History, level: str, chosen: Model | Checker | None, engine: str | None, mapping: FieldMapping | None
 ) -> CheckerChoice:
     """Choose the checker for an isolation level. For single operations, choose only the model: `at_level` follows.
 
@@ -119,7 +119,7 @@ def checkers_at_level(
             return checkers_for(history, transactions.isolation(level))
     elif level not in consistency_levels.MEANINGS:
         raise UsageError(f"the level {level} is for transactions, which need no model: pass a level or a model")
-    choice = checkers_for(history, chosen, engine, reading)
+    choice = checkers_for(history, chosen, engine, mapping)
     if choice.model is None:
         advice = (
             "transactions have their own levels (`splitbrain list levels`)"
@@ -130,32 +130,32 @@ def checkers_at_level(
     return choice
 
 
-def at_level(by: CheckerChoice, level: str) -> CheckerChoice:
+def at_level(choice: CheckerChoice, level: str) -> CheckerChoice:
     """Replace the linearizability checker with the checker for a consistency level."""
-    model = model_in(by.checkers[0])
+    model = model_in(choice.checkers[0])
     if model is None or level == consistency_levels.LINEARIZABLE:
-        return by
+        return choice
     from splitbrain.checkers.consistency.checker import consistency
 
-    return replace(by, checkers=(consistency(model, level),))
+    return replace(choice, checkers=(consistency(model, level),))
 
 
 def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
     """Return the Maelstrom workload for a file: the chosen one, the store's, or one inferred from the operations."""
-    named = store.workload
+    name = store.workload
     if chosen is not None:
         from ..definition.catalogue import workload
 
-        named = _OF_MAELSTROM.get(chosen.name)
-        if named is None or chosen is not workload(chosen.name):
+        name = _OF_MAELSTROM.get(chosen.name)
+        if name is None or chosen is not workload(chosen.name):
             return None
-    if named in (None, "kafka") and _is_kafka(history):
+    if name in (None, "kafka") and _is_kafka(history):
         return "kafka"
-    if named == "kafka" or (history.reading is None and not store.consistency_models and not store.workload):
+    if name == "kafka" or (history.reading is None and not store.consistency_models and not store.workload):
         return None  # The operations already have Splitbrain's format.
-    if named is None and store.consistency_models and transactions.are_transactions(history):
+    if name is None and store.consistency_models and transactions.are_transactions(history):
         return "txn-list-append"
-    return named or next((f for f in ("echo", "broadcast") if functions(history) - {"read"} == {f}), None)
+    return name or next((f for f in ("echo", "broadcast") if functions(history) - {"read"} == {f}), None)
 
 
 def _is_kafka(history: History) -> bool:
@@ -166,44 +166,49 @@ def _is_kafka(history: History) -> bool:
     return are_kafka_steps(history.columns)
 
 
-def with_first_values(by: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
+def with_first_values(choice: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
     """Apply the initial values in `history.initial` to the checkers. Raises UsageError if they do not support that."""
     from splitbrain.checkers.initial_values import checker_with
     from splitbrain.checkers.models.initial_values import model_with
 
-    if by.model is not None:
-        model = by_name(by.model.name.partition(" ")[0].partition(":")[0]) if by.guessed else by.model
+    if choice.model is not None:
+        model = by_name(choice.model.name.partition(" ")[0].partition(":")[0]) if choice.guessed else choice.model
         updated = checkers_for(history, model_with(model, history), engine)
-        return replace(by, history=updated.history, model=updated.model, checkers=(*updated.checkers, *by.checkers[1:]))
+        return replace(
+            choice, history=updated.history, model=updated.model, checkers=(*updated.checkers, *choice.checkers[1:])
+        )
     checkers: list[Checker] = []
-    for checker in by.checkers:
+    for checker in choice.checkers:
         if own := model_in(checker):
-            updated = checkers_for(by.history, model_with(own, history), engine)
-            by, checkers = replace(by, history=updated.history), [*checkers, *updated.checkers]
+            updated = checkers_for(choice.history, model_with(own, history), engine)
+            choice = replace(choice, history=updated.history)
+            checkers = [*checkers, *updated.checkers]
         else:
-            checkers.append(checker_with(checker, by.history))
-    return replace(by, checkers=tuple(checkers))
+            checkers.append(checker_with(checker, choice.history))
+    return replace(choice, checkers=tuple(checkers))
 
 
 def with_counts(
-    by: CheckerChoice, history: History, counting: Set[str], level: str | None, engine: str | None
+    choice: CheckerChoice, history: History, counting: Set[str], level: str | None, engine: str | None
 ) -> CheckerChoice:
     """Adapt the model so that the `counting` operations return counts. Raises UsageError for a weaker level."""
-    if not counting or by.model is None:
-        return by
+    if not counting or choice.model is None:
+        return choice
     if level not in (None, consistency_levels.LINEARIZABLE):
         raise UsageError(f"counts are not checked at the level {level}: use <all>=ok instead of <all>=count")
     from splitbrain.checkers.models.counts import adapted_to_counts
 
-    adapted = adapted_to_counts(by.model, history, counting)
-    return replace(by, history=adapted.history, checkers=(linearizable(adapted.model, engine), *by.checkers[1:]))
+    adapted = adapted_to_counts(choice.model, history, counting)
+    return replace(
+        choice, history=adapted.history, checkers=(linearizable(adapted.model, engine), *choice.checkers[1:])
+    )
 
 
 def checkers_of_workload(
     history: History, workload: "Workload", engine: str | None, run: "Path | None"
 ) -> CheckerChoice:
     """The checkers of a workload, for the history of a file or of a `run`."""
-    checkers = tuple(_with_engine(each, engine) for each in workload.checkers)
+    checkers = tuple(_with_engine(checker, engine) for checker in workload.checkers)
     return CheckerChoice(history, checkers, from_run=True, requested=run is not None and _is_of(run, workload))
 
 
@@ -248,7 +253,7 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
     name = test.workload
     if name in WORKLOADS:
         # A user's system is not imported, but the checker of an isolation level has the name of that level.
-        levels = [each for each in read_checkers(run) if each in workload(name).weaker]
+        levels = [level for level in read_checkers(run) if level in workload(name).weaker]
         if not levels and workload(name).weaker and bundled(test.system):
             levels = [system(test.system).level(dict(test.options))]
         return checkers_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)
@@ -257,9 +262,9 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
     )
 
 
-def _guessed(history: History, engine: str | None, why: str) -> CheckerChoice:
+def _guessed(history: History, engine: str | None, note: str) -> CheckerChoice:
     choice = checkers_for(history, None, engine)
-    return replace(choice, notes=(why, *choice.notes))
+    return replace(choice, notes=(note, *choice.notes))
 
 
 def assumed(checkers: Sequence[Checker]) -> tuple[str, ...]:

@@ -19,40 +19,40 @@ verdict.
 """
 
 
-def with_failed_programs(played: FinishedRun) -> FinishedRun:
+def with_failed_programs(run: FinishedRun) -> FinishedRun:
     """Add each unexplained program failure to the run, as a violation or as an ignored failure."""
-    summary = played.summary
-    findings = (*summary.findings, *_findings(played))
-    return replace(played, summary=replace(summary, findings=findings, ignored=_excuses(played)))
+    summary = run.summary
+    findings = (*summary.findings, *_findings(run))
+    return replace(run, summary=replace(summary, findings=findings, ignored=_excuses(run)))
 
 
 def _findings(run: FinishedRun) -> tuple[Finding, ...]:
     """The first failure of each program before the first fault, or after the recovery."""
-    effective_faults = [each for each in run.effects if each.count or each.family not in REQUESTS]
-    first_fault = min((each.started for each in effective_faults if each.started is not None), default=inf)
+    effective_faults = [effect for effect in run.effects if effect.count or effect.family not in REQUESTS]
+    first_fault = min((effect.started for effect in effective_faults if effect.started is not None), default=inf)
     recovered = _recovered_at(run)
     findings: dict[str, Finding] = {}
-    asserted = {each.monitor for each in run.summary.findings}  # They have printed VIOLATION.
-    for each in _failures(run.history.operations):
-        ended = each.completed or each.invoked
-        if (ended < first_fault or each.invoked >= recovered) and not _is_too_early(each, run):
+    asserted = {finding.monitor for finding in run.summary.findings}  # They have printed VIOLATION.
+    for op in _failures(run.history.operations):
+        ended = op.completed or op.invoked
+        if (ended < first_fault or op.invoked >= recovered) and not _is_too_early(op, run):
             when = "before any fault" if ended < first_fault else "after the recovery"
-            sentence = f"{when}, with $ID {each.input}: {each.error}"
+            sentence = f"{when}, with $ID {op.input}: {op.error}"
             finding = Finding(
-                monitor=each.f,
+                monitor=op.f,
                 sentence=sentence,
-                node=each.node or "",
+                node=op.node or "",
                 time=ended,
                 is_check=True,
-                reason=each.error or "",
+                reason=op.error or "",
             )
-            findings.setdefault(each.f, finding)
-    return tuple(each for each in findings.values() if each.monitor not in asserted)
+            findings.setdefault(op.f, finding)
+    return tuple(finding for finding in findings.values() if finding.monitor not in asserted)
 
 
 def _excuses(run: FinishedRun) -> tuple[str, ...]:
     """Return the reasons for ignoring programs that failed while the application was starting."""
-    early = {each.f: each.error for each in _failures(run.history.operations) if _is_too_early(each, run)}
+    early = {op.f: op.error for op in _failures(run.history.operations) if _is_too_early(op, run)}
     return tuple(
         f"{IGNORED_PREFIX}{name} failed before any test had succeeded, and passed later ({error}); "
         "a `healthcheck` lets the tests wait until the application is ready"
@@ -61,14 +61,14 @@ def _excuses(run: FinishedRun) -> tuple[str, ...]:
 
 
 def _failures(operations: Sequence[Operation]) -> Iterator[Operation]:
-    return (each for each in operations if _FAILED.match(each.error or ""))
+    return (op for op in operations if _FAILED.match(op.error or ""))
 
 
 def _is_too_early(failed: Operation, run: FinishedRun) -> bool:
     """Return whether the operation began before any program had succeeded, and its program succeeded later."""
     operations = run.history.operations
-    is_warm = any(each.outcome == "ok" and each.precedes(failed) for each in operations)
-    return not is_warm and any(each.outcome == "ok" and each.f == failed.f for each in operations)
+    is_warm = any(op.outcome == "ok" and op.precedes(failed) for op in operations)
+    return not is_warm and any(op.outcome == "ok" and op.f == failed.f for op in operations)
 
 
 def _recovered_at(run: FinishedRun) -> float:
@@ -76,9 +76,11 @@ def _recovered_at(run: FinishedRun) -> float:
     healed = run.summary.healed_at
     if healed is None:
         return inf
-    faults_end = max((healed, *(each.stopped or inf for each in run.effects if each.started is not None)))
+    faults_end = max((healed, *(effect.stopped or inf for effect in run.effects if effect.started is not None)))
     successes: dict[object, float] = {}
-    for each in (each for each in run.history.operations if each.invoked >= faults_end):
-        time = (each.completed or inf) if each.outcome == "ok" else inf
-        successes[each.node, each.f] = min(time, successes.get((each.node, each.f), inf))
+    for op in run.history.operations:
+        if op.invoked < faults_end:
+            continue
+        time = (op.completed or inf) if op.outcome == "ok" else inf
+        successes[op.node, op.f] = min(time, successes.get((op.node, op.f), inf))
     return max(successes.values(), default=inf)

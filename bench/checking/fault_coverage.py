@@ -33,20 +33,20 @@ def _reads_of_writes(succeeded: Sequence[Operation], writes: Sequence[Operation]
     """For writes that were read: when the write was acknowledged, and when the read was invoked."""
     if writes is None:
         if succeeded:
-            yield min(map(_answered, succeeded)), max(each.invoked for each in succeeded)
+            yield min(map(_answered, succeeded)), max(op.invoked for op in succeeded)
         return
-    first: defaultdict[object, dict[object, int]] = defaultdict(dict)
+    first_written_at: defaultdict[object, dict[object, int]] = defaultdict(dict)
     """For each key, when each value was first written. None stands for the writes that show in every read."""
     for write in sorted(writes, key=_answered):
         values = _atoms(write.input) if write.f in OVERWRITES else (None,)
         for value in values:
-            first[write.key].setdefault(value, _answered(write))
-    blind = {write.index for write in writes if _returns_nothing(write)}
+            first_written_at[write.key].setdefault(value, _answered(write))
+    blind_writes = {write.index for write in writes if _returns_nothing(write)}
     for read in succeeded:
-        if read.index in blind:
+        if read.index in blind_writes:
             continue
-        keys = first if read.key is None else (read.key, None)
-        for written in (first.get(key, {}) for key in keys):
+        keys = first_written_at if read.key is None else (read.key, None)
+        for written in (first_written_at.get(key, {}) for key in keys):
             yield from ((written[value], read.invoked) for value in (None, *_atoms(read.output)) if value in written)
 
 

@@ -84,8 +84,9 @@ class FinishedRun:
     @property
     def power_failures(self) -> list[tuple[Effect, int]]:
         """Each `power` fault that began, with its power loss time. Ending the fault may shorten its disk stall."""
-        pairs = (
-            (each, fault) for each, fault in zip(self.effects, self.faults, strict=True) if fault.family == "power"
-        )
-        due = ((each, each.started + fault.disk_stall) for each, fault in pairs if each.started is not None)
-        return [(each, min(time, each.stopped or time)) for each, time in due if each.targets]
+        failures = []
+        for effect, fault in zip(self.effects, self.faults, strict=True):
+            if fault.family == "power" and effect.started is not None and effect.targets:
+                stall_end = effect.started + fault.disk_stall
+                failures.append((effect, min(stall_end, effect.stopped or stall_end)))
+        return failures

@@ -22,10 +22,10 @@ class RuntimeFindings(Struct, frozen=True):
     """The observations of a run that its history does not show.
 
     Attributes:
-        objection: The grade and reason that apply even if every response was correct, such as `inert` if no fault had
-            an effect.
-        of_world: A similar result from the mode, whose fault injection may have failed. It takes precedence over a
-            vacuous history.
+        inconclusive_reason: The grade and reason that apply even if every response was correct, such as `inert` if no
+            fault had an effect.
+        runtime_reason: A similar result from the runtime, whose fault injection may have failed. It takes precedence
+            over a vacuous history.
         interrupted: The reason why the run ended before it could be checked.
     """
 
@@ -52,9 +52,10 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings
     """
     if run is None:
         return grade_history(history, verdicts)
-    broken = _grade_broken(verdicts, run)
-    if broken is not None:
-        return broken[0], "; ".join(filter(None, (broken[1], run.interrupted)))
+    failure = _grade_broken(verdicts, run)
+    if failure is not None:
+        grade, sentence = failure
+        return grade, "; ".join(filter(None, (sentence, run.interrupted)))
     if run.interrupted:
         return "unknown" if run.is_overloaded else "interrupted", run.interrupted
     grade, sentence = grade_history(history, verdicts)
@@ -68,14 +69,14 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings
 
 def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> RuntimeFindings:
     """The findings of a stored run. If the run's own checkers are not loaded, their stored grade counts too."""
-    objection = record.objection
+    reason = record.objection
     if is_cut_short(record):
-        objection = "interrupted", f"no violation before the run was cut short ({record.sentence})"
+        reason = "interrupted", f"no violation before the run was cut short ({record.sentence})"
     elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
-        objection = record.grade, record.sentence
+        reason = record.grade, record.sentence
     elif has_other_checkers and record.grade in ("invalid", "unknown"):
-        objection = record.grade, f"according to the run's own checkers: {record.sentence}"
-    return RuntimeFindings(record.findings, record.liveness, record.crashes, objection)
+        reason = record.grade, f"according to the run's own checkers: {record.sentence}"
+    return RuntimeFindings(record.findings, record.liveness, record.crashes, reason)
 
 
 def is_cut_short(record: "RunRecord") -> bool:
@@ -102,15 +103,17 @@ def _grade_broken(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[G
     Crashes, invariant violations and liveness failures are observed during the run. The history does not show them.
     """
     crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
-    broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
-    broken += [f"{each.title}{'' if each.is_check else f' at {each.node}'}: {each.sentence}" for each in run.findings]
+    violations = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
+    for finding in run.findings:
+        location = "" if finding.is_check else f" at {finding.node}"
+        violations.append(f"{finding.title}{location}: {finding.sentence}")
     if run.liveness is not None and run.liveness.promised and not run.liveness.met:
-        broken.append(f"no recovery after the faults: {run.liveness.sentence}")
-    if not broken:
+        violations.append(f"no recovery after the faults: {run.liveness.sentence}")
+    if not violations:
         return None
-    more = len(broken) - 1
+    more = len(violations) - 1
     others = f" (and {more} more violation{'s' if more > 1 else ''})" if more else ""
-    return ("crashed" if crashed else "invalid"), broken[0] + others
+    return ("crashed" if crashed else "invalid"), violations[0] + others
 
 
 def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budget) -> "Graded | None":

@@ -76,9 +76,10 @@ def _first_objection(run: RunMetrics) -> InconclusiveReason | None:
     if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
         return InconclusiveReason("inert", "no-thread-suspended", NO_STALL)
     rules = TO_APPLICATIONS if is_application else OBJECTIONS
-    return next(
-        (InconclusiveReason(grade, code, sentence) for grade, code, find in rules if (sentence := find(run))), None
-    )
+    for grade, code, rule in rules:
+        if sentence := rule(run):
+            return InconclusiveReason(grade, code, sentence)
+    return None
 
 
 def objection_to_faults(
@@ -128,9 +129,10 @@ def no_write_before_recovery(run: RunMetrics) -> str:
     """No write was acknowledged before the heal, so no fault could have lost one."""
     if run.tested.writes != 0:
         return ""
-    before_heal = [each for each in run.operations if each.invoked < run.end]
-    count_text, advice = pluralize(len(before_heal), "operation"), "give the run more --time"
-    if before_heal and all(each.outcome == "fail" for each in before_heal):
+    before_heal = [op for op in run.operations if op.invoked < run.end]
+    count_text = pluralize(len(before_heal), "operation")
+    advice = "give the run more --time"
+    if before_heal and all(op.outcome == "fail" for op in before_heal):
         advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
     since = ", not counting the warm-up" if run.played.summary.warmed_at else ""
     return f"no write was acknowledged before the faults ended ({count_text} until then{since}): {advice}"
@@ -138,8 +140,8 @@ def no_write_before_recovery(run: RunMetrics) -> str:
 
 def few_successes(run: RunMetrics) -> str:
     """Less than a tenth of the operations succeeded before the heal."""
-    before = [each for each in run.operations if each.invoked < run.end]
-    succeeded = sum(each.outcome == "ok" for each in before)
+    before = [op for op in run.operations if op.invoked < run.end]
+    succeeded = sum(op.outcome == "ok" for op in before)
     if len(before) < ENOUGH or 10 * succeeded >= len(before):
         return ""
     advice = "try other seeds, fewer --faults, or a longer --timeout" if run.effective else "see the server logs"
@@ -148,17 +150,19 @@ def few_successes(run: RunMetrics) -> str:
 
 def little_work(run: RunMetrics) -> str:
     """`few_successes` for an application. A long outage may refuse most operations, but some work must be at stake."""
-    succeeded = sum(each.outcome == "ok" and each.invoked < run.end for each in run.operations)
+    succeeded = sum(op.outcome == "ok" and op.invoked < run.end for op in run.operations)
     return few_successes(run) if succeeded < SOME_WORK or not run.effective else ""
 
 
 def stopped_serving(run: RunMetrics) -> str:
     """No operation succeeded after the heal. In a run without faults, the last operations before it count too."""
-    before = [each for each in run.operations if each.invoked < run.end]
-    last = run.operations[len(before) :] or (() if run.effective else before[-ENOUGH:])
-    if not last or any(each.outcome == "ok" for each in last):
+    before = [op for op in run.operations if op.invoked < run.end]
+    last = run.operations[len(before) :]
+    if not last and not run.effective:
+        last = before[-ENOUGH:]
+    if not last or any(op.outcome == "ok" for op in last):
         return ""
-    unserved = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
+    unserved = sum(1 for _ in takewhile(lambda op: op.outcome != "ok", reversed(run.operations)))
     advice = "see the server logs"
     if run.effective:
         advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
@@ -171,13 +175,13 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
     Other operations would hide this: a store whose disk is full keeps serving reads.
     """
     unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
-    for each in run.operations:
-        is_served = each.outcome == "ok" or (each.outcome == "fail" and each.f not in NEVER_REFUSED)
-        for group in {(each.f, ""), (each.f, "" if each.key is None else f" on key {each.key}")}:
+    for op in run.operations:
+        is_served = op.outcome == "ok" or (op.outcome == "fail" and op.f not in NEVER_REFUSED)
+        for group in {(op.f, ""), (op.f, "" if op.key is None else f" on key {op.key}")}:
             if is_served:
                 unserved.pop(group, None)
             else:
-                unserved[group].append(each)
+                unserved[group].append(op)
     for (f, on_key), last in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
         if len(last) >= ENOUGH and (not run.effective or last[-1].invoked >= run.end):
             return f"the system stopped serving {f}{on_key}: none of the last {len(last):,} succeeded; see its logs"
@@ -202,18 +206,20 @@ def no_fault_tested(run: RunMetrics) -> str:
     """See fault_coverage.py. The writes of the warm-up count, because a later read shows that they have survived."""
     if not run.effective:
         return ""
-    spans = [span_of(each, run.end) for each in run.effective]
+    spans = [span_of(effect, run.end) for effect in run.effective]
     # Service after the heal does not make up for faults under which clients were turned away.
     if not run.active.turns_away(run.operations):
         spans += [
-            (each.started or 0, each.stopped) for each in run.after_heal if each.count and each.stopped is not None
+            (effect.started or 0, effect.stopped)
+            for effect in run.after_heal
+            if effect.count and effect.stopped is not None
         ]
     operations = run.played.history.operations
-    succeeded = [each for each in operations if each.outcome == "ok"]
+    succeeded = [op for op in operations if op.outcome == "ok"]
     starts = [start for start, _ in spans] if run.system.fault_model.application else []
-    if any(each.invoked < start < (each.completed or 0) for start in starts for each in succeeded):
+    if any(op.invoked < start < (op.completed or 0) for start in starts for op in succeeded):
         return ""  # One operation of an application may be a whole test.
-    if succeeded and any(each.fault.in_first_start for each in run.played.summary.units):
+    if succeeded and any(unit.fault.in_first_start for unit in run.played.summary.units):
         return ""
     if is_any_tested(spans, succeeded, acknowledged_writes(operations, run.workload.checkers)):
         return ""

@@ -67,7 +67,7 @@ def _of_workload(history: History, workload: str, store: Store, engine: str | No
 def _of_set(history: History) -> CheckerChoice:
     """Treat read results as sets, as Maelstrom does. An add with an unknown outcome must persist once it is read."""
     deduplicated = map_operations(history, _without_repeats)
-    repeating = [each.index for each, own in zip(history, deduplicated, strict=True) if own is not each]
+    repeating = [op.index for op, own in zip(history, deduplicated, strict=True) if own is not op]
     notes = [f"reads with a duplicate element: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]
     has_unknown_adds = ("add", "info") in history.counts
     return CheckerChoice(
@@ -102,13 +102,11 @@ def _as_ping(operation: Operation) -> Operation:
 
 def _with_final_reads(history: History, store: Store) -> History:
     """Mark each final read by setting its input to its process. In a Splitbrain run, that input is the server."""
-    if store.is_cut_short or any(each.f == "read" and each.input is not None for each in history):
+    if store.is_cut_short or any(op.f == "read" and op.input is not None for op in history):
         return history
     finals = history.operations[-store.final :] if store.final else _last_reads(history.operations)
-    reads = {each.index for each in finals if each.f == "read"}
-    return map_operations(
-        history, lambda each: replace(each, input=f"process {each.process}") if each.index in reads else each
-    )
+    reads = {op.index for op in finals if op.f == "read"}
+    return map_operations(history, lambda op: replace(op, input=f"process {op.process}") if op.index in reads else op)
 
 
 def _last_reads(operations: Sequence[Operation]) -> Sequence[Operation]:

@@ -21,36 +21,36 @@ def name_of(paths: Sequence[str]) -> str:
     return " + ".join(paths) if len(paths) <= 2 else f"{paths[0]} + {len(paths) - 1} more files"
 
 
-def groups_among(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> list[list[str]]:
+def groups_among(paths: Sequence[str], options: CheckOptions, budget: Budget) -> list[list[str]]:
     """The groups of files that look like parts of one history. Each file may take the time of its own check."""
     try:
         with time_limit(budget.seconds and budget.seconds * len(paths)):
-            return [*likely_parts(paths, asked.format, asked.options)]
+            return [*likely_parts(paths, options.format, options.options)]
     except (OutOfTimeError, MemoryError):  # Then the check of some file ends in the same way, and does not pass.
         return []
 
 
-def judge_joined(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> Iterator[CheckResult]:
+def judge_joined(paths: Sequence[str], options: CheckOptions, budget: Budget) -> Iterator[CheckResult]:
     """Join the files into one history, and yield the results of `check_history`."""
     try:
         with time_limit(budget.seconds):
-            history = joined(name_of(paths), paths, asked.format, asked.options)
+            history = joined(name_of(paths), paths, options.format, options.options)
     except OutOfTimeError:
-        why = "timed out while reading the files: increase --time"
-        yield undecided(History(), asked, budget, name_of(paths), why)
+        reason = "timed out while reading the files: increase --time"
+        yield undecided(History(), options, budget, name_of(paths), reason)
     else:
-        yield from check_history(history, asked, budget, name_of(paths))
+        yield from check_history(history, options, budget, name_of(paths))
 
 
-def question_about(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> CheckResult | None:
+def question_about(paths: Sequence[str], options: CheckOptions, budget: Budget) -> CheckResult | None:
     """An unknown result with both verdicts, unless the files have the same verdict together and apart."""
-    together = _grade(judge_joined(paths, asked, budget))
-    grades = [_grade(check_history(path, asked, budget)) for path in paths]
+    together = _grade(judge_joined(paths, options, budget))
+    grades = [_grade(check_history(path, options, budget)) for path in paths]
     apart = min(grades, key=lambda grade: (grade != "invalid", grade == "valid"))
     if together == apart:
         return None
     choices = Alternative("one history", together, "--join"), Alternative("separate histories", apart, "--no-join")
-    return replace(undecided(History(), asked, budget, name_of(paths), _QUESTION), alternatives=choices)
+    return replace(undecided(History(), options, budget, name_of(paths), _QUESTION), alternatives=choices)
 
 
 def _grade(results: Iterator[CheckResult]) -> str:

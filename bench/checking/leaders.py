@@ -23,25 +23,17 @@ class Leaders:
     def __init__(self, roles: Sequence[RoleSpan], groups: Mapping[str, str], first_fault: int = 0) -> None:
         self._peers = {name: {peer for peer in groups if groups[peer] == groups[name]} - {name} for name in groups}
         self._first_fault = first_fault
-        self._terms: dict[str, list[RoleSpan]] = {}
-        """For each group, the spans in which its successive leaders led."""
+
         leaderless = {group for group in groups.values() if _all_are_primaries(group, roles, groups)}
         sharded = _groups_with_several_primaries(roles, groups, first_fault) - leaderless
+        # A server that is alone has no successor, and a group of nothing but primaries has no leader.
+        candidates = {
+            name: group for name, group in groups.items() if self._peers[name] and group not in leaderless | sharded
+        }
+
         roles = sorted(roles, key=lambda span: span.start)
         self._sharded_roles = [span for span in roles if groups.get(span.server) in sharded]
-        has_followers = any(span.role not in PRIMARY_ROLES for span in roles)
-        before: dict[str, str] = {}
-        for span in roles:
-            # A server that is alone has no successor, and a group of nothing but primaries has no leader.
-            peers = self._peers.get(span.server)
-            if span.role in PRIMARY_ROLES and peers and groups[span.server] not in leaderless | sharded:
-                terms = self._terms.setdefault(groups[span.server], [])
-                # A leader that comes back from a pause or a kill may not know yet that it was replaced.
-                is_stale = before.get(span.server) in PRIMARY_ROLES and terms[-1].end > span.start
-                # If followers report no role, it may have been one meanwhile. Then it outlasts the other leader.
-                if not is_stale or (not has_followers and span.end > terms[-1].end):
-                    terms.append(span)
-            before[span.server] = span.role
+        self._terms = _leader_terms(roles, candidates)
 
     @property
     def failovers(self) -> int | None:
@@ -71,7 +63,8 @@ class Leaders:
         for span in self._sharded_roles:
             previous = latest_roles.get(span.server)
             is_initial = previous is None and span.start <= self._first_fault
-            count += span.role in PRIMARY_ROLES and previous not in PRIMARY_ROLES and not is_initial
+            if span.role in PRIMARY_ROLES and previous not in PRIMARY_ROLES and not is_initial:
+                count += 1
             latest_roles[span.server] = span.role
         return count
 
@@ -79,6 +72,23 @@ class Leaders:
         peers = self._peers[leader]
         reached = sum((leader, peer) not in cut for peer in peers)
         return 2 * (reached + 1) <= len(peers) + 1
+
+
+def _leader_terms(roles: Sequence[RoleSpan], groups: Mapping[str, str]) -> dict[str, list[RoleSpan]]:
+    """Return the spans of each group's successive leaders. `roles` is sorted, and only servers in `groups` count."""
+    terms_by_group: dict[str, list[RoleSpan]] = {}
+    has_followers = any(span.role not in PRIMARY_ROLES for span in roles)
+    previous_roles: dict[str, str] = {}
+    for span in roles:
+        if span.role in PRIMARY_ROLES and span.server in groups:
+            terms = terms_by_group.setdefault(groups[span.server], [])
+            # A leader that comes back from a pause or a kill may not know yet that it was replaced.
+            is_stale = previous_roles.get(span.server) in PRIMARY_ROLES and terms[-1].end > span.start
+            # If followers report no role, it may have been one meanwhile. Then it outlasts the other leader.
+            if not is_stale or (not has_followers and span.end > terms[-1].end):
+                terms.append(span)
+        previous_roles[span.server] = span.role
+    return terms_by_group
 
 
 def _groups_with_several_primaries(roles: Sequence[RoleSpan], groups: Mapping[str, str], time: int) -> set[str]:
@@ -96,6 +106,7 @@ def _all_are_primaries(group: str, roles: Sequence[RoleSpan], groups: Mapping[st
     """
     spans = sorted((span for span in roles if groups.get(span.server) == group), key=lambda span: span.start)
     first = {span.server: span for span in reversed(spans)}
-    if len(first) < sum(its == group for its in groups.values()) or any(s.role not in PRIMARY_ROLES for s in spans):
+    group_size = list(groups.values()).count(group)
+    if len(first) < group_size or any(span.role not in PRIMARY_ROLES for span in spans):
         return False
     return max(span.start for span in first.values()) < min(span.end for span in first.values())

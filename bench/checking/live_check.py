@@ -22,11 +22,11 @@ AFTER_INTERRUPT: Final = Budget(1.0)
 def wrong_so_far(history: History, checkers: Sequence[Checker]) -> Verdicts:
     """Return the invalid verdicts of an interrupted run. Only streaming checkers can check an incomplete history."""
     verdicts: tuple[Verdict, ...] = ()
-    if streaming := [Guarded(each) for each in checkers if isinstance(each, StreamedChecker)]:
+    if streaming := [Guarded(checker) for checker in checkers if isinstance(checker, StreamedChecker)]:
         with suppress(KeyboardInterrupt, SplitbrainError):  # The run cannot pass anyway, and its history is saved.
             for stage in check_in_stages(history, streaming, AFTER_INTERRUPT, requested=True):
                 verdicts = stage.verdicts
-    return Verdicts(tuple(each for each in verdicts if each.validity is Validity.INVALID))
+    return Verdicts(tuple(verdict for verdict in verdicts if verdict.validity is Validity.INVALID))
 
 
 class LiveChecker:
@@ -36,11 +36,11 @@ class LiveChecker:
     checkers nor monitors.
     """
 
-    def __init__(self, checkers: Sequence[Checker], monitors: bool) -> None:
+    def __init__(self, checkers: Sequence[Checker], has_monitors: bool) -> None:
         self.stopped = ""
         self._failed: tuple[str, ...] = ()
         self._streams = [checker.stream() for checker in checkers if isinstance(checker, StreamedChecker)]
-        if not self._streams and not monitors:
+        if not self._streams and not has_monitors:
             names = ", ".join(checker.name for checker in checkers)
             raise UsageError(
                 f"cannot stop at the first violation, because these checkers need the whole history: {names}"

@@ -15,7 +15,7 @@ from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE
 from splitbrain.checkers.models.values import on_key
 from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Operation
+from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.selection import on_keys
 from splitbrain.nemesis.family import KILLS, STORAGE
 from splitbrain.reports.formatting.fault_spans import active, spans
@@ -26,65 +26,71 @@ from splitbrain.systems.database import READS
 from .stages import Verdicts
 
 
-def of_single_server(judged: Verdicts, history: History, *, is_stopped: bool = False) -> Verdicts:
+def of_single_server(checked: Verdicts, history: History, *, is_stopped: bool = False) -> Verdicts:
     """Reclassify a stale read after a restart as a lost write. A single server has no replica that could lag."""
 
     def lost(evidence: Evidence) -> Evidence:
         is_lost = evidence.anomaly in MAYBE_STALE and _is_gone_since_restart(evidence, history, is_stopped)
         return replace(evidence, anomaly=LOST) if is_lost else evidence
 
-    return _with_verdicts(judged, (_renamed(verdict, lost) for verdict in judged.verdicts))
+    return _with_verdicts(checked, (_renamed(verdict, lost) for verdict in checked.verdicts))
 
 
 def with_final_reads(
-    judged: Verdicts, history: History, checkers: Sequence[Checker], servers: Collection[str], asked: Mapping[int, str]
+    checked: Verdicts,
+    history: History,
+    checkers: Sequence[Checker],
+    servers: Collection[str],
+    server_by_operation: Mapping[int, str],
 ) -> Verdicts:
-    """Report a lost write if every server misses it after recovery. `asked` maps operation indices to servers."""
-    if not any(event.what == "heal" for event in history.nemesis):
-        return judged
-    recovered_at = min(event.time for event in history.nemesis if event.what == "heal")
+    """Report a lost write if every server misses it after recovery."""
+    recovered_at = min((event.time for event in history.nemesis if event.what == "heal"), default=None)
+    if recovered_at is None:
+        return checked
     models = {checker.name: model_in(checker) for checker in checkers}
 
-    def lost(model: Model | None, evidence: Evidence) -> Evidence:
+    def cover_all_servers(reads: Sequence[Operation]) -> bool:
+        return len(servers) == 1 or {server_by_operation.get(read.index) for read in reads} >= set(servers)
+
+    def reclassify(model: Model | None, evidence: Evidence) -> Evidence:
         if model is None or evidence.anomaly not in MAYBE_STALE:
             return evidence
         operations = on_keys(history, (evidence.key,)).get(evidence.key, [])
-        reads = [each for each in operations if each.f in READS and each.outcome == "ok"]
-        final_reads = [each for each in reads if each.invoked >= recovered_at]
-        for write, missing in _missed_writes(final_reads, operations).items():
-            is_everywhere = len(servers) == 1 or {asked.get(each.index) for each in missing} >= set(servers)
-            later = (observed_value(each) for each in operations if not each.precedes(missing[0]))
-            if is_everywhere and not any(mentions(found.value, written(write)) for found in later if found):
+        final_reads = [op for op in operations if op.f in READS and op.outcome == "ok" and op.invoked >= recovered_at]
+        for write, stale_reads in _missed_writes(final_reads, operations).items():
+            later = (op for op in operations if not op.precedes(stale_reads[0]))
+            if cover_all_servers(stale_reads) and not _is_any_observed([written(write)], later):
                 # The model must confirm this, because a value is also absent after a delete.
-                loss = evidence_of_loss(model, operations, (write, missing[0]), Deadline(Budget()))
+                loss = evidence_of_loss(model, operations, (write, stale_reads[0]), Deadline(Budget()))
                 if loss is None or loss.anomaly != LOST:
                     return evidence
                 return replace(evidence, anomaly=LOST) if write in evidence.operations else loss
         return evidence
 
-    return _with_verdicts(judged, (_renamed(each, partial(lost, models.get(each.checker))) for each in judged.verdicts))
+    verdicts = (_renamed(verdict, partial(reclassify, models.get(verdict.checker))) for verdict in checked.verdicts)
+    return _with_verdicts(checked, verdicts)
 
 
-def named_as(judged: Verdicts, anomaly: str) -> Verdicts:
+def named_as(checked: Verdicts, anomaly: str) -> Verdicts:
     """Give a shrunk run's stale read the name that it has in the original run, which may have the only witness."""
 
     def renamed(evidence: Evidence) -> Evidence:
         return replace(evidence, anomaly=anomaly) if {evidence.anomaly, anomaly} <= {*MAYBE_STALE} else evidence
 
-    return _with_verdicts(judged, (_renamed(verdict, renamed) for verdict in judged.verdicts))
+    return _with_verdicts(checked, (_renamed(verdict, renamed) for verdict in checked.verdicts))
 
 
 def _missed_writes(reads: Sequence[Operation], operations: Sequence[Operation]) -> dict[Operation, list[Operation]]:
     """Return the acknowledged writes that are newer than the state that a read found, each with those reads."""
-    writes = [each for each in operations if each.f not in READS and not refused(each) and written(each) is not None]
+    writes = [op for op in operations if op.f not in READS and not refused(op) and written(op) is not None]
     missed: dict[Operation, list[Operation]] = {}
     for read in reads:
-        found = {each for each in writes if mentions(read.output, written(each))}
-        overwrites = [each for each in found if each.f != "append"]
+        found = {write for write in writes if mentions(read.output, written(write))}
+        overwrites = [write for write in found if write.f != "append"]
         if read.output and not found:  # The value is corrupt, or has an unknown format.
             continue
         for write in reversed(writes):
-            if write not in found and write.precedes(read) and all(each.precedes(write) for each in overwrites):
+            if write not in found and write.precedes(read) and all(op.precedes(write) for op in overwrites):
                 missed.setdefault(write, []).append(read)
     return missed
 
@@ -95,27 +101,37 @@ def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: boo
     If the run was stopped at the read, the server may still have been loading its data. Then only storage faults and
     power failures count.
     """
-    culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
-    old = observed_value(culprit)
-    newer = [each for each in evidence.operations if each.outcome == "ok" and each.precedes(culprit)]
-    if old is None or not newer:
+    read = next(op for op in evidence.operations if op.index == evidence.culprit)
+    stale = observed_value(read)
+    preceding = [op for op in evidence.operations if op.outcome == "ok" and op.precedes(read)]
+    if stale is None or not preceding:
         return False
-    missed = max(newer, key=lambda each: each.invoked)
+    missed = max(preceding, key=lambda op: op.invoked)
+
     families = (*STORAGE, "power") if is_stopped else KILLS
-    write_end, read_end = missed.completed or 0, culprit.completed or 0
-    kills = [each for each in active(spans(history.nemesis), write_end, read_end) if each.family in families]
-    restart = max((each.stop for each in kills if each.stop is not None and each.stop <= read_end), default=None)
-    if restart is None:
+    restarted_at = _last_restart(history, families, missed.completed or 0, read.completed or 0)
+    if restarted_at is None:
         return False
-    operations = on_keys(history, (culprit.key,))[culprit.key]
-    before = [each for each in operations if each.invoked < restart and not each.precedes(missed)]
-    values = [written(each) for each in before if not refused(each)]
-    values += [seen.value] if (seen := observed_value(missed)) else []
-    missing_values = [value for value in values if value is not None and not mentions(old.value, value)]
-    later = (observed_value(each) for each in operations if (each.completed or 0) > restart)
-    return bool(missing_values) and not any(
-        mentions(observed.value, value) for observed in later if observed for value in missing_values
-    )
+
+    operations = on_keys(history, (read.key,))[read.key]
+    before_restart = [op for op in operations if op.invoked < restarted_at and not op.precedes(missed)]
+    newer_values = [written(op) for op in before_restart if not refused(op)]
+    if observed := observed_value(missed):
+        newer_values.append(observed.value)
+    missing_values = [value for value in newer_values if value is not None and not mentions(stale.value, value)]
+    after_restart = (op for op in operations if (op.completed or 0) > restarted_at)
+    return bool(missing_values) and not _is_any_observed(missing_values, after_restart)
+
+
+def _last_restart(history: History, families: Collection[str], start: int, end: int) -> int | None:
+    """Return the last time between `start` and `end` at which a fault of these types ended."""
+    kills = [span for span in active(spans(history.nemesis), start, end) if span.family in families]
+    return max((kill.stop for kill in kills if kill.stop is not None and kill.stop <= end), default=None)
+
+
+def _is_any_observed(values: Sequence[Value], operations: Iterable[Operation]) -> bool:
+    observations = filter(None, map(observed_value, operations))
+    return any(mentions(observed.value, value) for observed in observations for value in values)
 
 
 def _renamed(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> Verdict:
@@ -124,8 +140,8 @@ def _renamed(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> Verdic
     if not evidence:
         return verdict
     if evidence[0].anomaly in MAYBE_STALE:
-        evidence.sort(key=lambda each: each.anomaly != LOST)
-    old, new = (f"{anomaly_name(each.anomaly)}{on_key(each.key)}" for each in (verdict.evidence[0], evidence[0]))
+        evidence.sort(key=lambda item: item.anomaly != LOST)
+    old, new = (f"{anomaly_name(item.anomaly)}{on_key(item.key)}" for item in (verdict.evidence[0], evidence[0]))
     return replace(verdict, evidence=tuple(evidence), reason=verdict.reason.replace(old, new, 1))
 
 

@@ -68,7 +68,8 @@ def _weakened_in_schedule(run: RunMetrics) -> str:
         return ""
     weakened = (effect for effect in run.played.effects if effect.downgraded)
     changes = [
-        f"fault {each.unit} ({each.family}) was limited: {format_fault_detail(each.downgraded)}" for each in weakened
+        f"fault {effect.unit} ({effect.family}) was limited: {format_fault_detail(effect.downgraded)}"
+        for effect in weakened
     ]
     if changes and not run.test.beyond_tolerance:
         changes.append("--beyond-tolerance lifts the limits of the fault model")

@@ -37,7 +37,7 @@ class CheckOptions(Struct, frozen=True):
     def own_model(self) -> Model | None:
         """The user-defined model, chosen directly or through the workload, or None."""
         models = map(model_in, self.workload.checkers) if self.workload and self.chosen is None else [self.chosen]
-        return next((each for each in models if isinstance(each, Model) and each.is_own), None)
+        return next((model for model in models if isinstance(model, Model) and model.is_own), None)
 
     @property
     def options(self) -> Options:

@@ -24,23 +24,26 @@ class RunMetrics:
     """The measurements that decide whether a run is inconclusive or has caveats. Times are in nanoseconds."""
 
     def __init__(
-        self, test: Test, system: System, workload: Workload, deployment: Deployment, played: FinishedRun
+        self, test: Test, system: System, workload: Workload, deployment: Deployment, finished: FinishedRun
     ) -> None:
-        self.test, self.system, self.workload, self.played = test, system, workload, played
+        self.test = test
+        self.system = system
+        self.workload = workload
+        self.played = finished
         self._groups = deployment.groups
-        summary, effects = played.summary, played.effects
+        summary, effects = finished.summary, finished.effects
         self.end = summary.ended_at if summary.healed_at is None else summary.healed_at
         """The end of the fault phase."""
-        self.operations = [each for each in played.history.operations if each.invoked >= summary.warmed_at]
+        self.operations = [op for op in finished.history.operations if op.invoked >= summary.warmed_at]
         """The operations after the warm-up."""
         self.writes = acknowledged_writes(self.operations, workload.checkers)
         """The acknowledged writes among them, or None if writes cannot be identified."""
-        disturbed = {fault.unit for fault in disturbing(played.faults)}
+        disturbed = {fault.unit for fault in disturbing(finished.faults)}
         self.effective = [
-            each for each in effects if each.count and each.started is not None and each.unit in disturbed
+            effect for effect in effects if effect.count and effect.started is not None and effect.unit in disturbed
         ]
         """The faults that had an effect."""
-        self.after_heal = [each for each in effects if each.started and each.started > self.end]
+        self.after_heal = [effect for effect in effects if effect.started and effect.started > self.end]
         self.active = ActiveTime(self.effective, self.end)
 
     @property
@@ -51,7 +54,7 @@ class RunMetrics:
     @cached_property
     def requested(self) -> int:
         """The number of operations that were invoked in the fault phase."""
-        return sum(each.invoked < self.end for each in self.operations)
+        return sum(op.invoked < self.end for op in self.operations)
 
     @cached_property
     def final_operations(self) -> Sequence[Operation]:
@@ -64,8 +67,8 @@ class RunMetrics:
         """The leaders until the first fault after the heal."""
         runtime = self.played.world
         roles = runtime.roles if runtime.servers is None else runtime.servers.roles
-        until = min((each.started or 0 for each in self.after_heal), default=inf)
-        first_fault = min((each.started or 0 for each in self.effective), default=self.end)
+        until = min((effect.started or 0 for effect in self.after_heal), default=inf)
+        first_fault = min((effect.started or 0 for effect in self.effective), default=self.end)
         return Leaders([span for span in roles if span.start <= until], self._groups, first_fault)
 
     @cached_property
@@ -73,26 +76,31 @@ class RunMetrics:
         """The faults that stopped a leader or cut it off from its majority."""
         units = {unit.fault.unit: unit for unit in self.played.summary.units}
         return [
-            each for each in self.effective if each.unit in units and self.leaders.taken_away(units[each.unit], each)
+            effect
+            for effect in self.effective
+            if effect.unit in units and self.leaders.taken_away(units[effect.unit], effect)
         ]
 
     @cached_property
     def tested(self) -> RunCounts:
-        succeeded = [each for each in self.played.history.operations if each.outcome == "ok"]
+        succeeded = [op for op in self.played.history.operations if op.outcome == "ok"]
         writes = self.writes
-        transient = ActiveTime((each for each in self.effective if each.family != "crash"), self.end)
-        succeeded_during, writes_during = transient.answers(succeeded), transient.answers(writes or ())
+        transient = ActiveTime((effect for effect in self.effective if effect.family != "crash"), self.end)
+        succeeded_during = transient.answers(succeeded)
+        writes_during = transient.answers(writes or ())
         return RunCounts(
             succeeded=len(succeeded),
             succeeded_during_faults=succeeded_during,
-            writes=None if writes is None else sum((each.completed or 0) <= self.end for each in writes),
+            writes=None if writes is None else sum((op.completed or 0) <= self.end for op in writes),
             writes_during_faults=None if writes is None else writes_during,
             succeeded_after_crashes=self.active.answers(succeeded) - succeeded_during,
             writes_after_crashes=self.active.answers(writes or ()) - writes_during,
             failovers=self.leaders.failovers,
             leader_faults=len(self.on_leaders),
-            restarts=sum(each.count for each in self.effective if each.family in KILLS and each.stopped is not None),
-            episodes=dict(sorted(Counter(str(each.family) for each in self.effective).items())),
+            restarts=sum(
+                effect.count for effect in self.effective if effect.family in KILLS and effect.stopped is not None
+            ),
+            episodes=dict(sorted(Counter(str(effect.family) for effect in self.effective).items())),
         )
 
 
@@ -121,11 +129,11 @@ class ActiveTime:
 
     def answers(self, operations: Iterable[Operation]) -> int:
         """Count the operations that completed during a fault."""
-        return sum(self._overlaps(each.completed, each.completed) for each in operations if each.completed is not None)
+        return sum(self._overlaps(op.completed, op.completed) for op in operations if op.completed is not None)
 
     def turns_away(self, operations: Iterable[Operation]) -> bool:
         """Return whether an operation that was invoked during a fault did not succeed."""
-        return any(self._overlaps(each.invoked, each.invoked) for each in operations if each.outcome != "ok")
+        return any(self._overlaps(op.invoked, op.invoked) for op in operations if op.outcome != "ok")
 
     def _overlaps(self, start: int, stop: int) -> bool:
         last = bisect_left(self._starts, stop) - 1

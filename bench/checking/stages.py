@@ -49,7 +49,7 @@ def check_in_stages(
 
     The checkers run through `gated`, which defines `requested`. Its exceptions and the checkers' propagate.
     """
-    begun = monotonic()
+    started_at = monotonic()
     staged = gated(checkers, history, budget, requested=requested)
     verdicts: list[Verdict] = []
     try:
@@ -65,12 +65,12 @@ def check_in_stages(
     yield Verdicts(tuple(verdicts), next=EVIDENCE)
     try:
         INTERRUPTS.hear()  # Handle a Ctrl-C that arrived while the verdict was shown.
-        for index, each in enumerate(staged):
-            for verdict in each:
+        for index, later_verdicts in enumerate(staged):
+            for verdict in later_verdicts:
                 verdicts[index] = verdict
         yield Verdicts(tuple(verdicts), next=BEYOND)
         INTERRUPTS.hear()
-        seconds_left = None if budget.seconds is None else max(0.0, begun + budget.seconds - monotonic())
+        seconds_left = None if budget.seconds is None else max(0.0, started_at + budget.seconds - monotonic())
         graded = grade_verdicts(history, checkers, verdicts, replace(budget, seconds=seconds_left))
     except KeyboardInterrupt:
         yield Verdicts(tuple(verdicts), interrupted=True)

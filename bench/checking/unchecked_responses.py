@@ -28,23 +28,23 @@ _NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
 """Responses, besides `busy`, to a client that fails to acquire a lock or does not hold it."""
 
 
-def with_ignored_answers(reading: FieldMapping, history: History, choice: CheckerChoice) -> FieldMapping:
+def with_ignored_answers(mapping: FieldMapping, history: History, choice: CheckerChoice) -> FieldMapping:
     """Add a mapping such as `write:<all>=ok` for each operation whose responses the model ignores."""
-    answers = dict(reading.answers)
-    for f, kind in reading.names.items():
+    meanings = dict(mapping.answers)
+    for f, kind in mapping.names.items():
         if kind in _ignored(choice) and _has_answers(history, kind):
-            answers[f] = {ALL: "ok", **answers.get(f, {})}
-    return replace(reading, answers=answers)
+            meanings[f] = {ALL: "ok", **meanings.get(f, {})}
+    return replace(mapping, answers=meanings)
 
 
-def caveats_of(history: History, choice: CheckerChoice, reading: FieldMapping | None) -> list[str]:
+def caveats_of(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> list[str]:
     """Return the caveats of a pass in which a bundled model ignored responses that may reveal the state."""
-    if reading is None or not _name(choice):
+    if mapping is None or not _name(choice):
         return []
     caveats = []
-    if refusals := sorted({*_refusals(reading)}):
+    if refusals := sorted({*_refusals(mapping)}):
         caveats.append(f"these rejections were not checked: {', '.join(refusals)}")
-    if changes := [f for f in reading.names if _may_answer_old_values(f, history, choice, reading)]:
+    if changes := [f for f in mapping.names if _may_answer_old_values(f, history, choice, mapping)]:
         option = ",".join(f"{option_token(f)}=exchange" for f in changes)
         caveats.append(
             f"the results of {' and '.join(changes)} were not checked: if they are previous values, pass --f {option}"
@@ -52,12 +52,12 @@ def caveats_of(history: History, choice: CheckerChoice, reading: FieldMapping | 
     return caveats
 
 
-def has_only_writes(history: History, choice: CheckerChoice, reading: FieldMapping | None) -> bool:
+def has_only_writes(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> bool:
     """Return whether all successful operations are writes that the bundled model allows in any state."""
     succeeded = {f for f, outcome in history.counts if outcome == "ok"}
     if _name(choice) in ("", *_MAY_REFUSE) or not succeeded <= _ALWAYS_POSSIBLE:
         return False
-    counting = reading.with_meaning(COUNT) if reading else set()
+    counting = mapping.with_meaning(COUNT) if mapping else set()
     checked = succeeded.difference(_ignored(choice)) | counting
     return not any(_has_answers(history, f) for f in checked)
 
@@ -71,33 +71,33 @@ def accepts_anything(choice: CheckerChoice) -> bool:
     return user_models.accepts_anything(choice.model, choice.history)
 
 
-def _refusals(reading: FieldMapping) -> Iterator[str]:
+def _refusals(mapping: FieldMapping) -> Iterator[str]:
     """Yield unchecked rejections, such as `append → NOT_STORED`.
 
     A model allows a failure in any state. For example, a lock may reject a client while it is free.
     """
     from splitbrain.histories.formats.vocabulary import CONDITIONAL, MUTATING_OPS, TAKEN, known_meaning, normalize_name
 
-    for f, words in (*reading.outcomes.items(), *reading.answers.items()):
-        kind = reading.names.get(f)
+    for f, words in (*mapping.outcomes.items(), *mapping.answers.items()):
+        kind = mapping.names.get(f)
         for response, meaning in words.items():
             if kind not in MUTATING_OPS - {"exchange", "compare-exchange"} or meaning not in ("fail", "null", "absent"):
                 continue
             name = normalize_name(response)[0]
             is_of_lock = kind in ("acquire", "release") and meaning == "fail" and name in TAKEN | _NO_LOCK
             is_of_key = name in ("notstored", "exists") or known_meaning(response.strip('"')) == "absent"
-            is_checked = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in reading.doubted)
+            is_checked = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in mapping.doubted)
             if is_of_lock or (is_of_key and not is_checked):
                 yield f"{f} → {response}"
 
 
-def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, reading: FieldMapping) -> bool:
+def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, mapping: FieldMapping) -> bool:
     """Return whether a write's unchecked responses resemble written values. They may be previous values or versions."""
-    kind = reading.names[f]
+    kind = mapping.names[f]
     is_ignored = kind in ("write", "put", "delete") and kind in _ignored(choice)
-    if not is_ignored or f in reading.doubted or kind in reading.with_meaning(COUNT):
+    if not is_ignored or f in mapping.doubted or kind in mapping.with_meaning(COUNT):
         return False
-    if kind == "put" and ECHO in reading.answers.get(f, ()) and reading.fields.get("output"):
+    if kind == "put" and ECHO in mapping.answers.get(f, ()) and mapping.fields.get("output"):
         return True
     responses = listed_answers(history, kind)
     nonempty = [*filter(None, responses)]
@@ -121,4 +121,4 @@ def _name(choice: CheckerChoice) -> str:
 
 
 def _has_answers(history: History, f: str) -> bool:
-    return any(each is not None for each in listed_answers(history, f))
+    return any(response is not None for response in listed_answers(history, f))

@@ -16,7 +16,7 @@ SHOWN_KEYS: Final = 8
 
 def unread_keys(run: RunMetrics) -> str:
     """Describe the written keys that lack a successful final read. Return "" if there are none."""
-    final_reads = [each for each in run.final_operations if not is_write(each)]
+    final_reads = [op for op in run.final_operations if not is_write(op)]
     if keys := _keys_with_failed_reads(run, final_reads):
         subject = "" if keys == [None] else f" of {_listed(keys)}"
         return (
@@ -38,7 +38,7 @@ def requires_final_reads(run: RunMetrics) -> bool:
 
 
 def _keys_with_failed_reads(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Value]:
-    read = _keys_of(each for each in final_reads if each.outcome == "ok")
+    read = _keys_of(op for op in final_reads if op.outcome == "ok")
     unread = [key for key in _keys_of(final_reads) if key not in read]
     if not unread:
         return []
@@ -55,25 +55,25 @@ def _omitted_keys(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Val
 
     Only a model guarantees that keys are independent. For another checker, one read may cover any number of keys.
     """
-    reads_single_keys = all(each.f in READS and each.key is not None for each in final_reads)
+    reads_single_keys = all(read.f in READS and read.key is not None for read in final_reads)
     has_model = any(map(model_in, run.workload.checkers))
     if not (run.effective and run.writes and final_reads and reads_single_keys and has_model):
         return []
-    write_indices = {each.index for each in run.writes}
-    later = (each for each in run.operations if each.invoked >= run.end and each.outcome == "ok")
-    read = _keys_of(each for each in later if each.index not in write_indices)
-    written = _keys_of(each for each in run.writes if each.invoked < run.end)
+    write_indices = {op.index for op in run.writes}
+    later = (op for op in run.operations if op.invoked >= run.end and op.outcome == "ok")
+    read = _keys_of(op for op in later if op.index not in write_indices)
+    written = _keys_of(op for op in run.writes if op.invoked < run.end)
     return [key for key in written if key is not None and key not in read]
 
 
 def _keys_of(operations: Iterable[Operation]) -> dict[Value, None]:
     """Return the keys of the operations and of their transaction steps, as an ordered set."""
     keys: list[Value] = []
-    for each in operations:
-        if each.f == "txn" and isinstance(each.input, tuple) and are_steps(each.input):
-            keys += (step[1] for step in each.input if isinstance(step, tuple))
+    for op in operations:
+        if op.f == "txn" and isinstance(op.input, tuple) and are_steps(op.input):
+            keys += (step[1] for step in op.input if isinstance(step, tuple))
         else:
-            keys.append(each.key)
+            keys.append(op.key)
     return dict.fromkeys(keys)
 
 

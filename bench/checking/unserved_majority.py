@@ -39,18 +39,20 @@ def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
         return None
     units = {unit.fault.unit: unit for unit in run.played.summary.units}
     outages = []
-    for cut in (each for each in run.effective if each.family == "partition" and each.unit in units):
+    partitions = [effect for effect in run.effective if effect.family == "partition" and effect.unit in units]
+    for cut in partitions:
+        # The outage begins after the last success, and after all other faults have ended.
         start, stop = span_of(cut, run.end)
-        other_faults = (span_of(each, run.end) for each in run.effective if each is not cut)
-        responses = (each.completed or 0 for each in run.operations if each.outcome == "ok")
+        other_faults = (span_of(effect, run.end) for effect in run.effective if effect is not cut)
+        responses = (op.completed or 0 for op in run.operations if op.outcome == "ok")
         start = max([start, *(end for begin, end in other_faults if begin < stop)])
         start = max([start, *(time for time in responses if time < stop)])
-        tried = sum(start <= each.invoked < stop for each in run.operations)
+        tried = sum(start <= op.invoked < stop for op in run.operations)
         majority = _connected_majority(units[cut.unit], servers.names)
         is_long = stop - start > (run.system.fault_model.failover or USUAL_FAILOVER)
         if majority and is_long and tried >= len(servers.names):
             outages.append(UnservedMajority(majority, stop - start, tried))
-    return max(outages, key=lambda each: each.length, default=None)
+    return max(outages, key=lambda outage: outage.length, default=None)
 
 
 def _connected_majority(partition: Unit, servers: Sequence[str]) -> tuple[str, ...]:

@@ -24,15 +24,15 @@ def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Chec
 
     A rejection, such as a `cas` that returns false, changes nothing.
     """
-    succeeded = [each for each in operations if each.outcome == "ok"]
+    succeeded = [op for op in operations if op.outcome == "ok"]
     for model in filter(None, map(model_in, checkers)):
         if reads := _reads(model, succeeded):
-            others = set(model.functions) - {each.f for each in succeeded if each.index in reads}
-            if any(each.f in others or is_write(each) for each in operations):
-                return [each for each in succeeded if each.index not in reads and _may_write(each, model)]
+            others = set(model.functions) - {op.f for op in succeeded if op.index in reads}
+            if any(op.f in others or is_write(op) for op in operations):
+                return [op for op in succeeded if op.index not in reads and _may_write(op, model)]
     if not any(map(is_write, operations)):
         return None
-    return [each for each in succeeded if is_write(each) and each.output is not False]
+    return [op for op in succeeded if is_write(op) and op.output is not False]
 
 
 def is_reading_transaction(op: Invocation) -> bool:
@@ -50,7 +50,7 @@ def is_write(operation: Operation | Invocation) -> bool:
 def _reads(model: Model, succeeded: Sequence[Operation]) -> set[int]:
     """Return the indices of the operations for which `model.is_read` holds. A model without this hint has none."""
     with suppress(Exception):  # The checker reports model exceptions and malformed responses.
-        return {each.index for each in succeeded if each.f in model.functions and model.is_read(each)}
+        return {op.index for op in succeeded if op.f in model.functions and model.is_read(op)}
     return set()
 
 

@@ -36,10 +36,10 @@ class Counterfactuals:
     Args:
         verdicts: The invalid verdicts of the original run.
         keys: The keys to check. If it is empty, all keys are checked.
-        told: The times of the first and last key events, in nanoseconds.
+        period: The times of the first and last key events, in nanoseconds.
         culprit: The operation with the incorrect response, if known.
-        until: The deadline on the monotonic clock.
-        wait: Called before each rerun. It may raise to abort.
+        deadline: The deadline on the monotonic clock.
+        check_limits: Called before each rerun. It may raise to abort.
     """
 
     def __init__(
@@ -48,19 +48,19 @@ class Counterfactuals:
         record: RunRecord,
         verdicts: Sequence[Verdict],
         keys: Collection[Value],
-        told: tuple[int, int],
+        period: tuple[int, int],
         culprit: Operation | None,
-        until: float,
-        wait: Callable[[], None],
+        deadline: float,
+        check_limits: Callable[[], None],
     ) -> None:
         self._prepared = prepared
         self._record = record
         self._wrong = {verdict.checker for verdict in verdicts}
         self._keys = keys
-        self._first, self._last = told
+        self._first, self._last = period
         self._culprit = culprit
-        self._until = until
-        self._wait = wait
+        self._until = deadline
+        self._wait = check_limits
 
     def fails(self, faults: Sequence[Fault], noise: Noise | None = None) -> bool:
         """Return whether a rerun with these faults and this noise has the same failure."""
@@ -76,20 +76,22 @@ class Counterfactuals:
         checkers = (Guarded(checker) for checker in self._prepared.workload.checkers if checker.name in self._wrong)
         return any(next(stages(checker, history, budget)).validity is Validity.INVALID for checker in checkers)
 
-    def at_least(self, most: int, faults: Sequence[Fault], since: int) -> bool:
-        """Return whether at least `most` of `DRAWS` reruns fail when their randomness is reseeded at time `since`."""
-        failed = 0
-        for draw in range(DRAWS):
-            failed += self.fails(faults, Noise(since, draw + 1))
-            if failed >= most or failed + DRAWS - draw - 1 < most:
+    def at_least(self, count: int, faults: Sequence[Fault], since: int) -> bool:
+        """Return whether at least `count` reruns of a sample fail when their randomness is reseeded at time `since`."""
+        failures = 0
+        for seed in range(1, DRAWS + 1):
+            failures += self.fails(faults, Noise(since, seed))
+            remaining = DRAWS - seed
+            if failures >= count or failures + remaining < count:
                 break
-        return failed >= most
+        return failures >= count
 
     def takes(self, effect: Effect) -> bool | None:
         """Return whether the failure requires a fault. Return None if this exact run does, but reseeded runs rarely
         fail.
         """
-        faults, since = self._prepared.plan.faults, max(effect.started or 0, self._first)
+        faults = self._prepared.plan.faults
+        since = max(effect.started or 0, self._first)
         without = tuple(fault for fault in faults if fault.unit != effect.unit)
         half = DRAWS // 2
         if self.at_least(half, without, since):
@@ -98,34 +100,37 @@ class Counterfactuals:
             return True
         return False if self.fails(without) else None
 
-    def lost_since(self, moments: Sequence[int]) -> int | None:
+    def lost_since(self, times: Sequence[int]) -> int | None:
         """Bisect for the first of these times after which nearly every reseeded rerun fails.
 
         Return None if there is no such time, or if nearly every rerun fails even when reseeded from the start.
         """
-        first, end = 0, len(moments)
+        first = 0
+        end = len(times)
         while first < end:
             middle = (first + end) // 2
-            if self.at_least(NEARLY_ALL, self._prepared.plan.faults, moments[middle] + 1):
+            if self.at_least(NEARLY_ALL, self._prepared.plan.faults, times[middle] + 1):
                 end = middle
             else:
                 first = middle + 1
-        if first == len(moments) or (first == 0 and self.at_least(NEARLY_ALL, self._prepared.plan.faults, 0)):
+        if first == len(times) or (first == 0 and self.at_least(NEARLY_ALL, self._prepared.plan.faults, 0)):
             return None
-        return moments[first]
+        return times[first]
 
 
 def _answers_again(history: History, culprit: Operation) -> bool:
     """Return whether the same operation got the same response."""
     return any(
-        (each.index, each.f, each.key, each.output) == (culprit.index, culprit.f, culprit.key, culprit.output)
-        for each in history.operations
+        (op.index, op.f, op.key, op.output) == (culprit.index, culprit.f, culprit.key, culprit.output)
+        for op in history.operations
     )
 
 
 def _about(events: Sequence[Event], keys: Collection[Value]) -> Sequence[Event]:
     """Drop the events of operations on other keys. If `keys` is empty, keep all events."""
-    chosen = {each.operation for each in events if isinstance(each, Invocation) and each.key in keys}
+    chosen = {event.operation for event in events if isinstance(event, Invocation) and event.key in keys}
     return [
-        each for each in events if not keys or not isinstance(each, Invocation | Completion) or each.operation in chosen
+        event
+        for event in events
+        if not keys or not isinstance(event, Invocation | Completion) or event.operation in chosen
     ]

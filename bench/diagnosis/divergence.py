@@ -69,12 +69,12 @@ def _first_pair(first: Iterable[T], second: Iterable[T]) -> tuple[T | None, T | 
 def _first_operation(first: Sequence[Operation], second: Sequence[Operation]) -> str:
     if not first or not second:
         return ""
-    pair = _first_pair(*([(each.index, _operation(each)) for each in run] for run in (first, second)))
-    if pair is None:
-        return "All operations are identical."
-    number = next(each[0] for each in pair if each)
-    old, new = (each[1] if each else "none" for each in pair)
-    return f"First differing operation: number {number}. Recorded: {old}. Now: {new}."
+    for old, new in zip_longest(first, second):
+        old_text = "none" if old is None else _operation(old)
+        new_text = "none" if new is None else _operation(new)
+        if old_text != new_text or old.index != new.index:
+            return f"First differing operation: number {(old or new).index}. Recorded: {old_text}. Now: {new_text}."
+    return "All operations are identical."
 
 
 def _operation(operation: Operation) -> str:

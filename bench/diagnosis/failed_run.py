@@ -22,9 +22,11 @@ from ..checking.finished_run import FinishedRun
 
 @dataclass(frozen=True, kw_only=True)
 class FailedRun:
-    """`minimal` says that shrinking has shown all faults to be required.
+    """The input for tracing a failure of external programs.
 
-    `blamed` is the number of the last faults at crash points or stall points that the failure is known to require.
+    Attributes:
+        minimal: Whether shrinking has shown all faults to be required.
+        required_fault_count: How many of the last faults at crash or suspension points the failure is known to require.
     """
 
     played: FinishedRun
@@ -37,18 +39,19 @@ class FailedRun:
 
     @cached_property
     def judged(self) -> CheckedRun:
-        runtime, history = self.played.world, self.played.history.with_source(began=self.record.started_at)
+        runtime = self.played.world
+        history = self.played.history.with_source(began=self.record.started_at)
         servers = runtime.servers and replace(runtime.servers, events=runtime.events)
         return CheckedRun(self.record, history, self.verdicts, servers)
 
     def explained(self, execution: Execution | None = None) -> Explained:
         run = self.played
-        blamed, suffice = faults_at_place(self.record.effects, self.blamed)
+        required, are_sufficient = faults_at_place(self.record.effects, self.blamed)
         faults = injected_faults(
             run.history,
             run.effects,
             power_failures={effect.unit: time for effect, time in run.power_failures},
-            blamed=[effect.unit for effect in blamed if suffice],
+            blamed=[effect.unit for effect in required if are_sufficient],
         )
         observed = ExternalTimeline(
             self.judged,

@@ -25,8 +25,10 @@ def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int
     if record.grade == "interrupted":
         raise UsageError("happens_before() needs a complete run, but this one was interrupted: run the test again")
     prepared = prepare(test, plan)
-    watch = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
-    runtime, _ = observed(prepared, watch, lambda: None, windows=())
+    live_checker = (
+        LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
+    )
+    runtime, _ = observed(prepared, live_checker, lambda: None, windows=())
     if runtime.record().trace.hash != record.event_log:
         raise ContractError(
             f"happens_before() reruns the test, and the rerun of {test.system} differed: "

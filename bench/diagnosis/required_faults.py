@@ -30,35 +30,35 @@ def suspected_period(trace: Trace) -> tuple[int, int]:
     return times[0], times[-1]
 
 
-def with_tried_faults(trace: Trace, effects: Sequence[Effect], trials: Counterfactuals) -> Trace:
+def with_tried_faults(trace: Trace, effects: Sequence[Effect], counterfactuals: Counterfactuals) -> Trace:
     """Rerun without each of the last faults among the important key events, and add the results to the trace."""
     units = {event.fault for event in _best(trace)}
-    suspects = sorted((each for each in effects if each.unit in units), key=lambda each: each.started or 0)
+    suspects = sorted((effect for effect in effects if effect.unit in units), key=lambda effect: effect.started or 0)
     results: list[tuple[Effect, bool | None]] = []
     with suppress(OutOfTimeError):
         for effect in suspects[-MOST_TRIED:]:
-            is_required = trials.takes(effect)
+            is_required = counterfactuals.takes(effect)
             results.append((effect, is_required))
     if unnecessary := [effect for effect, is_required in results if is_required is False]:
-        trace = with_ranked_faults(trace, [each.unit for each in unnecessary], KeyEventReason("fault", CONTEXT))
+        trace = with_ranked_faults(trace, [effect.unit for effect in unnecessary], KeyEventReason("fault", CONTEXT))
     for result, label in ((True, "Required faults"), (None, "Contributing faults")):
         if required := [effect for effect, is_required in results if is_required is result]:
             trace = with_required_faults(trace, required, label)
     if unnecessary:
         trace = with_field(trace, faults_field(unnecessary, trace.origin, "Also fails without"))
     end = max((event.time for event in _best(trace)), default=0)
-    untested = sum(each.started is not None and each.started <= end for each in effects) - len(results)
+    untested = sum(effect.started is not None and effect.started <= end for effect in effects) - len(results)
     if results and untested > 0:
         trace = with_field(trace, Field("Possibly required", f"{pluralize(untested, 'other fault')} (not checked)"))
     return trace
 
 
-def with_point_of_no_return(trace: Trace, trials: Counterfactuals) -> Trace:
+def with_point_of_no_return(trace: Trace, counterfactuals: Counterfactuals) -> Trace:
     """Mark the first important key event after which nearly every rerun fails, regardless of message delays."""
     *earlier, last = _best(trace)
     events = {event.time: event for event in earlier if event.time < last.time}
     try:
-        time = trials.lost_since(sorted(events))
+        time = counterfactuals.lost_since(sorted(events))
     except OutOfTimeError:
         return trace
     if time is None:

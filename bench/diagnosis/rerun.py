@@ -38,48 +38,48 @@ class Noise:
 
 def observed(
     prepared: PreparedRun,
-    watch: LiveChecker | None,
-    waited: Callable[[], None],
+    live_checker: LiveChecker | None,
+    check_limits: Callable[[], None],
     windows: Sequence[tuple[float, float]] = ((0, inf),),
-    ended: Callable[[InspectedRuntime], None] = lambda _: None,
+    on_end: Callable[[InspectedRuntime], None] = lambda _: None,
 ) -> tuple[InspectedRuntime, RunnerSummary]:
-    """Replay the run with every step recorded. `waited` is called periodically, and may raise to abort.
+    """Replay the run with every step recorded. `check_limits` is called periodically, and may raise to abort.
 
-    State changes are recorded only within the time `windows` (nanoseconds). `ended` can inspect the nodes at the end.
+    State changes are recorded only within the time `windows` (nanoseconds). `on_end` can inspect the nodes at the end.
     """
-    with closing(EventRecorder(None, watch)) as events, own_loop(), _world(prepared, observed=True) as runtime:
-        runtime.observe_states(windows, waited)
+    with closing(EventRecorder(None, live_checker)) as events, own_loop(), _world(prepared, observed=True) as runtime:
+        runtime.observe_states(windows, check_limits)
         runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)
-        if drive(runner, runtime, watch, lambda _: waited(), prepared).interrupted:
+        if drive(runner, runtime, live_checker, lambda _: check_limits(), prepared).interrupted:
             raise KeyboardInterrupt  # Only Ctrl-C interrupts a simulation.
-        ended(runtime)
+        on_end(runtime)
         return runtime, runner.summary
 
 
-def repeat_differences(prepared: PreparedRun, played: FinishedRun) -> list[str]:
+def repeat_differences(prepared: PreparedRun, finished: FinishedRun) -> list[str]:
     """Replay a run whose mode cannot be inspected, and describe any differences from the original."""
-    observed_first = RunObservation(
-        played.history.operations, played.world.trace.calls()
-    )  # The repeat may change its files.
+    # This comes first, because the rerun may change the files that the call log hashes.
+    original = RunObservation(finished.history.operations, finished.world.trace.calls())
     try:
         replay, events = replayed(prepared)
     except ContractError as error:
         return [f"The rerun ended with an error: {error}"]
-    if replay.trace.hash == played.world.trace.hash:
+    if replay.trace.hash == finished.world.trace.hash:
         return []
     history = History.from_events(narrowed(events, replay.spans))
-    return divergence(observed_first, RunObservation(history.operations, replay.trace.calls()))
+    return divergence(original, RunObservation(history.operations, replay.trace.calls()))
 
 
 def replayed(prepared: PreparedRun, lines: "LineRecording | None" = None) -> tuple[RuntimeRecord, Sequence[Event]]:
     """Replay a run of external programs, optionally recording their source lines."""
-    test, watch = prepared.test, watch_of(prepared, has_monitors=False)
+    test = prepared.test
+    live_checker = watch_of(prepared, has_monitors=False)
     config = RuntimeConfig(test, prepared.system, prepared.deployment, plan=prepared.plan)
     if lines is not None:
         config = replace(config, trace=True, line_recorder=lines.recorder)
-    with closing(EventRecorder(None, watch)) as events, own_loop(), prepared.kind.open(config) as runtime:
+    with closing(EventRecorder(None, live_checker)) as events, own_loop(), prepared.kind.open(config) as runtime:
         runner = Runner(test, prepared.system, prepared.workload, prepared.plan, events)
-        if drive(runner, runtime, watch, None, prepared).interrupted:
+        if drive(runner, runtime, live_checker, None, prepared).interrupted:
             raise KeyboardInterrupt
     return runtime.record(), events.events
 
@@ -92,7 +92,7 @@ def varied(
         plan = structs.replace(prepared.plan, faults=tuple(faults))
         runner = Runner(prepared.test, prepared.system, prepared.workload, plan, events)
 
-        def goes_on_at(time: int) -> bool:
+        def run_until(time: int) -> bool:
             ending = drive(runner, runtime, None, None, prepared, until=time)
             if ending.interrupted:
                 raise KeyboardInterrupt
@@ -100,10 +100,10 @@ def varied(
 
         with suppress(ContractError):  # The system crashed immediately, before any relevant event.
             if noise is None or noise.since >= until:
-                goes_on_at(until)
-            elif goes_on_at(noise.since):
+                run_until(until)
+            elif run_until(noise.since):
                 runtime.redraw(noise.seed)
-                goes_on_at(until)
+                run_until(until)
     findings = (*runner.summary.findings, *(runtime.record().findings if runtime.has_broken_assertion else ()))
     return events.events, replace(runner.summary, findings=findings)
 

@@ -29,18 +29,18 @@ def servers_of(
             kills.append((event["dst"], event["time"]))
         elif event["kind"] == "complete" and event["fields"][0] >= 0 and senders.get(event["dst"]) in names:
             server_by_operation[event["fields"][0]] = senders[event["dst"]]
-    reported = ((each.time, each.node, each.role) for each in steps if each.kind in (*HANDLED, "kill"))
+    reported = ((step.time, step.node, step.role) for step in steps if step.kind in (*HANDLED, "kill"))
     roles = role_spans(reported, steps[-1].time) if steps else tuple(_until_killed(span, kills) for span in noticed)
     return ServerRecord(names=tuple(names), asked=server_by_operation, roles=roles, logs=())
 
 
 def with_contacts(servers: ServerRecord, history: History, transfers: Iterable[Transfer]) -> ServerRecord:
     """Infer the server from the recorded connections for each operation whose adapter did not name one."""
-    unknown = [each for each in history.operations if each.index not in servers.asked]
+    unknown = [op for op in history.operations if op.index not in servers.asked]
     if not unknown:
         return servers
     contacts = Contacts(servers.names, transfers)
-    inferred = {each.index: server for each in unknown if (server := contacts.server_of(each))}
+    inferred = {op.index: server for op in unknown if (server := contacts.server_of(op))}
     return replace(servers, asked=dict(sorted((servers.asked | inferred).items())))
 
 

@@ -63,31 +63,35 @@ def take_snapshot(
         shutil.rmtree(folder, ignore_errors=True)
         (folder / LOGS).mkdir(parents=True)
         (folder / CORES).mkdir()
-    watch = LiveChecker(prepared.workload.checkers, False) if test.stop_on_violation else None
+    live_checker = LiveChecker(prepared.workload.checkers, False) if test.stop_on_violation else None
     capture = folder / CAPTURE if pcap else None
     config = RuntimeConfig(
         test, prepared.system, prepared.deployment, folder / LOGS, capture, folder / DATA, plan=prepared.plan
     )
     try:
-        with closing(EventRecorder(None, watch)) as events, own_loop(), prepared.kind.open(config) as runtime:
-            runner, began = Runner(test, prepared.system, prepared.workload, prepared.plan, events), runtime.now
-            ending = drive(runner, runtime, watch, progress, prepared, until=began + time)
+        with closing(EventRecorder(None, live_checker)) as events, own_loop(), prepared.kind.open(config) as runtime:
+            runner = Runner(test, prepared.system, prepared.workload, prepared.plan, events)
+            started_at = runtime.now
+            ending = drive(runner, runtime, live_checker, progress, prepared, until=started_at + time)
             if not ending.can_go_on:
-                last = TimeFormat(began).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
+                last = TimeFormat(started_at).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
                 end = ending.interrupted or f"the operations end at {last}: pass an earlier time"
                 raise UsageError(f"--stop-at: {end}")
-            stopped, processes = runtime.now - began, cast(TracedWorld, runtime).release()
+            stopped_at = runtime.now - started_at
+            processes = cast(TracedWorld, runtime).release()
             progress(Progress("writing core files", runtime.now, runner.operations))
-            cores_or_warnings = [each for name, ids in processes.items() for each in _cores(name, ids, folder / CORES)]
+            cores_or_warnings = [
+                result for name, ids in processes.items() for result in _cores(name, ids, folder / CORES)
+            ]
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)
         raise
     return Snapshot(
-        stopped,
+        stopped_at,
         History.from_events(narrowed(events.events, runtime.record().spans)),
-        [each for each in cores_or_warnings if isinstance(each, Core)],
+        [result for result in cores_or_warnings if isinstance(result, Core)],
         [name for name, ids in processes.items() if not ids],
-        [*dict.fromkeys(each for each in cores_or_warnings if isinstance(each, str))],
+        [*dict.fromkeys(result for result in cores_or_warnings if isinstance(result, str))],
     )
 
 

@@ -52,9 +52,10 @@ def with_source_lines(
 
 
 def _record(
-    prepared: PreparedRun, played: FinishedRun, trace: Trace, free_seconds: float, announce: Callable[[], None]
+    prepared: PreparedRun, finished: FinishedRun, trace: Trace, free_seconds: float, announce: Callable[[], None]
 ) -> Execution:
-    setting, original = os.environ.get(VARIABLE, ""), played.world.trace
+    setting = os.environ.get(VARIABLE, "")
+    original = finished.world.trace
     if setting == "off" or (bundled(prepared.test.system) and not prepared.test.binaries):
         return Execution()
     if setting and not os.path.isdir(setting):

@@ -45,7 +45,8 @@ PATIENCE: Final = 30.0
 MOST_EVENTS: Final = 500_000
 """A run with more events is not rerun, because the rerun would not end in time."""
 
-WATCHED, WATCHED_OF_SERVICES = 5_000, 2_000
+WATCHED_OF_SERVICES: Final = 2_000
+WATCHED: Final = 5_000
 """Number of events before a violation for which states are recorded. Each copy of a state costs its size."""
 
 LEAST_WATCHED: Final = 200
@@ -80,10 +81,11 @@ class TraceRerun:
     def trace(self, *, tried: bool = True, minimal: bool = False) -> Trace:
         """Build the trace. Without an identical rerun, it has only the operations and the faults.
 
-        With `tried`, further reruns look for the required faults and the point of no return. `minimal` means that
-        shrinking has already shown all faults to be required.
+        `with_counterfactuals` adds reruns that look for the required faults and the point of no return. `minimal` means
+        that shrinking has already shown all faults to be required.
         """
-        recording, record = self._observe(), self._run.record
+        recording = self._observe()
+        record = self._run.record
         if recording is None:
             reason = DIFFERED if self.equal is False else NO_TIME
             return with_field(trace_of_history(self._run), Field("Not recorded", reason))
@@ -99,20 +101,22 @@ class TraceRerun:
         counterfactuals = self._trials(trace) if tried else None
         if counterfactuals is None:
             return trace
-        return with_point_of_no_return(
-            trace if minimal else with_tried_faults(trace, record.effects, counterfactuals), counterfactuals
-        )
+        if not minimal:
+            trace = with_tried_faults(trace, record.effects, counterfactuals)
+        return with_point_of_no_return(trace, counterfactuals)
 
     def _observe(self) -> RecordedSteps | None:
         prepared = self._prepared
-        most = WATCHED_OF_SERVICES if self._is_service else WATCHED
+        full_window = WATCHED_OF_SERVICES if self._is_service else WATCHED
         if self._events > MOST_EVENTS:
             return None
-        for watched in (most, LEAST_WATCHED):
+        for window_events in (full_window, LEAST_WATCHED):
             stops = prepared.test.stop_on_violation
-            watch = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
+            live_checker = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
             try:
-                runtime, _ = observed(prepared, watch, self._wait, self._windows(watched), self._look_at_the_end)
+                runtime, _ = observed(
+                    prepared, live_checker, self._wait, self._windows(window_events), self._look_at_the_end
+                )
             except OutOfTimeError:
                 self._most = process_time() + SECONDS / 2
                 continue
@@ -120,11 +124,12 @@ class TraceRerun:
             return runtime.observed if self.equal else None
         return None
 
-    def _windows(self, watched: int) -> Sequence[tuple[float, float]]:
+    def _windows(self, window_events: int) -> Sequence[tuple[float, float]]:
         """The times in which state and code are recorded. A small minimized run is recorded completely."""
-        if self._prepared.test.requests and self._events <= watched:
+        if self._prepared.test.requests and self._events <= window_events:
             return [(0, inf)]
-        return _windows(self._focus, self._run.record.ended_at * watched / self._events if self._events else inf)
+        span = self._run.record.ended_at * window_events / self._events if self._events else inf
+        return _windows(self._focus, span)
 
     def _look_at_the_end(self, runtime: InspectedRuntime) -> None:
         if self._focus.stalled_since is not None:
@@ -140,7 +145,7 @@ class TraceRerun:
         trace = with_key_events(index, focus, shards.values())
         trace = with_executed_twice(trace, index, self._run.history.operations)
         # Servers that were away during a stall return when the run ends, so their final state says nothing about it.
-        returned = {each.node for each in trace.events if each.id > (trace.failure or 0) and each.fault is not None}
+        returned = {event.node for event in trace.events if event.id > (trace.failure or 0) and event.fault is not None}
         return replace(
             trace,
             ownership=tuple(span for key, path in shards.items() for span in ownership(trace, key, path)),
@@ -149,15 +154,16 @@ class TraceRerun:
 
     def _trials(self, trace: Trace) -> Counterfactuals | None:
         """None if reruns with other faults and delays can show nothing about this failure."""
-        prepared, failure = self._prepared, failure_of(self._run)
+        prepared = self._prepared
+        failure = failure_of(self._run)
         if failure is None or failure.kind == "liveness" or prepared.workload.script:
             return None
         if prepared.plan.chooses_faults:  # A rerun would choose its own faults, so none can be removed or held fixed.
             return None
         invalid = [verdict for verdict in self._run.verdicts if verdict.validity is Validity.INVALID]
-        proof = failure.evidence if any(verdict.evidence for verdict in invalid) else None
-        keys = () if proof is None or proof.key is None else (proof.key,)
-        culprit = None if proof is None else self._focus.culprit
+        counterexample = failure.evidence if any(verdict.evidence for verdict in invalid) else None
+        keys = () if counterexample is None or counterexample.key is None else (counterexample.key,)
+        culprit = None if counterexample is None else self._focus.culprit
         period = suspected_period(trace)
         return Counterfactuals(prepared, self._run.record, invalid, keys, period, culprit, self._until, self._wait)
 
@@ -187,7 +193,8 @@ def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
     merged: list[tuple[float, float]] = []
     for first, last in sorted(windows):
         if merged and first <= merged[-1][1]:
-            merged[-1] = merged[-1][0], min(max(merged[-1][1], last), last_end)
+            previous_first, previous_last = merged.pop()
+            merged.append((previous_first, min(max(previous_last, last), last_end)))
         else:
             merged.append((first, last))
     return merged

@@ -35,7 +35,7 @@ class ChurnPlan(PlanKind):
             if unsupported:
                 raise UsageError(f"Scene: external programs do not support `{unsupported[0]}`: remove it")
         group = scenes[0].group
-        members = sum(group in ("", each) for each in prepared.deployment.groups.values())
+        members = sum(group in ("", server_group) for server_group in prepared.deployment.groups.values())
         if not members:
             raise UsageError(f"Scene: the group {group!r} does not exist: use one of the system's server groups")
         if not 3 <= members <= prepared.test.clients:
@@ -46,9 +46,11 @@ class ChurnPlan(PlanKind):
     def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
         groups = deploy(system, test).groups
         if system.fault_model.traced:
-            controller_class, contacts = ChurnController, contacts_of(test, system)
+            controller_class = ChurnController
+            contacts = contacts_of(test, system)
         else:  # Any server may respond, even if there are more servers than clients.
-            controller_class, contacts = NodeWalkCourse, list(islice(cycle(groups), max(test.clients, len(groups))))
+            controller_class = NodeWalkCourse
+            contacts = list(islice(cycle(groups), max(test.clients, len(groups))))
         pending_reads = PendingReads(reads_of(workload, calls), contacts)
         requests = ChurnRequests(calls.faults, pending_reads, plain_writes(calls), calls.reconfigure)
         model = system.fault_model.among(groups)

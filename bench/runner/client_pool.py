@@ -96,7 +96,8 @@ class ClientPool:
     def invoke(self, request: Request, phase: Phase, now: int) -> None:
         """Invoke a request on the thread that it names, or else on the first free thread."""
         try:
-            key, argument = to_key(request.key), to_value(request.input)
+            key = to_key(request.key)
+            argument = to_value(request.input)
         except HistoryError as problem:
             raise ContractError(f"workload {self._workload_name} asked for {request.f}: {problem}") from None
         thread = self.free_threads[0] if request.thread is None else request.thread
@@ -146,9 +147,10 @@ class ClientPool:
         for operation, pending in list(self.open.items()):
             if self._deadline(pending) > now:
                 continue
-            if not self._timeout_limits and (
-                extended := self._extended_timeouts.deadline(pending.thread, pending.op, now)
-            ):
+            extended = None
+            if not self._timeout_limits:
+                extended = self._extended_timeouts.deadline(pending.thread, pending.op, now)
+            if extended:
                 self.open[operation] = replace(pending, deadline=extended)
                 self._find_next_deadline()
             else:

@@ -39,4 +39,4 @@ class CrashPointPlan(PlanKind):
 
     def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
         assert plan.aim is not None
-        return plan.aim.most / max(1, sum(each.place is not None for each in effects))
+        return plan.aim.most / max(1, sum(effect.place is not None for effect in effects))

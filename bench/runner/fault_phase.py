@@ -4,6 +4,7 @@ import heapq
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import cycle, islice
+from typing import NamedTuple
 
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, planned_sites
@@ -41,7 +42,8 @@ def fault_phase(
     if test.schedule and not test.rules.triggers_select_roles:
         plan = with_former_triggers(plan)
     outline = plan.outline
-    pace, real_time = int(workload.pace(test) * outline.stretch), not kind_of(system, test).repeatable
+    pace = int(workload.pace(test) * outline.stretch)
+    real_time = not kind_of(system, test).repeatable
     outages = Outages(test, plan.faults, outline, real_time=real_time)
     suspender = _staller(test, system, plan)
     kind = plan_kind(plan)
@@ -49,38 +51,50 @@ def fault_phase(
     if guard is not None and not is_users(test.workload):
         calls = replace(calls, faults=FreeKeys(guard, calls.faults))
     steering = kind.steering(test, system, workload, calls, plan)
-    observers: list[Action] = (
-        [Follow(steering.aimer if steering else None, suspender)] if system.fault_model.traced else []
-    )
+    observers: list[Action] = []
+    if system.fault_model.traced:
+        observers.append(Follow(steering.aimer if steering else None, suspender))
+
+    # Case 1: a search strategy chooses the faults and the requests during the run.
     if steering is not None:
         if steering.packets is not None:
             observers.append(Listen(steering.packets))
         phase = FaultPhase(plan, steering.course, PlanClock(outages, None), observers, guard)
         return phase, steering.course if guard is None else GuardReads(guard, steering.course)
-    if outline.scenarios:  # No timed faults have to wait, so the schedule clock never pauses.
+
+    # Case 2: scenarios. No timed faults have to wait, so the schedule clock never pauses.
+    if outline.scenarios:
         controller = _scenario_course(test, system, workload, calls, plan)
         return FaultPhase(plan, controller, PlanClock(outages, None)), Limit(test.operations, controller)
+
+    # Case 3: the faults follow the schedule, and the clients follow the workload.
     requests = calls.faults
-    if (last := outline.writes_until) and (reads := reads_of(workload, calls)):
-        requests = OnlyReads(requests, reads, lambda: outages.finished >= last)
-    if test.requests:
-        requests = Timetable(request for request in test.requests if request.at is not None)
-    else:
-        is_suite = workload.measure_suite is not None and not calls.warms_up and test.rules.runs_as_docker
-        random = stream(test.seed, "workload", "pace")
-        requests = Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
+    last_outage_with_writes = outline.writes_until
+    if last_outage_with_writes and (reads := reads_of(workload, calls)):
+        requests = OnlyReads(requests, reads, lambda: outages.finished >= last_outage_with_writes)
+    requests = _paced(requests, test, workload, calls, pace)
     if guard is not None:
         requests = Limit(test.operations, GuardReads(guard, requests))
     if suspender is not None and not plan.faults:
         requests = WhileStalling(suspender, requests)
     if outline.backs_off:
         requests = Backoff(requests)
-    paced = real_time and not test.schedule and not system.fault_model.interval
-    pacer = FaultPacer(int(workload.lasts(test) * outline.stretch), pace) if paced else None
+
+    needs_pacer = real_time and not test.schedule and not system.fault_model.interval
+    pacer = FaultPacer(int(workload.lasts(test) * outline.stretch), pace) if needs_pacer else None
     phase = FaultPhase(plan, outages, PlanClock(outages, pacer), observers, guard)
     if test.is_counted or any(fault.outage for fault in plan.faults):
         return phase, Rationed(outages, requests)
     return phase, TimeLimit(outline.time, requests)
+
+
+def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pace: int) -> Generator:
+    """Limit the number and rate of the requests. If the test has fixed requests, use those instead."""
+    if test.requests:
+        return Timetable(request for request in test.requests if request.at is not None)
+    is_suite = workload.measure_suite is not None and not calls.warms_up and test.rules.runs_as_docker
+    random = stream(test.seed, "workload", "pace")
+    return Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
 
 
 def _staller(test: Test, system: System, plan: Plan) -> ThreadSuspender | None:
@@ -96,7 +110,8 @@ def _key_guard(test: Test, system: System, workload: Workload, calls: Calls) -> 
     is_chosen = test.requests or test.schedule
     if is_chosen or not (test.rules.guards_keys and system.database and system.fault_model.traced):
         return None
-    reads, contacts = reads_of(workload, calls), contacts_of(test, system)
+    reads = reads_of(workload, calls)
+    contacts = contacts_of(test, system)
     return KeyGuard(PendingReads(reads, contacts)) if len(reads) > 1 and len({*contacts}) > 1 else None
 
 
@@ -108,7 +123,8 @@ def contacts_of(test: Test, system: System) -> list[str]:
 
 
 def _scenario_course(test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> ScenarioController:
-    pace, scale = workload.pace(test), plan.outline.scale
+    pace = workload.pace(test)
+    scale = plan.outline.scale
     rounds = Rounds(
         Backoff(Stagger(pace, stream(test.seed, "workload", "pace"), calls.faults)),
         reads_of(workload, calls),
@@ -117,15 +133,26 @@ def _scenario_course(test: Test, system: System, workload: Workload, calls: Call
         slowest=scale // 6,
         random=stream(test.seed, "workload", "rounds"),
     )
-    patience = system.fault_model.liveness or MARGIN * scale
+    max_wait = system.fault_model.liveness or MARGIN * scale
     writers = 1 if system.fault_model.failover else test.servers  # Without a leader, each server takes writes.
-    return ScenarioController(plan, rounds, patience=patience, writers=writers, seed=test.seed)
+    return ScenarioController(plan, rounds, patience=max_wait, writers=writers, seed=test.seed)
+
+
+class _Start(NamedTuple):
+    time: int
+    unit: int
+    fault: Fault
+
+
+class _Stop(NamedTuple):
+    time: int
+    unit: int
 
 
 class FaultPhase:
     """Decides when to start and end the faults of a plan. Times are nanoseconds on the runtime's clock.
 
-    The phase begins with the actions in `first`.
+    The phase begins with `initial_actions`.
 
     Attributes:
         units: The faults that have started, by id.
@@ -134,37 +161,53 @@ class FaultPhase:
     """
 
     __slots__ = (
-        "_added", "_added_units", "_armed", "_due", "_first", "_guard", "_left", "_over", "_undo",
-        "clock", "course", "due_at", "timeouts", "units",
+        "_added",
+        "_added_units",
+        "_armed",
+        "_due",
+        "_guard",
+        "_initial_actions",
+        "_is_healed",
+        "_stops",
+        "_unreached",
+        "clock",
+        "course",
+        "due_at",
+        "timeouts",
+        "units",
     )  # fmt: skip
 
     def __init__(
         self,
         plan: Plan,
-        course: FaultController,
+        controller: FaultController,
         clock: PlanClock,
-        first: Sequence[Action] = (),
+        initial_actions: Sequence[Action] = (),
         guard: KeyGuard | None = None,
     ) -> None:
         self._guard = guard
-        self._first = list(first)
-        self.course = course
+        self._initial_actions = list(initial_actions)
+        self.course = controller
         self.clock = clock
         self.due_at: dict[int, int] = {}
         self.timeouts: dict[int, int] = {}
         self.units: dict[int, Unit] = {}
-        self._left = {fault.unit for fault in plan.faults if fault.after_heal or fault.in_outage or fault.outage}
+        self._unreached = {fault.unit for fault in plan.faults if fault.after_heal or fault.in_outage or fault.outage}
         self._added_units = plan.added
         timed = sorted(
-            (each.begins, each.unit, each) for each in plan.faults if not (each.after_heal or each.in_outage)
+            _Start(fault.begins, fault.unit, fault)
+            for fault in plan.faults
+            if not (fault.after_heal or fault.in_outage)
         )
-        self._due = [each for each in timed if each[1] not in plan.added]
+        self._due = [start for start in timed if start.unit not in plan.added]
         """A heap of the upcoming faults, by schedule time."""
-        self._added = [each for each in timed if each[1] in plan.added]
+        self._added = [start for start in timed if start.unit in plan.added]
         """A heap of the faults in `plan.added`, whose times are on the runtime's clock."""
         self._armed: dict[int, Fault] = {}
-        self._undo: list[tuple[int, int]] = []
-        self._over = False
+        """The faults that wait for their trigger, by id."""
+        self._stops: list[_Stop] = []
+        """A heap of the times at which active faults end, and armed ones expire."""
+        self._is_healed = False
 
     def begin(self, now: int) -> None:
         """Make `now` time 0 of the schedule."""
@@ -173,37 +216,38 @@ class FaultPhase:
 
     def wake(self, now: int) -> int:
         """When to call `next` again at the latest, or NEVER."""
-        wake = self._undo[0][0] if self._undo else NEVER
+        wake = self._stops[0].time if self._stops else NEVER
         if self._due and not self.clock.stands:
-            wake = min(wake, self.clock.when(self._due[0][0]))
+            wake = min(wake, self.clock.when(self._due[0].time))
         if self._added:
-            wake = min(wake, self._added[0][0])
-        if self._undo or self._armed:
+            wake = min(wake, self._added[0].time)
+        if self._stops or self._armed:
             wake = min(wake, self.clock.limit)
         return self.course.wake(now, wake)
 
     @property
     def left(self) -> frozenset[int]:
         """The ids of the faults that the run did not reach, or whose trigger never fired."""
-        return frozenset({*self._left, *self._not_due_yet()} - self.units.keys())
+        return frozenset({*self._unreached, *self._not_due_yet()} - self.units.keys())
 
     def next(self, now: int) -> list[Action]:
         """The actions that are due."""
-        clock, actions = self.clock, self.course.actions(now)
-        if self._first:
-            actions, self._first = self._first + actions, []
-        if (self._undo or self._armed) and now >= clock.limit:
+        clock = self.clock
+        actions = self.course.actions(now)
+        if self._initial_actions:
+            actions, self._initial_actions = self._initial_actions + actions, []
+        if (self._stops or self._armed) and now >= clock.limit:
             clock.wait_for_service()
             actions += self._interrupt()
-        while self._undo and self._undo[0][0] <= now:
-            unit = heapq.heappop(self._undo)[1]
+        while self._stops and self._stops[0].time <= now:
+            unit = heapq.heappop(self._stops).unit
             if self._armed.pop(unit, None):
-                self._left.add(unit)
+                self._unreached.add(unit)
             actions.append(Undo(unit))
-        while self._due and self._due[0][0] <= clock.time and not clock.stands:
-            actions += self._start(heapq.heappop(self._due)[2], now)
-        while self._added and self._added[0][0] <= now:
-            actions += self._start(heapq.heappop(self._added)[2], now)
+        while self._due and self._due[0].time <= clock.time and not clock.stands:
+            actions += self._start(heapq.heappop(self._due).fault, now)
+        while self._added and self._added[0].time <= now:
+            actions += self._start(heapq.heappop(self._added).fault, now)
         return actions
 
     def began(self, unit: Unit, now: int) -> list[Action]:
@@ -220,9 +264,9 @@ class FaultPhase:
             self.timeouts[fault.unit] = fault.timeout
         if self.course.began(unit, now):
             return []
-        if self._over or self.clock.waits_for_service:
+        if self._is_healed or self.clock.waits_for_service:
             return [Undo(fault.unit)]
-        heapq.heappush(self._undo, (now + fault.lasts, fault.unit))
+        heapq.heappush(self._stops, _Stop(now + fault.lasts, fault.unit))
         return []
 
     def ended(self, unit: int, now: int) -> None:
@@ -233,22 +277,22 @@ class FaultPhase:
 
     def succeeded(self) -> None:
         """An operation has succeeded."""
-        self.clock.succeeded(self._due[0][0] if self._due else None)
+        self.clock.succeeded(self._due[0].time if self._due else None)
 
     def end(self) -> None:
         """Cancel all pending faults, because recovery begins."""
-        self._left.update(self._armed, self._not_due_yet())
+        self._unreached.update(self._armed, self._not_due_yet())
         self.course.end()
         self._armed.clear()
         self._due.clear()
         self._added.clear()
-        self._undo.clear()
+        self._stops.clear()
 
     def healed(self) -> None:
         """All faults are over."""
-        self._over = True
+        self._is_healed = True
         self.clock.stop_waiting()
-        self._undo.clear()
+        self._stops.clear()
 
     def _not_due_yet(self) -> list[int]:
         return [unit for _, unit, _ in (*self._due, *self._added)]
@@ -266,14 +310,14 @@ class FaultPhase:
         self._armed[fault.unit] = fault
         if fault.by:
             by = fault.by if fault.unit in self._added_units else self.clock.when(fault.by)
-            heapq.heappush(self._undo, (by, fault.unit))
+            heapq.heappush(self._stops, _Stop(by, fault.unit))
         return [Arm(fault)]
 
     def _interrupt(self) -> list[Action]:
         """End the active faults. Armed faults are disarmed, and armed again when the schedule resumes."""
-        actions: list[Action] = [*map(Undo, dict.fromkeys((*(unit for _, unit in self._undo), *self._armed)))]
-        self._undo.clear()
+        actions: list[Action] = [*map(Undo, dict.fromkeys((*(unit for _, unit in self._stops), *self._armed)))]
+        self._stops.clear()
         for fault in self._armed.values():
-            heapq.heappush(self._due, (self.clock.time, fault.unit, fault))
+            heapq.heappush(self._due, _Start(self.clock.time, fault.unit, fault))
         self._armed.clear()
         return actions

@@ -43,7 +43,8 @@ class Absence:
 
     def sentence(self, away: Sequence[str]) -> str:
         """Describe the first missed probe. `away` lists the servers that the fault hit."""
-        missed, names = self.probes.missed[0], " and ".join(away)
+        missed = self.probes.missed[0]
+        names = " and ".join(away)
         if not away:
             return missed
         if not self.fault.until_served:
@@ -56,7 +57,7 @@ def after_heal(
     calls: Calls,
     plan: Sequence[Fault],
     bound: int,
-    by_each: Callable[[Asked], Probes],
+    for_each_client: Callable[[Asked], Probes],
     reads: Sequence[Request] = (),
     *,
     backs_off: bool = False,
@@ -64,21 +65,24 @@ def after_heal(
 ) -> tuple[Asked, list[Absence]]:
     """Return the probes to run as soon as the faults end, and the absences that follow them.
 
-    The workload's probes must succeed for every client (`by_each`), but for only one while servers are unavailable. A
+    The workload's probes must succeed for every client, but for only one while servers are unavailable. A
     test's explicit untimed requests are each used once: every absence takes one of the last, and at least one comes
     before the first absence. If there are `reads`, they replace the workload's probes.
     """
     faults = [fault for fault in plan if fault.after_heal]
     threads = range(test.clients)
     if test.requests:
-        chosen = [request for request in test.requests if request.at is None]
-        first = max(1, len(chosen) - len(faults))
-        probes = _dealt(chosen[:first], threads)
-        later = [_dealt([request], threads) for request in chosen[first:]]
+        untimed = [request for request in test.requests if request.at is None]
+        initial_count = max(1, len(untimed) - len(faults))
+        probes = _dealt(untimed[:initial_count], threads)
+        probes_per_absence = [_dealt([request], threads) for request in untimed[initial_count:]]
     else:
         probes = _dealt(reads, threads) if reads else dict.fromkeys(threads, calls.probes)
-        of_one = [partial(replace, read) for read in reads] or calls.probes
-        later = [{turn % test.clients: of_one} if fault.until_served else probes for turn, fault in enumerate(faults)]
+        single_client_probes = [partial(replace, read) for read in reads] or calls.probes
+        probes_per_absence = [
+            {turn % test.clients: single_client_probes} if fault.until_served else probes
+            for turn, fault in enumerate(faults)
+        ]
 
     def while_away(by_thread: Asked) -> AnyClientProbes:
         thread = max(by_thread, key=lambda thread: len(by_thread[thread]))
@@ -87,8 +91,8 @@ def after_heal(
         )
 
     return probes, [
-        Absence(fault, fault.at, while_away(by_thread) if fault.until_served else by_each(by_thread))
-        for fault, by_thread in zip(faults, later, strict=False)
+        Absence(fault, fault.at, while_away(by_thread) if fault.until_served else for_each_client(by_thread))
+        for fault, by_thread in zip(faults, probes_per_absence, strict=False)
         if isinstance(fault.at, Trigger)
     ]
 
@@ -107,8 +111,8 @@ def is_stranded(test: Test, system: System, thread: int, gone: Collection[str]) 
 
 def _dealt(requests: Sequence[Request], threads: range) -> Asked:
     """Group requests by thread, assigning them round-robin if they name none."""
-    dealt: dict[int, list[Callable[[], Request]]] = {thread: [] for thread in threads}
+    by_thread: dict[int, list[Callable[[], Request]]] = {thread: [] for thread in threads}
     for number, request in enumerate(requests):
         thread = number % len(threads) if request.thread is None else request.thread
-        dealt[thread].append(partial(replace, request, thread=thread))
-    return dealt
+        by_thread[thread].append(partial(replace, request, thread=thread))
+    return by_thread

@@ -43,8 +43,9 @@ class Probes:
         self._is_stranded = is_stranded
         self.stranded: set[int] = set()
         self._missed: dict[tuple[str, str], list[int]] = {}
+        """The threads that missed the bound, by operation type and last rejection."""
         self._bound = bound
-        self._left = {thread: list(its) for thread, its in probes.items()}
+        self._left = {thread: list(factories) for thread, factories in probes.items()}
         """The probes that each thread has yet to pass; the first is the current one."""
         self._f: dict[int, str] = {}
         self._refused: dict[int, str] = {}
@@ -60,12 +61,13 @@ class Probes:
 
     def allow(self, bound: int, timeout: int) -> None:
         """Change both times, before the first probe."""
-        self._bound, self._timeout = bound, timeout
+        self._bound = bound
+        self._timeout = timeout
 
     @property
     def missed(self) -> tuple[str, ...]:
         """One message per operation type and last rejection, listing the clients that missed the bound."""
-        return tuple(self._sentence(f, why, sorted(threads)) for (f, why), threads in self._missed.items())
+        return tuple(self._sentence(f, rejection, sorted(threads)) for (f, rejection), threads in self._missed.items())
 
     @property
     def reason(self) -> str:
@@ -120,9 +122,10 @@ class Probes:
             self._refused[thread] = f": {refused}" if refused else ""
             if update.completion.error:
                 self._errors[thread][update.completion.error] += 1
-            now, end = update.completion.time, self._end(thread, 0)
-            so_far = now - self._tried[thread] if self._backs_off else 0
-            self._again[thread] = min(now + retry_pause(so_far, end - now), end)
+            now = update.completion.time
+            end = self._end(thread, 0)
+            elapsed = now - self._tried[thread] if self._backs_off else 0
+            self._again[thread] = min(now + retry_pause(elapsed, end - now), end)
 
     def deadline(self, thread: int, now: int) -> int:
         """Return the deadline of an attempt that the thread starts now."""
@@ -134,10 +137,10 @@ class Probes:
         """Return the deadline of the thread's current probe. A probe that starts now has the whole bound."""
         return self._tried.get(thread, now) + self._bound
 
-    def _sentence(self, f: str, why: str, threads: Sequence[int]) -> str:
+    def _sentence(self, f: str, rejection: str, threads: Sequence[int]) -> str:
         first, *others = (f"c{thread}" for thread in threads)
         also = f" (same for {', '.join(others)})" if others else ""
-        return f"client {first}: no {f} succeeded within {self._bound / SECOND:g} s{why}{also}"
+        return f"client {first}: no {f} succeeded within {self._bound / SECOND:g} s{rejection}{also}"
 
     def _give_up(self, thread: int) -> None:
         self._guard.disable()  # The remaining probes show whether writes are served although reads are not.
@@ -146,8 +149,8 @@ class Probes:
         del self._errors[thread][quoted]
         self._missed_errors += self._errors[thread]
         self._errors[thread].clear()
-        tried = self._tried.pop(thread)
-        self.since = tried if self.since is None else self.since
+        first_tried_at = self._tried.pop(thread)
+        self.since = first_tried_at if self.since is None else self.since
         self._missed.setdefault((self._f[thread], self._refused.get(thread, "")), []).append(thread)
 
 
@@ -195,10 +198,11 @@ class AnyClientProbes:
         if self.missed or self._passed == len(self._probes):
             return DONE
         now = context.now
-        tried = self._tried = now if self._tried is None else self._tried
-        half, end = tried + self._bound // 2, tried + self._bound
+        first_tried_at = self._tried = now if self._tried is None else self._tried
+        half = first_tried_at + self._bound // 2
+        end = first_tried_at + self._bound
         if now >= end:
-            self.since = tried
+            self.since = first_tried_at
             self.missed = (f"no {self._f} from any client succeeded within {self._bound / SECOND:g} s{self._refused}",)
             return DONE
         self.all_ask = self.all_ask or now >= half
@@ -206,7 +210,8 @@ class AnyClientProbes:
         for thread in free:
             if now >= self._again.get(thread, 0):
                 request = self._guard.request(thread, self._probes[self._passed])
-                self._asking[thread], self._f = self._passed, request.f
+                self._asking[thread] = self._passed
+                self._f = request.f
                 return replace(request, thread=thread)
         return Wait(min([end if self.all_ask else half, *(self._again[thread] for thread in free)]))
 
@@ -220,31 +225,33 @@ class AnyClientProbes:
             return
         if completion.outcome == "ok":
             self._guard.drop_postponed()
-            self._passed, self._tried, self._refused = self._passed + 1, None, ""
+            self._passed = self._passed + 1
+            self._tried = None
+            self._refused = ""
             return
-        so_far = 0 if self._tried is None or not self._backs_off else completion.time - self._tried
-        left = (self._bound if self.all_ask else self._bound // 2) - so_far
-        self._again[update.thread] = completion.time + retry_pause(so_far, left)
+        elapsed = 0 if self._tried is None or not self._backs_off else completion.time - self._tried
+        left = (self._bound if self.all_ask else self._bound // 2) - elapsed
+        self._again[update.thread] = completion.time + retry_pause(elapsed, left)
         if completion.outcome == "fail" and completion.error:
             self._refused = f": {completion.error}"
 
     def deadline(self, thread: int, now: int) -> int:
         """Return the deadline of an attempt that the thread starts now."""
-        tried = now if self._tried is None else self._tried
+        first_tried_at = now if self._tried is None else self._tried
         if self.all_ask and thread != self._first:
-            return min(now + self._timeout, tried + self._bound)
-        return _deadline(tried, now, self._bound, self._timeout)
+            return min(now + self._timeout, first_tried_at + self._bound)
+        return _deadline(first_tried_at, now, self._bound, self._timeout)
 
 
-def retry_pause(so_far: int, left: int) -> int:
-    """Return the pause before a retry, given the time spent `so_far` and the time `left`.
+def retry_pause(elapsed: int, left: int) -> int:
+    """Return the pause before a retry, given the `elapsed` time and the time `left`.
 
     A rejection is quick but costs CPU time, so pauses grow. They shrink again near the end, because a system that
     recovers just in time has met its guarantee.
     """
-    return max(Probes.PAUSE, min(so_far // 4, left // 2))
+    return max(Probes.PAUSE, min(elapsed // 4, left // 2))
 
 
-def _deadline(tried: int, now: int, bound: int, timeout: int) -> int:
-    """Return the deadline of an attempt that starts now, for a probe first sent at `tried`."""
-    return min(max(tried + bound // 2, now + timeout), tried + bound)
+def _deadline(first_tried_at: int, now: int, bound: int, timeout: int) -> int:
+    """Return the deadline of an attempt that starts now, for a probe first sent at `first_tried_at`."""
+    return min(max(first_tried_at + bound // 2, now + timeout), first_tried_at + bound)

@@ -48,9 +48,9 @@ class Ending(Struct, frozen=True):
 class EventRecorder:
     """Keeps a run's events in memory, and forwards them to an optional journal and an optional live checker."""
 
-    def __init__(self, journal: Journal | None, watch: LiveChecker | None) -> None:
+    def __init__(self, journal: Journal | None, live_checker: LiveChecker | None) -> None:
         self._journal = journal
-        self._watch = watch
+        self._watch = live_checker
         self._memory = MemoryJournal()
 
     @property
@@ -74,14 +74,14 @@ def watch_of(prepared: PreparedRun, *, has_monitors: bool) -> LiveChecker | None
     test = prepared.test
     if not test.stop_on_violation:
         return None
-    is_repeat = bool(test.plan or test.requests)  # A rerun may look for a crash, which needs no streaming checker.
-    return LiveChecker(prepared.workload.checkers, has_monitors or (is_repeat and _stops_at_symptoms(prepared)))
+    is_rerun = bool(test.plan or test.requests)  # A rerun may look for a crash, which needs no streaming checker.
+    return LiveChecker(prepared.workload.checkers, has_monitors or (is_rerun and _stops_at_symptoms(prepared)))
 
 
 def drive(
     runner: Runner,
-    world: Runtime,
-    watch: LiveChecker | None,
+    runtime: Runtime,
+    live_checker: LiveChecker | None,
     progress: Callable[[Progress], None] | None,
     prepared: PreparedRun,
     until: int | None = None,
@@ -93,30 +93,30 @@ def drive(
     seed, so it must not decide between these cases.
     """
     if not runner.has_begun:
-        runner.expect(world.restart)
-        runner.begin(world.now if prepared.kind.repeatable else 0)
+        runner.expect(runtime.restart)
+        runner.begin(runtime.now if prepared.kind.repeatable else 0)
     try:
         if runner.script is not None:
-            runner.script(runner, world, prepared.test)
-        while not runner.done and not (watch and watch.stopped):
-            if until is not None and world.now >= until:
+            runner.script(runner, runtime, prepared.test)
+        while not runner.done and not (live_checker and live_checker.stopped):
+            if until is not None and runtime.now >= until:
                 return Ending(can_go_on=True)
-            for action in runner.next(world.now):
-                world.perform(action)
+            for action in runner.next(runtime.now):
+                runtime.perform(action)
             wake = runner.wake
             if until is not None and (wake is None or until < wake):
                 wake = until
-            for report in world.advance(wake):
-                runner.handle(report, world.now)
-                if watch is not None:
-                    watch.report(report, world.now)
-            if watch is not None and (
-                world.has_broken_assertion or (_stops_at_symptoms(prepared) and runner.has_failed)
+            for event in runtime.advance(wake):
+                runner.handle(event, runtime.now)
+                if live_checker is not None:
+                    live_checker.report(event, runtime.now)
+            if live_checker is not None and (
+                runtime.has_broken_assertion or (_stops_at_symptoms(prepared) and runner.has_failed)
             ):
-                watch.stop(world.now)
+                live_checker.stop(runtime.now)
             if progress is not None:
-                progress(Progress(runner.phase, world.now, runner.operations))
-        return Ending(findings=world.findings() if runner.done else ())
+                progress(Progress(runner.phase, runtime.now, runner.operations))
+        return Ending(findings=runtime.findings() if runner.done else ())
     except KeyboardInterrupt:
         return Ending(BY_USER)
     except OverloadError as error:
@@ -128,12 +128,12 @@ def drive(
             raise
         return Ending(f"the run could not continue: {OUT_OF_FILES}")
     except (ContractError, SystemExit) as error:
-        was_hit = any(each.fault.in_first_start for each in runner.summary.units)
-        if world.now == runner.summary.started_at and not was_hit:
+        was_hit = any(unit.fault.in_first_start for unit in runner.summary.units)
+        if runtime.now == runner.summary.started_at and not was_hit:
             raise
         if runner.phase == "warm-up" and not (runner.summary.crashes or was_hit):
             raise ContractError(f"before any fault, {sentence_of(error)}") from None
-        runner.handle(crash_of(error), world.now)
+        runner.handle(crash_of(error), runtime.now)
     return Ending()
 
 

@@ -19,7 +19,7 @@ class ExtendedTimeouts:
         units: The timeout of each active fault of this type, by id. With 0, clients wait indefinitely.
         overdue: The operations that wait indefinitely, and must complete after the faults end.
         counts: The number of extended operations, by fault id.
-        unanswered: The first overdue operation that never got a response.
+        first_timed_out: The first overdue operation that never got a response.
     """
 
     def __init__(self) -> None:

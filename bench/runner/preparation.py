@@ -15,7 +15,7 @@ from splitbrain.nemesis.planning.planner import draw_plan, plan_with
 from splitbrain.nemesis.schedule_file import is_plan, load_schedule, require_sense
 from splitbrain.nemesis.selection import SIMULATED, SWARM, is_swarm, parse
 from splitbrain.systems.groups import defines, tells_roles
-from splitbrain.systems.system import Deployment, System
+from splitbrain.systems.system import Deployment, FaultModel, System
 
 from ..definition import catalogue
 from ..definition.test import Test
@@ -92,25 +92,17 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     if kind.own_faults is not None:
         return kind.own_faults.families(system, test)
     model = system.fault_model.among(deployment.groups)
-    chosen = {fault.family for fault in test.schedule}
-    names = chosen or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
-    if kind.inspect is None and (simulated := [name for name in SIMULATED if name in names]):
-        named = ", ".join(simulated)
-        if kind.repeatable or kind.can_be_simulated:
-            raise UsageError(f"faults: {named}: applies only to Python nodes, not to external programs: remove it")
-        raise UsageError(f"faults: {named} needs the simulator: use --mode simulated, or remove it")
-    has_everyday_faults = model.application and model.traced and test.rules.runs_as_docker
-    if not has_everyday_faults and (own := [name for name in OF_APPLICATIONS if name in names]):
-        raise UsageError(f"faults: {', '.join(own)}: applies only to applications in simulated mode: remove it")
-    if not model.traced and (traced := [name for name in ("idle", "stall") if name in names]):
-        raise UsageError(f"faults: {traced[0]} applies only to external programs in simulated mode: remove it")
-    if "stall" in chosen:
-        parse("stall", model, beyond_tolerance=test.beyond_tolerance)
-    if chosen or test.faults != SWARM:
-        in_swarm = (
-            () if chosen or not is_swarm(test.faults) else parse(SWARM, model, beyond_tolerance=test.beyond_tolerance)
-        )
-        require_not_lacking(kind.abilities(test), [name for name in names if name not in in_swarm])
+    in_schedule = {fault.family for fault in test.schedule}
+    names = in_schedule or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    _require_applicable(names, test, model, kind)
+    if "stall" in in_schedule:
+        parse("stall", model, beyond_tolerance=test.beyond_tolerance)  # Raises if the fault model excludes it.
+
+    if in_schedule or test.faults != SWARM:
+        implied: Collection[str] = ()
+        if not in_schedule and is_swarm(test.faults):
+            implied = parse(SWARM, model, beyond_tolerance=test.beyond_tolerance)
+        require_not_lacking(kind.abilities(test), [name for name in names if name not in implied])
     return names
 
 
@@ -129,22 +121,38 @@ def provenance_of(test: Test) -> Provenance:
 
 
 def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
-    tested = catalogue.system(test.system, test.world, test.workload, test.options)
-    chosen = catalogue.workload(test.workload, tested)
-    if ":" not in test.workload and test.workload not in catalogue.served(tested):
+    system = catalogue.system(test.system, test.world, test.workload, test.options)
+    workload = catalogue.workload(test.workload, system)
+    if ":" not in test.workload and test.workload not in catalogue.served(system):
         raise UsageError(
-            f"{tested.name} does not support the workload {test.workload}: "
-            f"choose {' or '.join(catalogue.served(tested))}, or pass your own as module:attribute"
+            f"{system.name} does not support the workload {test.workload}: "
+            f"choose {' or '.join(catalogue.served(system))}, or pass your own as module:attribute"
         )
-    has_own_checks = tested.database and any(defines(tested.database, each) for each in ("checks", "differences"))
-    if not chosen.checkers and not has_own_checks:
+    has_own_checks = system.database and any(defines(system.database, method) for method in ("checks", "differences"))
+    if not workload.checkers and not has_own_checks:
         raise UsageError(f"the workload {test.workload} has no checkers: add at least one to `checkers`")
     if test.bug is not None:
-        catalogue.bug(tested, test.bug)
+        catalogue.bug(system, test.bug)
     for name, value in test.options:
-        catalogue.option(tested, test.workload, name, value)
-    kind = kind_of(tested, test)
-    return kind.fit(tested, test), chosen.of(test, tested.level(dict(test.options))), kind
+        catalogue.option(system, test.workload, name, value)
+    kind = kind_of(system, test)
+    return kind.fit(system, test), workload.of(test, system.level(dict(test.options))), kind
+
+
+def _require_applicable(names: Collection[str], test: Test, model: FaultModel, kind: RuntimeKind) -> None:
+    """Raise UsageError for a fault type that applies only to another type of system."""
+    if kind.inspect is None and (simulated := [name for name in SIMULATED if name in names]):
+        named = ", ".join(simulated)
+        if kind.repeatable or kind.can_be_simulated:
+            raise UsageError(f"faults: {named}: applies only to Python nodes, not to external programs: remove it")
+        raise UsageError(f"faults: {named} needs the simulator: use --mode simulated, or remove it")
+
+    is_simulated_application = model.application and model.traced and test.rules.runs_as_docker
+    if not is_simulated_application and (own := [name for name in OF_APPLICATIONS if name in names]):
+        raise UsageError(f"faults: {', '.join(own)}: applies only to applications in simulated mode: remove it")
+
+    if not model.traced and (traced := [name for name in ("idle", "stall") if name in names]):
+        raise UsageError(f"faults: {traced[0]} applies only to external programs in simulated mode: remove it")
 
 
 def _nodes(test: Test, deployment: Deployment) -> list[str]:

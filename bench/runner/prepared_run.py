@@ -33,9 +33,9 @@ def deploy(system: System, test: Test) -> Deployment:
         raise ContractError(f"{test.system}: deploy failed: {type(error).__name__}: {error}") from error
     if not isinstance(deployment, Deployment):
         raise ContractError(f"{test.system}: deploy returned a {type(deployment).__name__}, not a Deployment")
-    alone = next((name for name in deployment.servers if name not in deployment.groups), None)
-    if alone is not None:
-        raise ContractError(f"{test.system}: deploy returned no group for {alone}: add it to `groups`")
+    ungrouped = next((name for name in deployment.servers if name not in deployment.groups), None)
+    if ungrouped is not None:
+        raise ContractError(f"{test.system}: deploy returned no group for {ungrouped}: add it to `groups`")
     if test.task_order not in TASK_ORDERS:
         raise UsageError(f"task_order must be {' or '.join(TASK_ORDERS)}, not {test.task_order!r}")
     if test.task_order == "fixed":
@@ -44,5 +44,5 @@ def deploy(system: System, test: Test) -> Deployment:
         deployment.platform.fix_task_order()
     if deployment.platform is not None and ":" in test.workload:
         deployment.platform.know_reads(catalogue.workload(test.workload).changes_nothing)
-    chosen = {name: value for name, value in test.options if name in deployment.client_options}
-    return replace(deployment, client=partial(deployment.client, **chosen)) if chosen else deployment
+    client_options = {name: value for name, value in test.options if name in deployment.client_options}
+    return replace(deployment, client=partial(deployment.client, **client_options)) if client_options else deployment

@@ -33,7 +33,7 @@ class Recovery:
     Args:
         reads: If there are any, clients send only these until the absences (faults_after_heal.py) are over.
         units: The faults started so far. The runner keeps this up to date.
-        patience: Tracks the operations that were still open at the heal. The runner keeps this up to date too.
+        extended_timeouts: Tracks the operations that were still open at the heal. The runner updates it too.
         key_reads: A read for each key, which must succeed before a probe may overwrite that key.
     """
 
@@ -45,7 +45,7 @@ class Recovery:
         plan: Sequence[Fault],
         reads: Sequence[Request],
         units: Mapping[int, Unit],
-        patience: ExtendedTimeouts,
+        extended_timeouts: ExtendedTimeouts,
         key_reads: Sequence[Request],
     ) -> None:
         self.promised = None if test.beyond_tolerance else system.fault_model.liveness
@@ -59,7 +59,7 @@ class Recovery:
         self._test = test
         self._calls = calls
         self._units = units
-        self._patience = patience
+        self._patience = extended_timeouts
         self._threads = range(test.clients)
         self._is_stranded = partial(is_stranded, test, system)
         has_sessions = system.processes is not None or system.fault_model.foreign
@@ -92,15 +92,15 @@ class Recovery:
         """The probes, the absences, and the workload's final requests."""
         calls = self._calls
         probes, *later = self._probes
-        away = [phase for each in self._absences for phase in each.phases()]
+        absence_phases = [phase for absence in self._absences for phase in absence.phases()]
         if self._test.requests:
-            return [Phase("probes", After(calls.settle, probes), probes.deadline), *away]
+            return [Phase("probes", After(calls.settle, probes), probes.deadline), *absence_phases]
         if later:
-            away.append(Phase("probes", later[0], later[0].deadline))
-        elif calls.final and any(each.fault.until_served for each in self._absences):
+            absence_phases.append(Phase("probes", later[0], later[0].deadline))
+        elif calls.final and any(absence.fault.until_served for absence in self._absences):
             # The final requests have few tries, so each client first finds the servers that have come back.
-            back = self._by_each(dict.fromkeys(self._threads, calls.probes[:1]))
-            away.append(Phase("away", back, back.deadline))
+            reconnects = self._by_each(dict.fromkeys(self._threads, calls.probes[:1]))
+            absence_phases.append(Phase("away", reconnects, reconnects.deadline))
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         timeout = max(self._test.timeout, self.bound)
         if self._test.rules.reads_every_key and self.promised is not None:
@@ -109,7 +109,7 @@ class Recovery:
             final = FinalRequests(final, is_read, timeout)
         return [
             Phase("probes", probes, probes.deadline),
-            *away,
+            *absence_phases,
             Phase("final", After(calls.settle, final), lambda thread, now: now + timeout),
         ]
 
@@ -127,12 +127,14 @@ class Recovery:
             return _not_judged("the workload has no requests that test the recovery")
         if not is_over:
             return _not_judged("the run ended before liveness was checked")
-        if missed := next((each for each in self._absences if each.probes.missed), None):
+        if missed := next((absence for absence in self._absences if absence.probes.missed), None):
             gone = " and ".join(self._units[missed.fault.unit].nodes)
             return _not_judged(f"not checked: all clients depend on {gone}, which was unavailable; use more --clients")
         away = [" ".join(unit.nodes) for unit in self._units.values() if unit.fault.until_served and unit.nodes]
         also = f"; the system also stayed available without {', then without '.join(away)}" if away else ""
-        who = "every client of a remaining server" if any(each.stranded for each in self._probes) else "every client"
+        who = (
+            "every client of a remaining server" if any(probes.stranded for probes in self._probes) else "every client"
+        )
         sentence = f"{who} was served within {self.bound / SECOND:g} s after the faults ended{also}"
         return Liveness(promised=True, met=True, sentence=sentence)
 
@@ -141,14 +143,16 @@ class Recovery:
         since: int | None
         notes: list[str] = []
         if self._patience.unanswered is not None:
-            sentence, since = self._patience.sentence(self.bound), self._patience.unanswered.time
+            sentence = self._patience.sentence(self.bound)
+            since = self._patience.unanswered.time
             reason = f"pending {self._patience.unanswered.f}"
-        elif probes := next((each for each in self._probes if each.missed), None):
+        elif probes := next((candidate for candidate in self._probes if candidate.missed), None):
             sentence, *notes = *probes.missed, *self._hints(probes)
             since = probes.since
             reason = probes.reason
         elif failed := next(filter(self._has_failed, self._absences), None):
-            sentence, since = failed.sentence(self._units[failed.fault.unit].nodes), failed.probes.since
+            sentence = failed.sentence(self._units[failed.fault.unit].nodes)
+            since = failed.probes.since
             reason = f"{failed.probes.reason} after {failed.fault.family}"
         else:
             return None
@@ -201,7 +205,7 @@ class Recovery:
 
 def _only_final(calls: Calls) -> set[str]:
     """Return the operation types that are final requests but not probes. A shrunk test must keep their timeouts."""
-    final = {each.f for each in calls.final} if isinstance(calls.final, tuple) else set()
+    final = {request.f for request in calls.final} if isinstance(calls.final, tuple) else set()
     return final and final - {probe().f for probe in calls.probes}
 
 

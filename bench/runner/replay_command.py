@@ -46,7 +46,9 @@ def command(test: Test) -> str:
     spelled = {name: _importable(name) for name in (test.system, test.workload)}
     folders = os.pathsep.join(dict.fromkeys(folder for _, folder in spelled.values() if folder))
     words = [spelled[word][0] if word in spelled else word for word in (test.system, *_options(test))]
-    line = shell.join(["splitbrain", "run", *words, *(() if test.remote is None else _reached(test.remote)), *isolated])
+    if test.remote is not None:
+        words += _reached(test.remote)
+    line = shell.join(["splitbrain", "run", *words, *isolated])
     return f"PYTHONPATH={shell.quote(folders)} {line}" if folders else line
 
 
@@ -65,7 +67,7 @@ def _importable(name: str) -> tuple[str, str]:
     from ..definition.user_files import is_installed, module_file  # Bundled systems do without it.
 
     file = module_file(name)
-    known = {os.path.realpath(each) for each in (".", *os.environ.get("PYTHONPATH", "").split(os.pathsep))}
+    known = {os.path.realpath(folder) for folder in (".", *os.environ.get("PYTHONPATH", "").split(os.pathsep))}
     if file is None or is_installed(file.path) or os.path.realpath(file.folder) in known:
         return name, ""
     if "/" in file.name:  # a module of a package
@@ -87,9 +89,11 @@ def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:
 
 
 def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
-    words, defaults = [], {} if without else _defaults(test)
+    words = []
+    defaults = {} if without else _defaults(test)
     for name in dict.fromkeys((*FIRST, *OPTIONS)):
-        option, value = OPTIONS[name], getattr(test, name)
+        option = OPTIONS[name]
+        value = getattr(test, name)
         is_chosen = value not in (None, defaults.get(name, option.usual))
         if is_chosen and (option.help or name == "seed") and name not in without:
             words += _written(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
@@ -102,18 +106,23 @@ def _defaults(test: Test) -> dict[str, object]:
     usual = {"world": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
     workload = None if test.workload == usual["workload"] else test.workload
     mode = None if test.world == usual["world"] else test.world
-    chosen = dict(defaults_of(test.system, workload, mode, test.options))
+    defaults = dict(defaults_of(test.system, workload, mode, test.options))
     if test.world == "simulated":
-        chosen["network"] = "loopback"  # what a database's `auto` stands for there
+        defaults["network"] = "loopback"  # what a database's `auto` stands for there
     if test.rules.has_outages and not test.open_ended:
-        del chosen["time"]  # Without --time the run could get longer.
+        del defaults["time"]  # Without --time the run could get longer.
     if test.is_timed:
-        chosen["operations"] = UNCAPPED
+        defaults["operations"] = UNCAPPED
     elif test.pins_operations:
-        del chosen["operations"]
+        del defaults["operations"]
     if test.date != SEEDED:
-        del chosen["date"]  # The default date changes every day.
-    return {**chosen, "faults": SWARM, "world": usual["world"], "workload": None if workload else chosen["workload"]}
+        del defaults["date"]  # The default date changes every day.
+    return {
+        **defaults,
+        "faults": SWARM,
+        "world": usual["world"],
+        "workload": None if workload else defaults["workload"],
+    }
 
 
 def _written(flag: str, value: Any, option: Option) -> list[str]:
@@ -128,12 +137,16 @@ def _written(flag: str, value: Any, option: Option) -> list[str]:
 
 
 def _reached(remote: Remote) -> list[str]:
-    """The options that say which hosts there are, and how they are reached."""
     words = [word for host in remote.hosts for word in ("--host", host)]
-    for option, value in (("--known-hosts", remote.known_hosts), ("--identity", remote.identity)):
-        words += [option, value] if value is not None else []
-    words += [] if remote.check else ["--no-host-key-check"]
-    return words + (["--remote-python", remote.python] if remote.python != PYTHON else [])
+    if remote.known_hosts is not None:
+        words += ["--known-hosts", remote.known_hosts]
+    if remote.identity is not None:
+        words += ["--identity", remote.identity]
+    if not remote.check:
+        words.append("--no-host-key-check")
+    if remote.python != PYTHON:
+        words += ["--remote-python", remote.python]
+    return words
 
 
 def replay_guarantee(test: Test, trace: RuntimeLog = NO_TRACE, equal: bool | None = None) -> str:
@@ -160,46 +173,68 @@ def replay_guarantee(test: Test, trace: RuntimeLog = NO_TRACE, equal: bool | Non
 def facts(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
     """Return the test's parameters as (label, value) pairs, in display order."""
     name = declared_name(test.system)
-    bug = () if test.bug is None else (("bug", test.bug),)
-    load = pluralize(sum(each.at is not None for each in test.requests) if test.trace else test.operations, "operation")
-    if test.rate is not None and test.operations > test.rate * test.time / SECOND and not test.is_counted:
-        load = f"{pluralize(test.rate, 'operation')} per second" + ("" if test.probe else f" for {duration(test.time)}")
-    elif test.operations == UNCAPPED:
-        load = f"operations for {duration(test.time)}"
-    network = (
-        ""
-        if test.network == "loopback"
-        else f" with {test.network}"
-        if test.remote is not None
-        else f" in {test.network}"
-    )
-    network += "" if test.remote is None else f", {pluralize(len(test.remote.hosts), 'host')}"
-    chosen = test.schedule and not is_plan(test.faults)
-    faults = pluralize(len(test.schedule), "scheduled fault") if chosen else test.faults
-    requested = f"{test.workload}, {pluralize(test.clients, 'client')}, {load} on {pluralize(test.keys, 'key')}"
-    if test.plan is not None and test.plan.chooses_faults:
-        requested = f"{test.workload}, {pluralize(test.clients, 'client')} on {pluralize(test.keys, 'key')}"
-    if test.plan is not None:
-        faults = plan_kind(test.plan).describe(test.plan, faults)
-    if test.trace:
-        faults = f"from a trace of {pluralize(len(test.trace), 'step')}"
-    demands: tuple[tuple[str, str], ...] = ()
+    rows = {"system": test.system if name == test.system else f"{name} ({test.system})"}
+    if test.bug is not None:
+        rows["bug"] = test.bug
+
     if ":" in test.workload and (case := workload(test.workload)).script:
-        demands = (("demands", case.summary),) if case.summary else ()
-        requested = f"the case {test.workload.rpartition(':')[2]}, {pluralize(test.clients, 'client')}"
+        rows["workload"] = f"the case {test.workload.rpartition(':')[2]}, {pluralize(test.clients, 'client')}"
+        if case.summary:
+            rows["demands"] = case.summary
         faults = "defined by the case"
-    beyond = ", beyond the fault model" if test.beyond_tolerance and test.faults != NONE else ""
-    return (
-        ("system", test.system if name == test.system else f"{name} ({test.system})"),
-        *bug,
-        ("workload", requested),
-        *demands,
-        ("command", shell.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
-        ("world", f"{test.world}{network}, {pluralize(servers, 'server')}"),
-        *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),
-        *((("upgrade", test.upgrade),) if test.upgrade else ()),
-        ("seed", str(test.seed)),
-    )
+    else:
+        rows["workload"] = _describe_workload(test)
+        faults = _describe_faults(test)
+
+    if test.probe:
+        rows["command"] = shell.join(test.probe.command)
+    elif test.beyond_tolerance and test.faults != NONE:
+        rows["faults"] = f"{faults}, beyond the fault model"
+    else:
+        rows["faults"] = faults
+
+    rows["world"] = f"{_describe_mode(test)}, {pluralize(servers, 'server')}"
+    if test.options:
+        rows["options"] = ", ".join(f"{name}={value}" for name, value in test.options)
+    if test.upgrade:
+        rows["upgrade"] = test.upgrade
+    rows["seed"] = str(test.seed)
+    return tuple(rows.items())
+
+
+def _describe_workload(test: Test) -> str:
+    clients = pluralize(test.clients, "client")
+    keys = pluralize(test.keys, "key")
+    if test.plan is not None and test.plan.chooses_faults:
+        return f"{test.workload}, {clients} on {keys}"
+    return f"{test.workload}, {clients}, {_describe_load(test)} on {keys}"
+
+
+def _describe_load(test: Test) -> str:
+    if test.rate is not None and test.operations > test.rate * test.time / SECOND and not test.is_counted:
+        rate = f"{pluralize(test.rate, 'operation')} per second"
+        return rate if test.probe else f"{rate} for {duration(test.time)}"
+    if test.operations == UNCAPPED:
+        return f"operations for {duration(test.time)}"
+    count = sum(request.at is not None for request in test.requests) if test.trace else test.operations
+    return pluralize(count, "operation")
+
+
+def _describe_faults(test: Test) -> str:
+    if test.trace:
+        return f"from a trace of {pluralize(len(test.trace), 'step')}"
+    has_inline_schedule = test.schedule and not is_plan(test.faults)
+    faults = pluralize(len(test.schedule), "scheduled fault") if has_inline_schedule else test.faults
+    return faults if test.plan is None else plan_kind(test.plan).describe(test.plan, faults)
+
+
+def _describe_mode(test: Test) -> str:
+    text: str = test.world
+    if test.network != "loopback":
+        text += f" in {test.network}" if test.remote is None else f" with {test.network}"
+    if test.remote is not None:
+        text += f", {pluralize(len(test.remote.hosts), 'host')}"
+    return text
 
 
 def duration(nanoseconds: int) -> str:

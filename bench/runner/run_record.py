@@ -36,48 +36,47 @@ SHOWN_READS = 4
 
 
 def record_of(
-    measured: RunMetrics,
-    judged: Verdicts,
+    metrics: RunMetrics,
+    checked: Verdicts,
     interrupted: str,
     warnings: Sequence[str],
-    watch: LiveChecker | None,
+    live_checker: LiveChecker | None,
     servers: int,
 ) -> RunRecord:
     """Build the record of a checked run. `interrupted` is the reason why the run or its check ended early, or ""."""
-    test, run = measured.test, measured.played
-    summary, effects = run.summary, run.effects
-    inconclusive = objection_to(measured)
-    objection = inconclusive.graded if inconclusive else None
-    of_runtime = run.world.objection
-    findings = _counted_findings(measured, judged)
-    ignored = tuple(_ignored_failures(measured, judged))
-    warnings = (*ignored, *warnings)
+    test, run = metrics.test, metrics.played
+    summary = run.summary
+
+    # The verdict
+    inconclusive = objection_to(metrics)
+    inconclusive_reason = inconclusive.graded if inconclusive else None
+    runtime_reason = run.world.objection
+    findings = _counted_findings(metrics, checked)
     observed = RuntimeFindings(
-        findings, summary.liveness, summary.crashes, objection, of_runtime, interrupted, run.is_overloaded
+        findings, summary.liveness, summary.crashes, inconclusive_reason, runtime_reason, interrupted, run.is_overloaded
     )
-    grade, sentence = graded = grade_of(run.history, judged.verdicts, observed)
-    reason_code = "" if graded == of_runtime else _reason_code(graded, inconclusive, run)
-    if grade in ("invalid", "crashed"):  # "Nothing to check" would seem to contradict the verdict.
-        superseded = set(nothing_acknowledged(run.history.outline))
-        warnings = [warning for warning in warnings if warning not in superseded]
-    is_stopped_by_failure = grade in ("invalid", "crashed") and (test.heal_on_violation or test.stop_on_violation)
-    if not is_stopped_by_failure:
-        warnings = (*warnings, *(each.text for each in missed_faults(measured)))
-    outage = unserved_majority(measured)
+    grade, reason = grade_of(run.history, checked.verdicts, observed)
+    has_failed = grade in ("invalid", "crashed")
+    is_decided_by_runtime = (grade, reason) == runtime_reason
+    reason_code = "" if is_decided_by_runtime else _reason_code((grade, reason), inconclusive, run)
+
+    # The warnings
+    ignored = tuple(_ignored_failures(metrics, checked))
+    warnings = _relevant_warnings((*ignored, *warnings), metrics, has_failed=has_failed)
+    outage = unserved_majority(metrics)
     if outage is not None and reason_code != "majority-unavailable":
         warnings = (*warnings, outage.sentence)
-    if of_runtime is not None and graded != of_runtime:
-        warnings = (of_runtime[1], *warnings)
-    if graded != of_runtime and grade != "interrupted":
-        sentence += f"; {watch.stopped}" if watch and watch.stopped else ""
-        if grade == "valid" and summary.healed_at is not None:
-            sentence = _passed(sentence, measured)
-        if grade not in ("invalid", "crashed") and ERRORS not in sentence:
-            sentence += commonest_errors(measured.operations)
-    caveats = caveats_of(measured) if grade == "valid" else ()
-    if grade not in ("invalid", "crashed", "interrupted"):
+    if runtime_reason is not None and not is_decided_by_runtime:
+        _, runtime_message = runtime_reason
+        warnings = (runtime_message, *warnings)
+
+    # The message
+    sentence = reason if is_decided_by_runtime else _with_details(reason, grade, metrics, live_checker)
+    caveats = caveats_of(metrics) if grade == "valid" else ()
+    if not has_failed and grade != "interrupted":
         limits = (caveat.text for caveat in caveats or run.world.caveats)
         sentence = "; ".join(filter(None, (sentence, *limits, run.world.remark)))
+
     names = client_names(run.history.operations) if grade != "valid" else {}
     record = RunRecord(
         grade=grade,
@@ -87,63 +86,66 @@ def record_of(
         again=NO_PROMISE if run.interrupted else replay_guarantee(test, run.world.trace),
         healed_at=summary.healed_at,
         ended_at=summary.ended_at,
-        effects=effects,
+        effects=run.effects,
         findings=findings,
         liveness=summary.liveness,
         event_log=run.world.trace.hash,
         clients=test.clients,
-        warnings=(*warnings, *_unconfirmed_reads(run.world.servers, judged)),
-        beyond=tuple(renamed(line, names) for line in beyond(judged.graded)),
+        warnings=(*warnings, *_unconfirmed_reads(run.world.servers, checked)),
+        beyond=tuple(renamed(line, names) for line in beyond(checked.graded)),
         crashes=summary.crashes,
         waited=summary.waited,
         started_at=summary.started_at,
-        tested=measured.tested,
-        objection=of_runtime or objection,
+        tested=metrics.tested,
+        objection=runtime_reason or inconclusive_reason,
         assertions=run.world.assertions,
-        place=place_of_walk(summary.changes) if grade in ("invalid", "crashed") else "",
+        place=place_of_walk(summary.changes) if has_failed else "",
         unserved_majority=outage.servers if outage else (),
         cut_short=bool(run.interrupted),
-        doubts=run.world.doubts if graded == of_runtime else _doubts(run, interrupted),
+        doubts=run.world.doubts if is_decided_by_runtime else _doubts(run, interrupted),
         ignored=ignored,
         server_count=servers,
         reason_code=reason_code,
         caveats=caveats,
-        summary=graded[1] if grade == "valid" else "",
-        notes=_notes(measured, watch) if grade == "valid" else (),
-        invariants=_unbroken_invariants(measured),
+        summary=reason if grade == "valid" else "",
+        notes=_notes(metrics, live_checker) if grade == "valid" else (),
+        invariants=_unbroken_invariants(metrics),
     )
-    return with_responses(record, run, judged.verdicts)
+    return with_responses(record, run, checked.verdicts)
 
 
-def with_place(record: RunRecord, blamed: int) -> RunRecord:
-    """Add the crash point or race location, if the last `blamed` faults at such points suffice for the failure."""
-    faults, suffice = faults_at_place(record.effects, blamed)
+def with_place(record: RunRecord, fault_count: int) -> RunRecord:
+    """Add the crash point or race location, if the last `fault_count` faults at such points cause the failure."""
+    faults, suffice = faults_at_place(record.effects, fault_count)
     if record.grade not in ("invalid", "crashed") or not (faults and suffice):
         return record
     return replace(record, place=place_sentence(faults, record.effects))
 
 
 def warnings_of(
-    test: Test, system: System, played: FinishedRun, watch: LiveChecker | None, watched: bool
+    test: Test, system: System, run: FinishedRun, live_checker: LiveChecker | None, checked_invariants: bool
 ) -> tuple[str, ...]:
-    """Return the warnings about unexpected events in a run. `watched` is whether its invariants were checked."""
-    lost = played.summary.lost if _is_elsewhere(test, system) else ()
-    unwatched = f"the invariants of {test.system} are checked only in the simulator; run it there too"
-    return (
-        *(f"{each}; check its host, and run again" for each in lost),
-        *played.summary.warnings,
-        *filter(
-            None, (stall_before_crash(each.node, each.time, played.effects) for each in played.summary.crashes[:1])
-        ),
-        *played.world.warnings,
-        *(watch.warnings if watch else ()),
-        *((unwatched,) if system.monitors and not watched else ()),
-    )
+    """Return the warnings about unexpected events in a run."""
+    warnings: list[str] = []
+    if _is_elsewhere(test, system):
+        warnings += (f"{message}; check its host, and run again" for message in run.summary.lost)
+    warnings += run.summary.warnings
+    if run.summary.crashes:
+        crash = run.summary.crashes[0]
+        if warning := stall_before_crash(crash.node, crash.time, run.effects):
+            warnings.append(warning)
+    warnings += run.world.warnings
+    if live_checker:
+        warnings += live_checker.warnings
+    if system.monitors and not checked_invariants:
+        warnings.append(f"the invariants of {test.system} are checked only in the simulator; run it there too")
+    return tuple(warnings)
 
 
 def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
     """Warn if the fault model and the deployment name a group differently, so that it gets no faults."""
-    declared, deployed = set(system.fault_model.groups), set(deployment.groups.values())
+    declared = set(system.fault_model.groups)
+    deployed = set(deployment.groups.values())
     # Either alone is allowed: a group may have no servers, or tolerate no faults.
     if not deployed - declared or not declared - deployed:
         return ()
@@ -154,13 +156,36 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
     )
 
 
-def _reason_code(graded: tuple[Grade, str], objection: InconclusiveReason | None, run: FinishedRun) -> str:
+def _relevant_warnings(warnings: Sequence[str], metrics: RunMetrics, *, has_failed: bool) -> Sequence[str]:
+    """Drop the warnings that a failure supersedes, and add the missed faults unless the failure ended the run."""
+    if has_failed:  # "Nothing to check" would seem to contradict the verdict.
+        superseded = set(nothing_acknowledged(metrics.played.history.outline))
+        warnings = [warning for warning in warnings if warning not in superseded]
+        if metrics.test.heal_on_violation or metrics.test.stop_on_violation:
+            return warnings
+    return (*warnings, *(caveat.text for caveat in missed_faults(metrics)))
+
+
+def _with_details(sentence: str, grade: Grade, metrics: RunMetrics, live_checker: LiveChecker | None) -> str:
+    """Extend a verdict's reason with an early stop, the extent of a pass, and the clients' most common errors."""
+    if grade == "interrupted":
+        return sentence
+    if live_checker and live_checker.stopped:
+        sentence += f"; {live_checker.stopped}"
+    if grade == "valid" and metrics.played.summary.healed_at is not None:
+        sentence = _passed(sentence, metrics)
+    if grade not in ("invalid", "crashed") and ERRORS not in sentence:
+        sentence += commonest_errors(metrics.operations)
+    return sentence
+
+
+def _reason_code(graded: tuple[Grade, str], inconclusive: InconclusiveReason | None, run: FinishedRun) -> str:
     """Return the code of the rule that made the run or its history inconclusive, or ""."""
-    if objection is not None and graded == objection.graded:
-        return objection.code
+    if inconclusive is not None and graded == inconclusive.graded:
+        return inconclusive.code
     if graded[0] != "vacuous":
         return ""
-    has_success = any(each.outcome == "ok" for each in run.history.operations)
+    has_success = any(op.outcome == "ok" for op in run.history.operations)
     return "operation-never-succeeded" if has_success else "no-success"
 
 
@@ -170,13 +195,13 @@ def _doubts(run: FinishedRun, interrupted: str) -> tuple[Doubt, ...]:
     return ("unchecked",) if interrupted and not run.interrupted else ()
 
 
-def _ignored_failures(measured: RunMetrics, checked: Verdicts) -> Iterator[str]:
+def _ignored_failures(metrics: RunMetrics, checked: Verdicts) -> Iterator[str]:
     """A warning for each failure that was observed and does not count."""
-    test, summary = measured.test, measured.played.summary
+    test, summary = metrics.test, metrics.played.summary
     for finding in summary.findings:
-        if _is_ignored(finding, measured) and not _has_violation(checked):
+        if _is_ignored(finding, metrics) and not _has_violation(checked):
             yield f"{IGNORED_PREFIX}{finding.title}, which --fail-on {test.goal} does not count"
-    if not _is_elsewhere(test, measured.system):
+    if not _is_elsewhere(test, metrics.system):
         yield from (f"{IGNORED_PREFIX}after a fault outside the fault model, {lost}" for lost in summary.lost)
     yield from summary.ignored
     yield from _excused(summary.crashes)
@@ -186,42 +211,44 @@ def _is_elsewhere(test: Test, system: System) -> bool:
     return test.remote is not None or system.cluster is not None
 
 
-def _counted_findings(measured: RunMetrics, checked: Verdicts) -> tuple[Finding, ...]:
+def _counted_findings(metrics: RunMetrics, checked: Verdicts) -> tuple[Finding, ...]:
     """Return the findings that count. One that --fail-on ignores is kept only as the precursor of a violation."""
-    findings = (replace(each, is_ignored=_is_ignored(each, measured)) for each in measured.played.summary.findings)
-    return tuple(each for each in findings if not each.is_ignored or _has_violation(checked))
+    findings = (
+        replace(finding, is_ignored=_is_ignored(finding, metrics)) for finding in metrics.played.summary.findings
+    )
+    return tuple(finding for finding in findings if not finding.is_ignored or _has_violation(checked))
 
 
-def _is_ignored(finding: Finding, measured: RunMetrics) -> bool:
-    return measured.test.goal != "all" and any(each.name == finding.monitor for each in measured.system.monitors)
+def _is_ignored(finding: Finding, metrics: RunMetrics) -> bool:
+    return metrics.test.goal != "all" and any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
 
 
 def _has_violation(checked: Verdicts) -> bool:
     return any(verdict.validity is Validity.INVALID for verdict in checked.verdicts)
 
 
-def _passed(sentence: str, measured: RunMetrics) -> str:
+def _passed(sentence: str, metrics: RunMetrics) -> str:
     """The reason of the checkers, followed by what the run has tested."""
-    tested = measured.tested
+    tested = metrics.tested
     families = tested.families and f"faults: {tested.families}"
     succeeded = f"{tested.succeeded:,} succeeded"
-    parts = (sentence, succeeded, tested.phrase, families, extent_of(measured))
+    parts = (sentence, succeeded, tested.phrase, families, extent_of(metrics))
     return "; ".join(filter(None, parts))
 
 
-def _notes(measured: RunMetrics, watch: LiveChecker | None) -> tuple[str, ...]:
+def _notes(metrics: RunMetrics, live_checker: LiveChecker | None) -> tuple[str, ...]:
     """The remarks on a pass that the terminal shows even without `-v`."""
-    errors = frequent_errors(measured.operations)
-    notes = errors and f"errors: {errors}", watch.stopped if watch else "", measured.played.world.remark
+    errors = frequent_errors(metrics.operations)
+    notes = errors and f"errors: {errors}", live_checker.stopped if live_checker else "", metrics.played.world.remark
     return tuple(filter(None, notes))
 
 
-def _unbroken_invariants(measured: RunMetrics) -> tuple[str, ...]:
+def _unbroken_invariants(metrics: RunMetrics) -> tuple[str, ...]:
     """Invariants read the state of the nodes, so only a mode that can inspect them checks any."""
-    if not measured.system.monitors or runtime_kind_for(measured.test).inspect is None:
+    if not metrics.system.monitors or runtime_kind_for(metrics.test).inspect is None:
         return ()
-    broken = {finding.monitor for finding in measured.played.summary.findings}
-    return tuple(monitor.name for monitor in measured.system.monitors if monitor.name not in broken)
+    broken = {finding.monitor for finding in metrics.played.summary.findings}
+    return tuple(monitor.name for monitor in metrics.system.monitors if monitor.name not in broken)
 
 
 def _excused(crashes: Sequence[Crash]) -> Iterator[str]:

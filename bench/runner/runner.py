@@ -86,8 +86,15 @@ class Runner:
             test, system, calls, plan.faults, reads, self._faults.units, self._extended_timeouts, key_reads
         )
         fault_timeouts = self._faults.timeouts
-        faults = Phase("faults", requests, lambda thread, now: now + max((test.timeout, *fault_timeouts.values())))
-        self._phases = [faults, *self._recovery.phases(workload.changes_nothing)]
+
+        def deadline_under_faults(thread: int, now: int) -> int:
+            return now + max((test.timeout, *fault_timeouts.values()))
+
+        self._phases = [
+            Phase("faults", requests, deadline_under_faults),
+            *self._recovery.phases(workload.changes_nothing),
+        ]
+        """The remaining phases. The first is the current one."""
         self._warmed_at = 0
         self._first_final: int | None = None
         self._exchanges: list[Exchange] = []
@@ -98,6 +105,7 @@ class Runner:
         self._started_at = 0
         self._outbox: list[Action] = []
         self._is_healing = False
+        """Whether the runtime has yet to confirm a `Heal`. No request is invoked until it does."""
         self._healed_at: int | None = None
         self._wait_until: int | None = None
         self._now = 0
@@ -301,19 +309,25 @@ class Runner:
         """Whether all open operations of the fault phase wait for the heal."""
         return self.phase == "faults" and self._extended_timeouts.overdue.issuperset(self._pool.open)
 
+    def _begin_next_phase(self) -> None:
+        """Skip the phases that no longer apply, and inject the next phase's fault if it has one."""
+        if self._incidents.lost_hosts or self._recovery.unserved() is not None:
+            self._phases[:] = [phase for phase in self._phases if phase.name != "away"]
+        while self._phases and self._phases[0].follows not in (None, *self._faults.units):
+            del self._phases[0]
+
+        if self._phases and self._phases[0].away is not None:
+            self._outbox.append(Inject(self._phases[0].away))
+        if self.phase == "final":
+            self._first_final = self._pool.invoked_count
+
     def _end_phase(self) -> None:
         ended = self._phases.pop(0)
         if ended.away is not None:
             self._is_healing = True
             self._outbox += (Undo(ended.away.unit), Heal())
-        if self._incidents.lost_hosts or self._recovery.unserved() is not None:
-            self._phases[:] = [phase for phase in self._phases if phase.name != "away"]
-        while self._phases and self._phases[0].follows not in (None, *self._faults.units):
-            del self._phases[0]
-        if self._phases and self._phases[0].away is not None:
-            self._outbox.append(Inject(self._phases[0].away))
-        if self.phase == "final":
-            self._first_final = self._pool.invoked_count
+        self._begin_next_phase()
+
         if ended.name == "warm-up" and self._warm_up is not None:
             was_disturbed = self._incidents.crashes or self._incidents.lost_hosts or self._faults.units
             if self._warm_up.problem and not was_disturbed:

@@ -16,15 +16,16 @@ from .prepared_run import PreparedRun
 from .runner import Runner
 
 
-def suite_length(alone: Test, prepare: Callable[[Test], PreparedRun]) -> int:
+def suite_length(test: Test, prepare: Callable[[Test], PreparedRun]) -> int:
     """The nanoseconds of the test's only operation, or 0 if it fails. Raises KeyboardInterrupt after Ctrl-C."""
-    return _measured(alone, prepare, Path.cwd(), tuple(hashes(alone).items()))
+    return _measured(test, prepare, Path.cwd(), tuple(hashes(test).items()))
 
 
 @lru_cache
 def _measured(test: Test, prepare: Callable[[Test], PreparedRun], *files: object) -> int:
     """The files are arguments so that a changed suite is measured again."""
-    prepared, events = prepare(test), EventRecorder(None, None)
+    prepared = prepare(test)
+    events = EventRecorder(None, None)
     runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)
     config = RuntimeConfig(prepared.test, prepared.system, prepared.deployment, plan=prepared.plan)
     with own_loop(), prepared.kind.open(config) as runtime:
@@ -32,4 +33,4 @@ def _measured(test: Test, prepare: Callable[[Test], PreparedRun], *files: object
     if ending.interrupted and not ending.is_overloaded:
         raise KeyboardInterrupt
     operations = History.from_events(narrowed(events.events, runtime.record().spans)).operations
-    return sum((each.completed or each.invoked) - each.invoked for each in operations if each.outcome == "ok")
+    return sum((op.completed or op.invoked) - op.invoked for op in operations if op.outcome == "ok")

@@ -107,16 +107,16 @@ def warm_up(
     """
     if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
-    stated = 0
+    declared_limit = 0
     if system.database.starts_within != Database.starts_within:
-        stated = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
+        declared_limit = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
     one_try = 0 if test.workload == TESTS else test.timeout  # A test program's timeout only guards against a hang.
-    time_limit = max(stated or FIRST_SUCCESS, promised or 0, one_try)
+    time_limit = max(declared_limit or FIRST_SUCCESS, promised or 0, one_try)
     if is_users(test.workload):
         return FirstSuccess(calls.faults, test.timeout, time_limit, system.fault_model.application)
     if not calls.probes:
         return None
-    per_kind = stated or OTHER_KINDS
+    per_kind = declared_limit or OTHER_KINDS
     if isinstance(system.database, StoreAdapter):
         advice = PROCESS_ADVICE if has_process_client(system.database) else CONNECTION_ADVICE
         return StoreWarmUp(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, advice)
@@ -132,12 +132,12 @@ class FirstSuccess(WarmUp):
 
     is_extra = False
 
-    def __init__(self, requests: Generator, timeout: int, patience: int, is_application: bool = False) -> None:
+    def __init__(self, requests: Generator, timeout: int, time_limit: int, is_application: bool = False) -> None:
         self._requests = requests
         self._backs_off = is_application
         self._advice = SEE_LOGS if is_application else SLOW_CLUSTER
         self._timeout = timeout
-        self._patience = patience
+        self._patience = time_limit
         self._end: int | None = None
         self._again = 0
         self._served = False
@@ -164,7 +164,8 @@ class FirstSuccess(WarmUp):
         if update.completion is None:
             return
         if update.completion.outcome == "ok":
-            self._served, self.problem = True, ""
+            self._served = True
+            self.problem = ""
         else:
             self._failure = update
 
@@ -175,17 +176,23 @@ class FirstSuccess(WarmUp):
 class EachKind(WarmUp):
     """Each client retries a write until it succeeds. One client then tries each other type of probe.
 
-    The time limits are `patience` for the first writes, and `per_kind` for each other type (nanoseconds).
+    The time limits are `time_limit` for the first writes, and `per_kind` for each other type (nanoseconds).
     """
 
     def __init__(
-        self, test: Test, workload: Workload, probes: Sequence[Draw], promised: int | None, patience: int, per_kind: int
+        self,
+        test: Test,
+        workload: Workload,
+        probes: Sequence[Draw],
+        promised: int | None,
+        time_limit: int,
+        per_kind: int,
     ) -> None:
         self._workload = workload
         self._probes = probes
         self._serves_all = promised is not None
         self._timeout = test.timeout
-        self._patience = patience
+        self._patience = time_limit
         self._per_kind = per_kind
         self._end: int | None = None
         """When the time for the first writes is over."""
@@ -226,7 +233,8 @@ class EachKind(WarmUp):
             except StopIteration:
                 self._due = DONE
         elif completion.outcome != "ok":
-            self._unserved[update.thread], self._failures[update.thread] = retry_at, update
+            self._unserved[update.thread] = retry_at
+            self._failures[update.thread] = update
         else:
             if self._written is None and not self._serves_all:  # Followers may always reject their clients.
                 self._end = completion.time + self._timeout
@@ -261,8 +269,8 @@ class EachKind(WarmUp):
             yield from self._other_kinds(self._written)
 
     def _write(self) -> Request:
-        for draw in self._probes:
-            if (request := draw()).f in (*WRITES, "txn"):
+        for probe in self._probes:
+            if (request := probe()).f in (*WRITES, "txn"):
                 break
         return request
 
@@ -280,25 +288,27 @@ class EachKind(WarmUp):
     def _other_kinds(self, first: Update) -> Script:
         """Retry each probe type until it works. A write after each failure shows whether the system still serves."""
         written = Request(first.op.f, first.op.key, first.op.input)
-        for draw in self._probes:
-            since: int | None = None  # since when this kind fails, and all writes succeed
-            unserved: int | None = None  # when a write failed first
-            while (request := _following(draw(), written)).f != written.f:
-                tried = yield replace(request, thread=first.thread)
-                if _is_answer(request, tried):
+        for probe in self._probes:
+            failing_since: int | None = None  # Since when this type has failed while all writes succeeded.
+            write_failed_at: int | None = None  # When a write first failed.
+            while (request := _following(probe(), written)).f != written.f:
+                probe_result = yield replace(request, thread=first.thread)
+                if _is_answer(request, probe_result):
                     break
                 write = self._write()
-                done = yield replace(write, thread=first.thread)
-                if done.outcome != "ok":
-                    since, unserved = None, unserved or done.time
-                    if done.time - unserved >= self._patience:
+                write_result = yield replace(write, thread=first.thread)
+                if write_result.outcome != "ok":
+                    failing_since = None
+                    write_failed_at = write_failed_at or write_result.time
+                    if write_result.time - write_failed_at >= self._patience:
                         return  # The system has stopped serving, which the run itself will report.
                     continue
-                written, since = write, since or tried.time
-                if tried.time - since >= self._per_kind:
+                written = write
+                failing_since = failing_since or probe_result.time
+                if probe_result.time - failing_since >= self._per_kind:
                     self.problem = (
                         f"before any fault, no {request.f} succeeded within {self._per_kind / SECOND:g} s, although "
-                        f"each {write.f} did: {_error(tried)}. {self._sends(request.f)}"
+                        f"each {write.f} did: {_error(probe_result)}. {self._sends(request.f)}"
                     )
                     return
         self.problem = self._malformed()
@@ -328,12 +338,12 @@ class StoreWarmUp(EachKind):
         workload: Workload,
         probes: Sequence[Draw],
         promised: int | None,
-        patience: int,
+        time_limit: int,
         per_kind: int,
         exchanges: Sequence[Exchange],
         client_advice: str,
     ) -> None:
-        super().__init__(test, workload, probes, promised, patience, per_kind)
+        super().__init__(test, workload, probes, promised, time_limit, per_kind)
         self._test = test
         self._exchanges = exchanges
         self._client_advice = client_advice
@@ -344,8 +354,8 @@ class StoreWarmUp(EachKind):
 
     def _after_first_writes(self) -> Script:
         yield from super()._after_first_writes()
-        read = next((request for draw in self._probes if (request := draw()).f in READS), None)
-        results = (each for each in self._events if isinstance(each, Completion) and each.outcome == "ok")
+        read = next((request for probe in self._probes if (request := probe()).f in READS), None)
+        results = (event for event in self._events if isinstance(event, Completion) and event.outcome == "ok")
         works = not self.problem and not any(map(_problem_with, results))
         if read is None:
             return
@@ -357,7 +367,7 @@ class StoreWarmUp(EachKind):
 
     def _confirm_missing_key(self, read: Request) -> Script:
         assert self._written is not None
-        if any(each.meaning == "missing" and each.certainty == "guess" for each in self._exchanges):
+        if any(exchange.meaning == "missing" and exchange.certainty == "guess" for exchange in self._exchanges):
             for _ in range(MISSING_KEY_READS):
                 yield replace(read, key=self._unwritten_key(), thread=self._written.thread)
 
@@ -369,7 +379,8 @@ class StoreWarmUp(EachKind):
         """
         assert self._written is not None
         threads = cycle(thread for thread in range(self._test.clients) if thread not in self._unserved)
-        started, time_limit = self._events[-1].time, max(SETTLE, self._patience)
+        started = self._events[-1].time
+        time_limit = max(SETTLE, self._patience)
         first_key = previous_key = self._written.op.key
         while not self._has_read_back():
             write = replace(self._write(), thread=next(threads))
@@ -385,16 +396,18 @@ class StoreWarmUp(EachKind):
 
     def _has_read_back(self) -> bool:
         operations = History.from_events(self._events).operations
-        written = {(each.key, value) for each in operations for value in written_by(each)}
-        return any((each.key, value) in written for each in operations for value in values_in(each.output))
+        written = {(op.key, value) for op in operations for value in written_by(op)}
+        return any((op.key, value) in written for op in operations for value in values_in(op.output))
 
     def _not_read_back(self, write: Request, written: Completion, read: Completion, time_limit: int) -> str:
-        exchanges = [each for each in self._exchanges if each.operation in (written.operation, read.operation)]
+        exchanges = [
+            exchange for exchange in self._exchanges if exchange.operation in (written.operation, read.operation)
+        ]
         calls = (
             f"{write.f} {write.key} {write.input!r}: {written.error or 'ok'}",
             f"read {write.key}: {read.error or repr(read.output)}",
         )
-        has_overlap = any(each.meaning == "missing" and each.value for each in exchanges)
+        has_overlap = any(exchange.meaning == "missing" and exchange.value for exchange in exchanges)
         lines = (
             f"before any fault, no written value could be read back within {time_limit / SECOND:g} s",
             *(response_lines(exchanges) if len(exchanges) > 1 else calls),
@@ -405,14 +418,18 @@ class StoreWarmUp(EachKind):
     def _list_errors(self, read: Request) -> Script:
         errors: dict[str, str] = {}
         threads = {update.thread for update in self._failures.values()} | {0}
-        for thread in sorted(threads | {self._written.thread} if self._written else threads):
+        if self._written:
+            threads.add(self._written.thread)
+        for thread in sorted(threads):
             for label, request in self._survey(read).items():
-                done = yield replace(request, thread=thread)
-                if problem := _problem_with(done, is_missing=label.endswith(OF_MISSING_KEY)):
+                completion = yield replace(request, thread=thread)
+                if problem := _problem_with(completion, is_missing=label.endswith(OF_MISSING_KEY)):
                     line = f"{label}: {problem}"
                     errors.setdefault(_gist(line, request), line)
         if errors:
-            has_202 = any(each.status == HTTPStatus.ACCEPTED and each.meaning == "unknown" for each in self._exchanges)
+            has_202 = any(
+                exchange.status == HTTPStatus.ACCEPTED and exchange.meaning == "unknown" for exchange in self._exchanges
+            )
             advice = (ACCEPTED_ADVICE, DECLARE_RESPONSES) if has_202 else (DECLARE_RESPONSES,)
             lines = "before any fault, these requests failed:", *errors.values(), *advice, self._client_advice
             self.problem = "\n  ".join(lines)
@@ -427,9 +444,9 @@ class StoreWarmUp(EachKind):
 
     def _survey(self, read: Request) -> dict[str, Request]:
         write = self._write()
-        others = (_following(draw(), write) for draw in self._probes)
-        requests = {write.f: write} | {each.f: each for each in others if each.f != write.f}
-        unwritten = self._unwritten_key(*(each.key for each in requests.values()))
+        others = (_following(probe(), write) for probe in self._probes)
+        requests = {write.f: write} | {request.f: request for request in others if request.f != write.f}
+        unwritten = self._unwritten_key(*(request.key for request in requests.values()))
         return requests | {f"{read.f} {OF_MISSING_KEY}": replace(read, key=unwritten)}
 
     def _unwritten_key(self, *reserved: object) -> str:
@@ -439,14 +456,14 @@ class StoreWarmUp(EachKind):
         return next(name for name in names if name not in written and name not in reserved)
 
 
-def _problem_with(done: Completion, *, is_missing: bool = False) -> str:
+def _problem_with(completion: Completion, *, is_missing: bool = False) -> str:
     """The error of an operation, or a result that shows a wrong `value` or `missing`; "" if there is neither."""
-    if done.outcome != "ok":
-        return _error(done)
-    if is_missing and done.output not in (None, ""):
-        return f"{done.output!r:.80} was parsed as a value"
-    if isinstance(done.output, str) and done.output and not done.output[0].isdigit():
-        return f"{done.output!r:.80} was parsed as the value, but numbers were written"
+    if completion.outcome != "ok":
+        return _error(completion)
+    if is_missing and completion.output not in (None, ""):
+        return f"{completion.output!r:.80} was parsed as a value"
+    if isinstance(completion.output, str) and completion.output and not completion.output[0].isdigit():
+        return f"{completion.output!r:.80} was parsed as the value, but numbers were written"
     return ""
 
 

@@ -16,13 +16,17 @@ from .coverage_table import CoverageTable
 def work_of(result: RunResult) -> int:
     """The cost of a run, counted in operations."""
     record, servers = result.record, result.test.servers
-    starts = servers + sum(len(each.targets) for each in record.effects if each.family in KILLS)
+    starts = servers + sum(len(effect.targets) for effect in record.effects if effect.family in KILLS)
     server_seconds = servers * (record.ended_at - record.started_at) // SECOND
     return len(result.history) + search_tuning.WORK_OF_START * starts + search_tuning.WORK_OF_SECOND * server_seconds
 
 
 class Ledger:
-    """Tracks the work of each strategy. Runs that are unlikely to find anything new are charged extra."""
+    """Tracks the work of each strategy. Runs that are unlikely to find anything new are charged extra.
+
+    Strategies have their stored names: `aimed` (crash points), `drawn` (random faults), `walk` (quorum churn) and
+    `stall` (thread suspension).
+    """
 
     def __init__(
         self, kinds: Sequence[RunKind], tried: Collection[str], stalls: CoverageTable, *, is_application: bool
@@ -32,37 +36,40 @@ class Ledger:
         self.avoided: set[str] = set()
         """The strategies and sizes that do not suit the system."""
         self.failures_of_walks: set[str] = set()
-        self.kinds, self._tried = kinds, {*tried}
+        self.kinds = kinds
+        self._tried = {*tried}
         self._weight_of_aimed = search_tuning.AIMED_IN_APPLICATIONS if is_application else 1
+        """The factor by which crash-point and suspension runs are charged. A larger one makes them rarer."""
         self._work: Counter[RunKind] = Counter()
         self._last_work: dict[RunKind, int] = {}
         self.has_sites = self._is_exhausted = False
 
-    def add(self, kind: RunKind, work: int, sites: RunCoverage) -> None:
+    def add(self, kind: RunKind, work: int, coverage: RunCoverage) -> None:
         work = work or self._expected(kind)
         self.runs[kind] += 1
-        self.avoided.update(sites.avoided)
+        self.avoided.update(coverage.avoided)
         self._last_work[kind] = work
-        self.has_sites |= sites.has_sites
+        self.has_sites |= coverage.has_sites
         if kind == "aimed":
-            self._is_exhausted = self._has_run_out(sites)
-        self._work[kind] += work * (search_tuning.WITHOUT_NEW_SITES if kind == "aimed" and self._is_exhausted else 1)
-        self._tried.update(sites.tried)
-        self.add_stalls(sites)
-        if kind == "walk" and sites.unplaced:
-            self.failures_of_walks.add(sites.unplaced)
+            self._is_exhausted = self._has_run_out(coverage)
+        penalty = search_tuning.WITHOUT_NEW_SITES if kind == "aimed" and self._is_exhausted else 1
+        self._work[kind] += work * penalty
+        self._tried.update(coverage.tried)
+        self.add_stalls(coverage)
+        if kind == "walk" and coverage.unplaced:
+            self.failures_of_walks.add(coverage.unplaced)
         if self.runs["aimed"] and not self.has_sites and self.runs.total() >= search_tuning.WITHOUT_SITES:
             self.avoided.add("aimed")
 
-    def add_stalls(self, sites: RunCoverage) -> None:
-        if sites.stalled:
-            self.stalls.add(sites)
+    def add_stalls(self, coverage: RunCoverage) -> None:
+        if coverage.stalled:
+            self.stalls.add(coverage)
 
-    def least_served(self, begun: dict[RunKind, int]) -> RunKind:
+    def least_served(self, started_runs: dict[RunKind, int]) -> RunKind:
         """Return the strategy furthest behind its share. An unfinished run is assumed to cost as much as the last."""
 
         def work(kind: RunKind) -> float:
-            so_far = self._work[kind] + (begun[kind] - self.runs[kind]) * self._expected(kind)
+            so_far = self._work[kind] + (started_runs[kind] - self.runs[kind]) * self._expected(kind)
             weight = self._weight_of_aimed if kind in ("aimed", "stall") else 1
             head_start = (weight - 1) * self._expected("drawn")  # so that a rare kind does not come first
             return head_start + weight * so_far / search_tuning.SHARES[kind]
@@ -74,17 +81,21 @@ class Ledger:
             and self._weight_of_aimed == 1
             and not self._is_exhausted
         )
-        if takes_turns and begun["aimed"] <= begun["drawn"]:  # Tiny random-fault runs would use up the user's --seeds.
+        if (
+            takes_turns and started_runs["aimed"] <= started_runs["drawn"]
+        ):  # Tiny random-fault runs would use up the user's --seeds.
             return "aimed"
         return min(kinds, key=work) if kinds else "drawn"
 
-    def _has_run_out(self, sites: RunCoverage) -> bool:
+    def _has_run_out(self, coverage: RunCoverage) -> bool:
         """Return whether few crash points are left to try.
 
         Early runs do not decide this, because the first omits some moves. Untried points may be unreachable.
         """
-        is_early = self.runs["aimed"] <= (search_tuning.FOR_UNTRIED_SITES if sites.untried else 1)
-        return not is_early and len({*sites.tried} - self._tried) < (1 if sites.untried else search_tuning.FEW)
+        new_sites = set(coverage.tried) - self._tried
+        if coverage.untried:
+            return self.runs["aimed"] > search_tuning.FOR_UNTRIED_SITES and not new_sites
+        return self.runs["aimed"] > 1 and len(new_sites) < search_tuning.FEW
 
     def _expected(self, kind: RunKind) -> int:
         return self._last_work.get(kind) or max(self._last_work.values(), default=1)

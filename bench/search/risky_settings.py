@@ -3,7 +3,7 @@
 Skipping time can expire a lease, and a large value may not fit into a column. Reruns decide the outcome:
 
     the run also fails without the move      a failure
-    the move alone causes the failure        ignored, with a warning (but see `Risk.excuses_answers`)
+    the move alone causes the failure        ignored, with a warning (but see `Risk.ignores_violations`)
     no server limit can explain it           a failure
     otherwise                                unknown
 """
@@ -28,9 +28,9 @@ Run = Callable[[Test], RunResult]
 
 @dataclass(frozen=True)
 class Risk:
-    """A risky move. `words` is its name in messages, and `limit` explains why a correct server may fail under it.
+    """A risky move. `label` is its name in messages, and `limit` explains why a correct server may fail under it.
 
-    If the move alone causes an incorrect response, that is ignored with `excuses_answers`, and is otherwise unknown.
+    If the move alone causes an incorrect response, that is ignored with `ignores_violations`, and is otherwise unknown.
     """
 
     name: str
@@ -49,7 +49,7 @@ class Risk:
 
 @dataclass(frozen=True)
 class Weighed:
-    """`shown_by` is the run that demonstrates the outcome. `careful` is a rerun without the move."""
+    """`witness` is the run that demonstrates the outcome. `without_move` is a rerun without the risky move."""
 
     outcome: Literal["failure", "excused", "unknown"]
     shown_by: RunResult
@@ -82,7 +82,7 @@ def faults_before_failure(result: RunResult) -> list[Effect]:
     """The faults that had begun when the failure showed."""
     failure = failure_of(result)
     time = result.record.ended_at if failure is None else failure.time
-    return [each for each in result.record.effects if each.started is not None and each.started <= time]
+    return [effect for effect in result.record.effects if effect.started is not None and effect.started <= time]
 
 
 def aim_of(test: Test) -> Aim:
@@ -100,7 +100,7 @@ def with_aim(test: Test, **changes: object) -> Test:
 
 def _all_failures(control: RunResult) -> list[Failure]:
     """Return a control run's failures, including crashes that it ignored because they followed a time skip."""
-    crashes = [replace(each, excuse="") for each in control.record.crashes]
+    crashes = [replace(crash, excuse="") for crash in control.record.crashes]
     return [*failures_of(control), *inner_failures(crashes, ())]
 
 
@@ -108,7 +108,7 @@ def _all_failures(control: RunResult) -> list[Failure]:
 
 
 def _skips(result: RunResult) -> int:
-    return sum(each.family == "idle" for each in faults_before_failure(result))
+    return sum(effect.family == "idle" for effect in faults_before_failure(result))
 
 
 def _without_skips(test: Test) -> Test:
@@ -123,7 +123,7 @@ def _only_skips(result: RunResult) -> Test:
 
 def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
     """A deadline does not depend on the step at which a server was stopped. So plain restarts would show it too."""
-    if not any(each.place for each in faults_before_failure(result)):
+    if not any(effect.place for effect in faults_before_failure(result)):
         return True
     restart: tuple[Move, ...] = ("oversleep",)
     moves = (*restart * _skips(result), *aim_of(result.test).moves)
@@ -161,7 +161,7 @@ def _without_faults(result: RunResult) -> Test:
 
 def _may_be_too_large(result: RunResult, alone: RunResult, run: Run) -> bool:
     """A server that refuses some large values may leave a client unserved. That explains no other failure."""
-    has_refusals = any(each.error for each in alone.history.operations)
+    has_refusals = any(op.error for op in alone.history.operations)
     return has_refusals and result.found_by == ("liveness",)
 
 

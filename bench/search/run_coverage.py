@@ -8,12 +8,12 @@ from ..run import RunResult
 
 def sites_of(result: RunResult) -> RunCoverage | None:
     """Return the run's coverage, or None if it recorded no trigger events and suspended no thread."""
-    stalled = tuple(each.place.site for each in result.record.effects if each.place and each.family == "stall")
+    stalled = tuple(effect.place.site for effect in result.record.effects if effect.place and effect.family == "stall")
     if not (result.moments or stalled):
         return None
     record, aim = result.record, result.plan.aim
     points = [effect.place for effect in record.effects if effect.place is not None and effect.family != "stall"]
-    seen = {each.type for each in result.moments if each.moment == "point"}
+    seen = {trigger.type for trigger in result.moments if trigger.moment == "point"}
     new = set() if aim is None else {site for site in seen - dict(aim.tried).keys() if family_at(site, aim)}
     return RunCoverage(
         seen=tuple(sorted(seen)),

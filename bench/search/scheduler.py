@@ -46,13 +46,15 @@ class Scheduler:
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
+        """The numbers of each strategy's runs."""
         self._ended: dict[int, tuple[int, RunCoverage]] = {}
+        """The work and the coverage of each finished run, by its number."""
 
     def is_ready(self, number: int) -> bool:
         """Return whether all runs that this run's plan depends on have ended."""
         if self._is_independent(number):
             return True
-        if not all(each in self._ended for each in range(self._ledger.runs.total(), _known_to(number))):
+        if not all(run in self._ended for run in range(self._ledger.runs.total(), _known_to(number))):
             return False
         if self._is_aimed_run_waiting():  # No later kind may be decided before that run is planned.
             return False
@@ -68,18 +70,20 @@ class Scheduler:
         state = SearchState(len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table)
         return STRATEGIES[kind].next_turn(test, state)
 
-    def learn(self, number: int, work: int, sites: RunCoverage) -> None:
+    def learn(self, number: int, work: int, coverage: RunCoverage) -> None:
         """Record a finished run, which may be from before the campaign was resumed."""
-        self._ended[number] = work, replace(sites, seen=(), operations=(), interrupted=())
+        self._ended[number] = work, replace(coverage, seen=(), operations=(), interrupted=())
 
     def final_table(self, last: float) -> CoverageTable:
         """The table with all runs up to the number `last`. No run may follow."""
         ended = [number for number in self._ended if number <= last and not self._is_independent(number)]
         self._kind_of(max(ended, default=0))
-        self._add_to_table([each for each in self._runs.get("aimed", [])[self._table.runs :] if each <= last])
+        self._add_to_table([run for run in self._runs.get("aimed", [])[self._table.runs :] if run <= last])
         stalls = self._ledger.stalls
-        for number in (each for each in ended if each >= self._ledger.runs.total()):
-            self._ledger.add_stalls(self._outcome(number)[1])
+        for number in ended:
+            if number >= self._ledger.runs.total():
+                _, coverage = self._outcome(number)
+                self._ledger.add_stalls(coverage)
         self._table.tried.update(stalls.tried)
         self._table.failing.update(stalls.failing)
         return self._table
@@ -107,7 +111,7 @@ class Scheduler:
         return offset < 0 or offset % search_tuning.NODE_WALK_EVERY > 0
 
     def _is_aimed_run_waiting(self) -> bool:
-        return self._kinds[-1:] == ["aimed"] and not all(each in self._ended for each in self._teachers())
+        return self._kinds[-1:] == ["aimed"] and not all(run in self._ended for run in self._teachers())
 
     def _teachers(self) -> list[int]:
         """Return the crash-point runs to add to the table before the latest is planned. Early runs need all of them."""
@@ -116,8 +120,8 @@ class Scheduler:
 
     def _add_to_table(self, numbers: Sequence[int]) -> None:
         for number in numbers:
-            _, sites = self._outcome(number)
-            self._table.add(sites)
+            _, coverage = self._outcome(number)
+            self._table.add(coverage)
 
     def _outcome(self, number: int) -> tuple[int, RunCoverage]:
         return self._ended.get(number, (0, RunCoverage()))

@@ -32,22 +32,22 @@ QUOTED: Final = 200
 
 
 class SearchRun(ABC):
-    """`result` and `sites` always hold the best known outcome, so an interrupt or an error loses nothing.
+    """`result` and `coverage` always hold the best known outcome, so an interrupt or an error loses nothing.
 
-    `run` performs the first run, and `investigation` all reruns. Before any rerun, a failure is passed to `tell`, and
-    saved in `folder` if there is one.
+    `run` performs the first run, and `investigation` all reruns. Before any rerun, a failure is passed to `on_result`,
+    and saved in `folder` if there is one.
     """
 
     effort = SearchCost("aimed")
     """The caller sets the effort that the search has planned."""
 
     def __init__(
-        self, run: Run, investigation: Investigation, tell: Callable[[RunResult], None], folder: Path | None = None
+        self, run: Run, investigation: Investigation, on_result: Callable[[RunResult], None], folder: Path | None = None
     ) -> None:
         self.sites = RunCoverage()
         self._run = run
         self._investigation = investigation
-        self._tell = tell
+        self._tell = on_result
         self._folder = folder
         self._stored: Path | None = None
         self._notes: list[str] = []
@@ -71,8 +71,8 @@ class SearchRun(ABC):
             return
         if self.result.was_stopped:
             raise KeyboardInterrupt
-        where = self._folder / run_id(self.result.test)
-        saved = self._investigation.save(self.result, lambda: run_in(self.result, where))
+        directory = self._folder / run_id(self.result.test)
+        saved = self._investigation.save(self.result, lambda: run_in(self.result, directory))
         if not isinstance(saved, NotSaved):
             self._take(saved)
         elif saved.interrupted:
@@ -97,7 +97,7 @@ class SearchRun(ABC):
             self._hold(self.result, f"{limit}: use `splitbrain shrink` to continue")
 
     def _hold(self, result: RunResult, *warnings: str) -> None:
-        """Make this the result. It is stored unless it has passed, or `_shown` has stored it."""
+        """Make this the result. It is stored unless it has passed, or `_save_control` has stored it."""
         all_warnings = tuple(dict.fromkeys((*self._notes, *warnings, *result.record.warnings)))
         ignored = tuple(dict.fromkeys((*self._ignored, *result.record.ignored)))
         result = changed(result, record=replace(result.record, warnings=all_warnings, ignored=ignored), directory=None)
@@ -128,7 +128,7 @@ class SearchRun(ABC):
         self.sites = replace(self.sites, avoided=(*self.sites.avoided, name))
 
     def _shown(self, result: RunResult) -> str:
-        """Save a run under `PROOFS` if there is a folder, and return the command that reproduces it."""
+        """Save a run in `CONTROL_RUNS_FOLDER` if runs are saved, and return the command that reproduces it."""
         if self._folder is not None:
             result = store(result, run_path(self._folder.parent, PROOFS, result.test))
         return result.record.command

@@ -19,9 +19,9 @@ SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
 
 def given(test: Test) -> list[str]:
     """The sizes that are not the defaults of the test's system, or that the user has pinned."""
-    usual = with_usual(test, SIZES)
+    default = with_usual(test, SIZES)
     pinned = ["operations"] if test.pins_operations else []
-    return [name for name in SIZES if name in pinned or getattr(test, name) != getattr(usual, name)]
+    return [name for name in SIZES if name in pinned or getattr(test, name) != getattr(default, name)]
 
 
 def with_usual(test: Test, names: Collection[str]) -> Test:
@@ -30,22 +30,23 @@ def with_usual(test: Test, names: Collection[str]) -> Test:
     return replace(test, **{name: defaults.get(name) for name in names})
 
 
-def of_drawn_run(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+def of_drawn_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     """Shorten the first random-fault runs of external programs. Applications are exempt: they need long faults."""
     system, workload = resolve(test)
-    operations = search_tuning.FIRST_OPERATIONS * (earlier + 1)
+    operations = search_tuning.FIRST_OPERATIONS * (earlier_runs + 1)
     is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
     is_shorter = operations * workload.pace(test) < workload.lasts(test)
     return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
 
 
-def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+def of_walk(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     """Choose sizes for quorum churn: many keys unless the test has only one, and more servers in some later runs."""
     if not resolve(test)[0].fault_model.traced:
-        return _of_node_walk(test, earlier, fixed)
+        return _of_node_walk(test, earlier_runs, fixed)
     sizes = {"keys": search_tuning.KEYS} if "keys" not in fixed and 1 < test.keys < search_tuning.KEYS else {}
     is_due = (
-        earlier >= search_tuning.SMALL_WALKS and (earlier - search_tuning.SMALL_WALKS) % search_tuning.LARGER_WALKS == 0
+        earlier_runs >= search_tuning.SMALL_WALKS
+        and (earlier_runs - search_tuning.SMALL_WALKS) % search_tuning.LARGER_WALKS == 0
     )
     if not is_due or "servers" in fixed or not _can_grow(test):
         return sizes
@@ -57,13 +58,13 @@ def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
     return sizes
 
 
-def _of_node_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+def _of_node_walk(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     sizes = {}
     if "keys" not in fixed and 1 < test.keys < search_tuning.NODE_KEYS:
         sizes["keys"] = search_tuning.NODE_KEYS
     if "clients" not in fixed and test.clients < search_tuning.NODE_CLIENTS:
         sizes["clients"] = search_tuning.NODE_CLIENTS
-    servers = search_tuning.NODE_SERVERS[earlier % len(search_tuning.NODE_SERVERS)]
+    servers = search_tuning.NODE_SERVERS[earlier_runs % len(search_tuning.NODE_SERVERS)]
     has_clients = servers <= sizes.get("clients", test.clients)
     if "servers" not in fixed and servers != test.servers and has_clients and _can_resize(test, servers):
         sizes["servers"] = servers

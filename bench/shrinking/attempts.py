@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 from copy import copy
 from dataclasses import replace as replace_data
 from functools import partial
-from itertools import chain, takewhile, tee
+from itertools import chain, tee
 from typing import Final
 
 from msgspec.structs import replace
@@ -28,11 +28,13 @@ TRY: Final = 100
 
 
 class ShrinkAttempts:
-    """`result` is the smallest run so far with the original failure. `tell` is called after each attempt that runs.
+    """`result` is the smallest run so far with the original failure. `on_result` is called after each attempt.
 
     `events_left` is the budget in simulation events, so it is the same on every machine. No attempt starts once it is
-    spent. Methods raise OutOfTime if an attempt would exceed the time limit, or if more than `share` of that limit is
-    used. They may also raise KeyboardInterrupt.
+    spent. Methods raise OutOfTime if an attempt would exceed the time limit, or if more than `max_time_share` of that
+    limit is used. They may also raise KeyboardInterrupt.
+
+    Each attempt names the tests that follow if it passes, so that idle workers can run them ahead of time.
     """
 
     def __init__(
@@ -40,7 +42,7 @@ class ShrinkAttempts:
         investigation: Investigation,
         workers: Workers,
         checkpoint: Checkpoint,
-        tell: Callable[[RunResult], None] = lambda _: None,
+        on_result: Callable[[RunResult], None] = lambda _: None,
     ) -> None:
         self.failed = investigation.subject
         self.checkpoint = checkpoint
@@ -50,7 +52,7 @@ class ShrinkAttempts:
         self.share = 1.0
         self._workers = workers
         self._investigation = investigation
-        self._tell = tell
+        self._tell = on_result
 
     @property
     def smallest(self) -> RunResult:
@@ -83,14 +85,20 @@ class ShrinkAttempts:
         if checkpoint.smallest == self.failed.test:
             self.result = self.failed
         elif checkpoint.smallest is not None and not self._fails(checkpoint.smallest, ()):
-            checkpoint.smallest, checkpoint.passes, checkpoint.tried = None, 0, set()
+            checkpoint.smallest = None
+            checkpoint.passes = 0
+            checkpoint.tried = set()
 
     def first(self, tests: Iterable[Test], seeds: int = 0) -> bool:
         """Try the tests in order, and adopt the first that reproduces the failure. Return whether one did."""
         (remaining,) = tee(tests, 1)  # A tee iterator can be copied.
-        for test in takewhile(lambda _: self.events_left > 0, remaining):
+        for test in remaining:
+            if self.events_left <= 0:
+                break
             for fails in self._with_each_seed(test, seeds, partial(copy, remaining)):
-                if fails or any(self._fails(each, ()) for each in with_later_value(self.failed, self._latest)):
+                if fails or any(
+                    self._fails(candidate, ()) for candidate in with_later_value(self.failed, self._latest)
+                ):
                     return True
         return False
 
@@ -98,10 +106,11 @@ class ShrinkAttempts:
         """Whether the test shows the bug, perhaps as another anomaly. Only the same failure becomes the result."""
         if self._fails(test, ()):
             return True
-        failure, latest = failure_of(self.failed), self._latest
+        failure = failure_of(self.failed)
+        latest = self._latest
         return failure is not None and latest is not None and failure.is_related(failure_of(latest), in_race=True)
 
-    def take(self, begin: Callable[[], Candidates], seeds: int = 0) -> None:
+    def take(self, reduction: Callable[[], Candidates], seeds: int = 0) -> None:
         """Try the candidates of one reduction, each with the last failing seed and up to `seeds` others."""
         outcomes: list[bool] = []
 
@@ -109,9 +118,9 @@ class ShrinkAttempts:
             return replace(test, seed=self.smallest.test.seed)
 
         def later() -> Iterator[Test]:
-            return map(with_latest_seed, _after_a_pass(begin, outcomes))
+            return map(with_latest_seed, _after_a_pass(reduction, outcomes))
 
-        proposals = begin()
+        proposals = reduction()
         proposal = next(proposals, None)
         while proposal is not None and self.events_left > 0:
             outcomes.append(any(self._with_each_seed(with_latest_seed(proposal), seeds, later)))
@@ -124,15 +133,15 @@ class ShrinkAttempts:
         """Yield whether the test fails with each seed. `later` returns the tests to try next if it does not."""
 
         def upcoming() -> Iterator[Test]:
-            for each in chain([test], later()):
-                yield from self._untried(each, seeds)
+            for candidate in chain([test], later()):
+                yield from self._untried(candidate, seeds)
 
-        return (self._fails(each, upcoming()) for each in self._untried(test, seeds) if self.events_left > 0)
+        return (self._fails(candidate, upcoming()) for candidate in self._untried(test, seeds) if self.events_left > 0)
 
     def _untried(self, test: Test, seeds: int) -> Iterator[Test]:
         """The test with its own seed, and with the others."""
         seeded = (replace(test, seed=seed) for seed in dict.fromkeys((test.seed, *range(seeds))))
-        return (each for each in seeded if run_id(each) not in self.checkpoint.tried)
+        return (candidate for candidate in seeded if run_id(candidate) not in self.checkpoint.tried)
 
     def _fails(self, test: Test, later: Iterable[Test]) -> bool:
         cost = expected_cost(test, self.smallest)
@@ -146,7 +155,8 @@ class ShrinkAttempts:
         if fails:
             assert result is not None
             result = _with_original_name(result, self.failed)
-            self.result, self.checkpoint.smallest = result, test
+            self.result = result
+            self.checkpoint.smallest = test
         self.checkpoint.tried.add(run_id(test))
         if result is not None:
             self._tell(result)
@@ -163,12 +173,12 @@ def _with_original_name(attempt: RunResult, original: RunResult) -> RunResult:
     return replace_data(attempt, verdicts=verdicts, record=replace(attempt.record, sentence=sentence))
 
 
-def _after_a_pass(begin: Callable[[], Candidates], outcomes: Sequence[bool]) -> Iterator[Test]:
+def _after_a_pass(reduction: Callable[[], Candidates], outcomes: Sequence[bool]) -> Iterator[Test]:
     """Yield a reduction's later candidates, assuming that none fails.
 
     A generator cannot be copied, so the reduction is restarted and sent its earlier outcomes.
     """
-    proposals = begin()
+    proposals = reduction()
     with suppress(StopIteration):
         next(proposals)
         for outcome in outcomes:

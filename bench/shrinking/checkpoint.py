@@ -55,7 +55,8 @@ def read_checkpoint(directory: Path) -> Checkpoint:
 
 def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
     """Return the stored checkpoint, or a new one if the code or the run has changed since it was written."""
-    stored, provenance = read_checkpoint(directory), provenance_of(result.test)
+    stored = read_checkpoint(directory)
+    provenance = provenance_of(result.test)
     is_current = (stored.provenance, stored.event_log) == (provenance, result.record.event_log)
     fresh = Checkpoint(provenance=provenance, event_log=result.record.event_log, original=stored.original)
     return stored if is_current else fresh

@@ -1,7 +1,7 @@
-"""Shrinks a quorum churn plan (a *walk*) by removing and simplifying its steps (*scenes*).
+"""Shrinks a quorum churn plan by removing and simplifying its steps, the *scenes* of `Plan.walk`.
 
 Removing a fault changes all later elections, so faults with fixed times and servers would miss their targets. Scenes
-still work, because they wait for packets and select servers by role. A walk is therefore reduced first, and the other
+still work, because they wait for packets and select servers by role. They are therefore reduced first, and the other
 passes start from a small run.
 """
 
@@ -24,7 +24,7 @@ from .passes import Candidates, fewer
 Scenes = tuple[Scene, ...]
 
 SHORT_WALK: Final = max(search_tuning.BLAMED_TAILS) + 1
-"""A walk of up to this many scenes is short enough to try removing each one."""
+"""A plan of up to this many scenes is short enough to try removing each one."""
 REACH: Final = 4
 """The number of scenes on each side of a window's center."""
 
@@ -37,7 +37,7 @@ def scenes_played(result: RunResult) -> int:
 
 
 def shorter_walks(result: RunResult) -> Iterator[Test]:
-    """Tests with fewer or lighter scenes than the walk, the greatest gain first."""
+    """Tests with fewer or lighter scenes than the run, the greatest gain first."""
     return (
         replace(result.test, seed=seed, plan=replace(result.plan, walk=scenes)) for scenes, seed in _attempts(result)
     )
@@ -48,10 +48,10 @@ def tails_before_damage(result: RunResult, fails: Callable[[Test], bool]) -> lis
 
     A prefix repeats the run exactly, and its final reads show damage that clients noticed only much later.
     """
-    walk = result.plan.walk
+    scenes = result.plan.walk
     lengths = range(scenes_played(result))
-    shortest = bisect_left(lengths, True, lo=1, key=lambda length: fails(_with_scenes(result, walk[:length])))
-    return [_with_scenes(result, _startable(walk[:shortest][-length:])) for length in search_tuning.BLAMED_TAILS]
+    shortest = bisect_left(lengths, True, lo=1, key=lambda length: fails(_with_scenes(result, scenes[:length])))
+    return [_with_scenes(result, _startable(scenes[:shortest][-length:])) for length in search_tuning.BLAMED_TAILS]
 
 
 def walk_tails(result: RunResult) -> Iterator[Test]:
@@ -60,16 +60,17 @@ def walk_tails(result: RunResult) -> Iterator[Test]:
 
 
 def walk_windows(result: RunResult) -> Iterator[Test]:
-    """Tests with a few consecutive scenes of a long walk, starting with those around the counterexample's operations.
+    """Tests with a few consecutive scenes of a long plan, starting with those around the counterexample's operations.
 
     A write may be lost many scenes before a read shows it, and then no tail reproduces the failure.
     """
-    walk, failure = result.plan.walk, failure_of(result)
-    if len(walk) <= SHORT_WALK or failure is None:
+    scenes = result.plan.walk
+    failure = failure_of(result)
+    if len(scenes) <= SHORT_WALK or failure is None:
         return
-    suspects = [_scenes_until(result, each.completed or each.invoked) for each in failure.operations]
+    suspects = [_scenes_until(result, op.completed or op.invoked) for op in failure.operations]
     for middle in (*suspects, *range(scenes_played(result), 0, -REACH)):
-        yield _with_scenes(result, _startable(walk[max(0, middle - REACH) : middle + REACH]))
+        yield _with_scenes(result, _startable(scenes[max(0, middle - REACH) : middle + REACH]))
 
 
 def light_tails(result: RunResult) -> Iterator[Test]:
@@ -90,13 +91,13 @@ def plainer_scenes(result: RunResult) -> Candidates:
     """Apply each of `_SIMPLIFICATIONS` to all scenes, keeping the changes that preserve the failure."""
     scenes = result.plan.walk
     for simplify in _SIMPLIFICATIONS:
-        plainer = tuple(map(simplify, scenes))
-        if plainer != scenes and (yield _with_scenes(result, plainer)):
-            scenes = plainer
+        simpler = tuple(map(simplify, scenes))
+        if simpler != scenes and (yield _with_scenes(result, simpler)):
+            scenes = simpler
 
 
 def _without_message_fault(name: MessageFault, scene: Scene) -> Scene:
-    return replace(scene, message_faults=tuple(each for each in scene.message_faults if each != name))
+    return replace(scene, message_faults=tuple(other for other in scene.message_faults if other != name))
 
 
 _SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
@@ -133,9 +134,9 @@ def _with_scenes(result: RunResult, scenes: Scenes) -> Test:
 
 
 def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
-    """Yield smaller walks with their seeds. Seeds vary too, because the winner of an election is random."""
-    whole, seed = result.plan.walk, result.test.seed
-    scenes = whole[: max(1, scenes_played(result))]
+    """Yield smaller plans with their seeds. Seeds vary too, because the winner of an election is random."""
+    all_scenes, seed = result.plan.walk, result.test.seed
+    scenes = all_scenes[: max(1, scenes_played(result))]
     for length in search_tuning.BLAMED_TAILS:
         if len(tail := _startable(scenes[-length:])) < len(scenes):
             yield from ((tail, seed + offset) for offset in range(search_tuning.BLAMED_SEEDS))
@@ -144,12 +145,12 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
     if shows_late and len(scenes) > 1:  # Any scene may have done the harm.
         yield scenes[: len(scenes) // 2], seed
         yield _startable(scenes[len(scenes) // 2 :]), seed
-    if len(scenes) < len(whole):
+    if len(scenes) < len(all_scenes):
         yield scenes, seed
     if len(scenes) > SHORT_WALK:
         return
-    for most in search_tuning.BLAMED_WRITES:
-        if (lighter := tuple(_with_writes(each, most) for each in scenes)) != scenes:
+    for max_writes in search_tuning.BLAMED_WRITES:
+        if (lighter := tuple(_with_writes(scene, max_writes) for scene in scenes)) != scenes:
             yield lighter, seed
     if len(scenes) <= 1:
         return
@@ -158,8 +159,8 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
             yield fewer, seed
 
 
-def _with_writes(scene: Scene, most: int) -> Scene:
-    return replace(scene, writes=min(scene.writes, most), stranded=min(scene.stranded, most))
+def _with_writes(scene: Scene, max_writes: int) -> Scene:
+    return replace(scene, writes=min(scene.writes, max_writes), stranded=min(scene.stranded, max_writes))
 
 
 def _startable(scenes: Scenes) -> Scenes:

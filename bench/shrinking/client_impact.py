@@ -24,7 +24,8 @@ from ..run import RunResult
 from ..runner.preparation import families, prepare
 from ..time_budget import OutOfTime
 
-REPEATS, SECONDS = 20, 3.0
+REPEATS: Final = 20
+SECONDS: Final = 3.0
 """The search stops after this many reruns or CPU seconds, whichever comes first."""
 SHARE: Final = 0.3
 """The share of the time for shrinking that the search may take."""
@@ -36,19 +37,22 @@ def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult
 
     The explanation is "" if no invariant was the failure, or if the user fixed the requests or faults.
     """
-    violation, test = failure_of(result), result.test
+    violation = failure_of(result)
+    test = result.test
     if violation is None or violation.kind != "invariant" or not isinstance(violation.source, Finding):
         return result, ""
     prepared = prepare(test, result.plan)
-    is_chosen = test.requests or test.schedule or test.trace or test.stop_on_violation or prepared.workload.script
-    if is_chosen or all(monitor.name != violation.finder for monitor in prepared.system.monitors):
+    is_fixed = test.requests or test.schedule or test.trace or test.stop_on_violation or prepared.workload.script
+    if is_fixed or all(monitor.name != violation.finder for monitor in prepared.system.monitors):
         return result, ""
     named = families(test, prepared.system, prepared.deployment, prepared.kind)
     allowed = [family for family in FAMILIES if family in named]
     if not allowed:
         return result, "No client-visible violation. One may require partitions or kills, which this test lacks."
     investigation.subject = result
-    random, deadline, reruns = stream(test.seed, "carrying on"), processor_time() + SECONDS, 0
+    random = stream(test.seed, "carrying on")
+    deadline = processor_time() + SECONDS
+    reruns = 0
     while reruns < REPEATS and not (reruns and processor_time() > deadline):
         if investigation.allowance.share_after(result.cpu_seconds) > (SHARE if reruns else 1):
             break
@@ -75,7 +79,8 @@ def _with_further_faults(plan: Plan, finding: Finding, allowed: Sequence[Family]
     at = finding.time
     for _ in range(random.randint(1, 4)):
         at += int(log_uniform(random, MILLISECOND / 10, SECOND / 2))
-        family, lasts = random.choice(allowed), int(log_uniform(random, SECOND / 5, SECOND))
+        family = random.choice(allowed)
+        lasts = int(log_uniform(random, SECOND / 5, SECOND))
         on = random.choice(("primaries", "primaries", "minority", finding.node))
         shape = random.choice(("isolate", "sides")) if family == "partition" else ""
         plan = plan.with_fault(Fault(family=family, at=at, lasts=lasts, on=on, shape=shape))

@@ -31,8 +31,8 @@ class FailureHints:
         begin: The start of the interval in which the failure probably arose.
         end: The end of that interval.
         spans: The start and end of each fault that began, by fault id.
-        aimed: The ids of the faults that began at a crash or suspension point, up to `end`.
-        caught: The time at which each request fault hit its request, by fault id.
+        point_faults: The ids of the faults that began at a crash or suspension point, up to `end`.
+        request_hit_at: The time at which each request fault hit its request, by fault id.
     """
 
     run: RunResult
@@ -47,84 +47,95 @@ class FailureHints:
 
 def clues_of(result: RunResult) -> FailureHints:
     record = result.record
-    begun = sorted((each for each in record.effects if each.started is not None), key=lambda each: each.started or 0)
-    before_history = {each.unit for each in result.plan.faults if each.in_first_start}
-    begun = [each for each in begun if each.unit not in before_history]
-    spans = {each.unit: (each.started or 0, each.stopped or record.ended_at) for each in begun}
+    begun = sorted(
+        (effect for effect in record.effects if effect.started is not None), key=lambda effect: effect.started or 0
+    )
+    before_history = {fault.unit for fault in result.plan.faults if fault.in_first_start}
+    begun = [effect for effect in begun if effect.unit not in before_history]
+    spans = {effect.unit: (effect.started or 0, effect.stopped or record.ended_at) for effect in begun}
     failure = failure_of(result)
     evidence, end = _located(failure, result, spans)
-    aimed = [each.unit for each in begun if each.place is not None and spans[each.unit][0] <= end]
-    begin = min((*(each.invoked for each in evidence), *(spans[unit][0] for unit in aimed[-1:]), end))
-    delays = {each.unit: each.delay for each in result.plan.faults if each.family in REQUESTS}
+    point_faults = [effect.unit for effect in begun if effect.place is not None and spans[effect.unit][0] <= end]
+    begin = min((end, *(op.invoked for op in evidence)))
+    if point_faults:
+        last_fault_start, _ = spans[point_faults[-1]]
+        begin = min(begin, last_fault_start)
+    delays = {fault.unit: fault.delay for fault in result.plan.faults if fault.family in REQUESTS}
     caught = {
-        each.unit: spans[each.unit][1] - delays[each.unit] for each in begun if each.count and each.unit in delays
+        effect.unit: spans[effect.unit][1] - delays[effect.unit]
+        for effect in begun
+        if effect.count and effect.unit in delays
     }
-    return FailureHints(result, failure.kind if failure else None, evidence, begin, end, spans, aimed, caught)
+    return FailureHints(result, failure.kind if failure else None, evidence, begin, end, spans, point_faults, caught)
 
 
-def suspects(clues: FailureHints) -> Iterator[set[int]]:
+def suspects(hints: FailureHints) -> Iterator[set[int]]:
     """Yield groups of request indices, starting with the groups that the failure most likely requires."""
-    operations = operations_of_requests(clues.run, clues.run.test)
-    evidence = {each.index for each in (*clues.evidence, *_sources(clues.evidence, clues.run.history.operations))}
-    keys, clients = {each.key for each in clues.evidence}, {each.process for each in clues.evidence}
-    edges = [time for span in clues.spans.values() for time in span]
+    operations = operations_of_requests(hints.run, hints.run.test)
+    evidence = {op.index for op in (*hints.evidence, *_sources(hints.evidence, hints.run.history.operations))}
+    keys = {op.key for op in hints.evidence}
+    clients = {op.process for op in hints.evidence}
+    fault_boundaries = [time for span in hints.spans.values() for time in span]
 
-    def places(is_suspect: Callable[[Operation], bool]) -> set[int]:
-        return {index for index, each in operations.items() if is_suspect(each)}
+    def requests_where(is_suspect: Callable[[Operation], bool]) -> set[int]:
+        return {index for index, op in operations.items() if is_suspect(op)}
 
-    probes = {index for index, each in enumerate(clues.run.test.requests) if each.at is None}
-    yield probes if clues.kind == "liveness" else places(lambda each: each.index in evidence)
-    if clues.kind == "check":  # The operation may have raced with another.
-        yield places(lambda each: any(_overlap(each, named) for named in clues.evidence))
+    probes = {index for index, request in enumerate(hints.run.test.requests) if request.at is None}
+    yield probes if hints.kind == "liveness" else requests_where(lambda op: op.index in evidence)
+    if hints.kind == "check":  # The operation may have raced with another.
+        yield requests_where(lambda op: any(_overlap(op, named) for named in hints.evidence))
     # A fault may have caught the messages of an operation. After a refusal, a client may turn to another server.
-    caught = places(lambda each: any(each.invoked <= time <= (each.completed or time) for time in edges))
-    yield caught | places(lambda each: each.process in clients and bool(each.error))
+    caught = requests_where(lambda op: any(op.invoked <= time <= (op.completed or time) for time in fault_boundaries))
+    yield caught | requests_where(lambda op: op.process in clients and bool(op.error))
     # With fewer requests another server may be elected, and then another client's request shows the failure.
-    yield places(lambda each: each.key in keys and each.invoked >= clues.begin)
+    yield requests_where(lambda op: op.key in keys and op.invoked >= hints.begin)
     # The requests under a fault decide at which server each client waits.
-    yield places(lambda each: any(start <= each.invoked <= stop for start, stop in clues.spans.values()))
+    yield requests_where(lambda op: any(start <= op.invoked <= stop for start, stop in hints.spans.values()))
     # Writes bring a server to the point at which it was stopped, for example to a snapshot.
-    yield places(lambda each: each.f not in READS)
+    yield requests_where(lambda op: op.f not in READS)
 
 
-def has_evidence(clues: FailureHints, test: Test) -> bool:
+def has_evidence(hints: FailureHints, test: Test) -> bool:
     """Return whether a pinned test has a request for each operation of the counterexample."""
-    if clues.kind == "liveness":
-        return any(each.at is None for each in test.requests)
-    requested = {each.index for each in operations_of_requests(clues.run, test).values()}
-    return all(each.index in requested for each in clues.evidence)
+    if hints.kind == "liveness":
+        return any(request.at is None for request in test.requests)
+    requested = {op.index for op in operations_of_requests(hints.run, test).values()}
+    return all(op.index in requested for op in hints.evidence)
 
 
-def is_named_at_once(clues: FailureHints) -> bool:
+def is_named_at_once(hints: FailureHints) -> bool:
     """Return whether the anomaly can be classified without any response after the counterexample."""
-    proof = _proof(failure_of(clues.run))
+    proof = _proof(failure_of(hints.run))
     if proof is None or proof.anomaly == LOST:
         return False
-    return clues.end == _end_of(proof.operations)
+    return hints.end == _end_of(proof.operations)
 
 
-def with_later_value(failed: RunResult, trial: RunResult | None) -> Iterator[Test]:
+def with_later_value(failed: RunResult, attempt: RunResult | None) -> Iterator[Test]:
     """Yield the attempt's test with one more write and read, if shrinking made a stale read look like a lost write.
 
     In the original run, clients overwrote the key before the final reads (bench/checking/lost_writes.py).
     """
-    if trial is None or not (trial.test.requests or trial.plan.walk):
+    if attempt is None or not (attempt.test.requests or attempt.plan.walk):
         return
-    original, proof = _proof(failure_of(failed)), _proof(failure_of(trial))
+    original = _proof(failure_of(failed))
+    proof = _proof(failure_of(attempt))
     if original is None or proof is None or original.anomaly not in MAYBE_STALE or proof.anomaly != LOST:
         return
-    test = trial.test
-    if trial.plan.walk:  # Churn generates requests, so they must be pinned before any can be added.
-        hints = clues_of(trial)
-        test = replace(max(chosen(trial), key=lambda each: has_evidence(hints, each)), stop_on_violation=False)
+    test = attempt.test
+    if attempt.plan.walk:  # Churn generates requests, so they must be pinned before any can be added.
+        hints = clues_of(attempt)
+        test = replace(max(chosen(attempt), key=lambda pinned: has_evidence(hints, pinned)), stop_on_violation=False)
     requests = test.requests
-    used = {each.input for each in requests}
-    of_key = [each for each in failed.history.operations if each.key == proof.key]
-    write = next((each for each in of_key if each.f in ("write", "put") and each.input not in used), None)
-    read = next((each for each in of_key if each.f in READS), None)
+    used = {request.input for request in requests}
+    of_key = [op for op in failed.history.operations if op.key == proof.key]
+    write = next((op for op in of_key if op.f in ("write", "put") and op.input not in used), None)
+    read = next((op for op in of_key if op.f in READS), None)
     if write is not None and read is not None:
-        last_reader = next((each.thread for each in requests if each.at is None and each.key == proof.key), 0)
-        later = (Request(each.f, each.key, each.input, last_reader) for each in (write, read))
+        last_reader = next(
+            (request.thread for request in requests if request.at is None and request.key == proof.key), 0
+        )
+        later = (Request(op.f, op.key, op.input, last_reader) for op in (write, read))
         yield replace(test, requests=(*requests, *later))
 
 
@@ -134,10 +145,12 @@ def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation
     A request without a time is retried until it succeeds, and maps to its last attempt.
     """
     by_request: defaultdict[object, deque[Operation]] = defaultdict(deque)
-    for each in result.history.operations:
-        by_request[each.process % result.test.clients, each.f, each.key, each.input].append(each)
+    for op in result.history.operations:
+        by_request[op.process % result.test.clients, op.f, op.key, op.input].append(op)
     by_index: dict[int, Operation] = {}
-    for index, request in sorted(enumerate(test.requests), key=lambda each: (each[1].at is None, each[1].at or 0)):
+    send_order = [(request.at is None, request.at or 0) for request in test.requests]
+    for index in sorted(range(len(test.requests)), key=send_order.__getitem__):
+        request = test.requests[index]
         if unmatched := by_request[request.thread, request.f, request.key, request.input]:
             by_index[index] = unmatched.pop() if request.at is None else unmatched.popleft()
     return by_index
@@ -166,8 +179,8 @@ def _located(
 def _stalled_at(failure: Failure, result: RunResult, spans: Mapping[int, tuple[int, int]]) -> int:
     """A time by which the harm was probably done: one timeout into the first fault after the last success."""
     operations = result.history.operations
-    kinds = {each.f for each in operations if each.invoked >= failure.time and each.outcome != "ok"}
-    successes = (each.invoked for each in operations if each.outcome == "ok" and each.f in kinds)
+    kinds = {op.f for op in operations if op.invoked >= failure.time and op.outcome != "ok"}
+    successes = (op.invoked for op in operations if op.outcome == "ok" and op.f in kinds)
     served = max(successes, default=result.record.started_at)
     return min((start for start, _ in spans.values() if start >= served), default=served) + result.test.timeout
 
@@ -183,24 +196,24 @@ def _witnesses(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Ope
     """
     if proof.anomaly == LOST:
         end = _end_of(proof.operations)
-        yield from islice((each for each in _other_reads(proof, operations) if each.invoked > end), 1)
+        yield from islice((op for op in _other_reads(proof, operations) if op.invoked > end), 1)
 
 
 def _other_reads(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:
     """Return the successful reads of the counterexample's key, apart from the incorrect one."""
-    reads = (each for each in operations if each.key == proof.key and each.f in READS)
-    return (each for each in reads if each.outcome == "ok" and each.index != proof.culprit)
+    reads = (op for op in operations if op.key == proof.key and op.f in READS)
+    return (op for op in reads if op.outcome == "ok" and op.index != proof.culprit)
 
 
 def _sources(evidence: Sequence[Operation], operations: Sequence[Operation]) -> list[Operation]:
     """Return the earlier writes whose values the counterexample depends on, as a compare-and-set does."""
-    needed_values = {(each.key, value) for each in evidence for value in atoms((each.input, each.output))}
+    needed_values = {(op.key, value) for op in evidence for value in atoms((op.input, op.output))}
     sources = []
-    for each in reversed(operations[: max((each.index for each in evidence), default=0)]):
-        values = {(each.key, value) for value in atoms(each.input)}
-        if each.outcome == "ok" and each.output is not False and values & needed_values:
+    for op in reversed(operations[: max((op.index for op in evidence), default=0)]):
+        values = {(op.key, value) for value in atoms(op.input)}
+        if op.outcome == "ok" and op.output is not False and values & needed_values:
             needed_values |= values
-            sources.append(each)
+            sources.append(op)
     return sources
 
 
@@ -209,4 +222,4 @@ def _overlap(one: Operation, other: Operation) -> bool:
 
 
 def _end_of(operations: Sequence[Operation]) -> int:
-    return max(each.completed or each.invoked for each in operations)
+    return max(op.completed or op.invoked for op in operations)

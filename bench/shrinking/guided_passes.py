@@ -46,7 +46,7 @@ REROLLS: Final = 40
 PADDING: Final = 4
 """The most requests in a small padding."""
 NEARBY: Final = 2
-"""One of the last `NEARBY` requests before a fault is moved close to it."""
+"""Of this many last requests before a fault, one is moved close to it."""
 IN_FLIGHT: Final = 2
 """That request's maximum lead on the fault, in median operation durations."""
 SLACK: Final = 4
@@ -55,139 +55,145 @@ PATIENCE: Final = 8
 """If this many consecutive candidates lose the failure, it probably depends on timing."""
 
 
-def guesses(clues: FailureHints) -> Iterator[Test]:
+def guesses(hints: FailureHints) -> Iterator[Test]:
     """Yield tests with only the failure's time interval, its faults and its most suspect requests.
 
     They cost little more than starting the system. There are none if the failure involves many faults.
     """
-    schedule = _with_forerunners(with_plain_faults(clues, clues.run.test), _active(clues))
-    if not clues.evidence or len(schedule) > LITTLE:
+    schedule = _with_forerunners(with_plain_faults(hints, hints.run.test), _active(hints))
+    if not hints.evidence or len(schedule) > LITTLE:
         return
-    for test in islice(_with_suspects(clues), GUESSES):
-        units = {each.unit for each in schedule} & {each.unit for each in test.schedule}
-        guess = replace(test, schedule=whole(tuple(each for each in schedule if each.unit in units)))
-        near = changed(clues, spans={unit: span for unit, span in clues.spans.items() if unit in units})
+    for test in islice(_with_suspects(hints), GUESSES):
+        units = {fault.unit for fault in schedule} & {fault.unit for fault in test.schedule}
+        guess = replace(test, schedule=whole(tuple(fault for fault in schedule if fault.unit in units)))
+        near = changed(hints, spans={unit: span for unit, span in hints.spans.items() if unit in units})
         yield next(chain(late_excerpt(near, guess), early_excerpt(near, guess)), guess)
 
 
-def until_first_symptom(clues: FailureHints, test: Test) -> Test:
+def until_first_symptom(hints: FailureHints, test: Test) -> Test:
     """Make a pinned test stop as soon as its failure can be classified."""
-    if clues.kind == "liveness" and not any(fault.after_heal for fault in test.schedule):
-        probes = [each for each in test.requests if each.at is None]  # Each would wait for the whole time.
-        return replace(test, requests=(*(each for each in test.requests if each.at is not None), *probes[:1]))
+    if hints.kind == "liveness" and not any(fault.after_heal for fault in test.schedule):
+        probes = [request for request in test.requests if request.at is None]  # Each would wait for the whole time.
+        return replace(test, requests=(*(request for request in test.requests if request.at is not None), *probes[:1]))
     if not runtime_kind_for(test).costly or test.goal != "all":
         return test
-    if clues.kind == "crash" and test.rules.stops_at_symptoms:
+    if hints.kind == "crash" and test.rules.stops_at_symptoms:
         return replace(test, stop_on_violation=True)
-    failure = failure_of(clues.run)
+    failure = failure_of(hints.run)
     finder = failure and failure.finder
-    follows = any(isinstance(each, StreamedChecker) and each.name == finder for each in resolve(test)[1].checkers)
-    return replace(test, stop_on_violation=True) if follows and is_named_at_once(clues) else test
+    is_streamed = any(
+        isinstance(checker, StreamedChecker) and checker.name == finder for checker in resolve(test)[1].checkers
+    )
+    return replace(test, stop_on_violation=True) if is_streamed and is_named_at_once(hints) else test
 
 
-def run_to_its_end(clues: FailureHints) -> Candidates:
+def run_to_its_end(hints: FailureHints) -> Candidates:
     """Turn off `stop_on_violation`, because only a complete run records the effect of each fault."""
-    if clues.run.test.stop_on_violation:
-        yield replace(clues.run.test, stop_on_violation=False)
+    if hints.run.test.stop_on_violation:
+        yield replace(hints.run.test, stop_on_violation=False)
 
 
-def searched_end(clues: FailureHints) -> Candidates:
+def searched_end(hints: FailureHints) -> Candidates:
     """Bisect for an earlier end if the time of the failure is unknown."""
-    if not clues.evidence and clues.end - clues.run.record.started_at >= clues.run.test.time:
-        yield from earlier_end(clues.run.test, precision=2 * LEAD)
+    if not hints.evidence and hints.end - hints.run.record.started_at >= hints.run.test.time:
+        yield from earlier_end(hints.run.test, precision=2 * LEAD)
 
 
-def shorter_run(clues: FailureHints) -> Candidates:
+def shorter_run(hints: FailureHints) -> Candidates:
     """Keep only the failure's time interval, or only one fault with a few requests before it."""
-    test = _on_time(clues)
-    for proposal in chain(late_excerpt(clues, test), requests_before_fault(clues, test), early_excerpt(clues, test)):
+    test = _on_time(hints)
+    for proposal in chain(late_excerpt(hints, test), requests_before_fault(hints, test), early_excerpt(hints, test)):
         if (yield proposal):
             return
 
 
-def without_long_waits(clues: FailureHints) -> Candidates:
+def without_long_waits(hints: FailureHints) -> Candidates:
     """Cut out the middle of long faults and long fault-free intervals."""
-    return with_short_waits(clues, _on_time(clues))
+    return with_short_waits(hints, _on_time(hints))
 
 
-def fewer_scenes(clues: FailureHints) -> Candidates:
+def fewer_scenes(hints: FailureHints) -> Candidates:
     """Remove faults together with their intervals and requests. Keep the last interval and the counterexample's."""
-    test = _on_time(clues)
-    scenes, began = scenes_of(clues, test)[:-1], clues.run.record.started_at
-    with_evidence = {
-        scene for scene in scenes if any(scene[0] <= each.invoked - began < scene[1] for each in clues.evidence)
-    }
-    chances = _chances({scene: 1 for scene in scenes if scene not in with_evidence})
-    yield from fewer_by_chance(chances, lambda remaining: without(clues, test, chances.keys() - remaining))
+    test = _on_time(hints)
+    counterexample_times = [op.invoked - hints.run.record.started_at for op in hints.evidence]
+    removable = [
+        (start, end)
+        for start, end in scenes_of(hints, test)[:-1]
+        if not any(start <= time < end for time in counterexample_times)
+    ]
+    priors = _chances(dict.fromkeys(removable, 1))
+    yield from fewer_by_chance(priors, lambda remaining: without(hints, test, priors.keys() - remaining))
 
 
-def plain_faults(clues: FailureHints) -> Candidates:
+def plain_faults(hints: FailureHints) -> Candidates:
     """Replace triggers with recorded times, so that each fault can be removed independently."""
-    if (plain := with_plain_faults(clues, clues.run.test)) != clues.run.test:
+    if (plain := with_plain_faults(hints, hints.run.test)) != hints.run.test:
         yield plain
 
 
-def each_plain_fault(clues: FailureHints) -> Candidates:
-    """Like `plain_faults`, but for one fault at a time."""
-    test = clues.run.test
-    for index, plain in enumerate(with_plain_faults(clues, test).schedule if len(test.schedule) <= LITTLE else ()):
+def each_plain_fault(hints: FailureHints) -> Candidates:
+    """Like `timed_faults`, but for one fault at a time."""
+    test = hints.run.test
+    if len(test.schedule) > LITTLE:
+        return
+    for index, plain in enumerate(with_plain_faults(hints, test).schedule):
         proposal = replace(test, schedule=(*test.schedule[:index], plain, *test.schedule[index + 1 :]))
         if proposal != test and (yield proposal):
             test = proposal
 
 
-def last_fault_by_site(clues: FailureHints) -> Candidates:
+def last_fault_by_site(hints: FailureHints) -> Candidates:
     """Remove earlier crash-point faults, and trigger the last one the first time that a server reaches its point."""
-    test = clues.run.test
+    test = hints.run.test
     for fault in test.schedule:
-        if fault.unit in clues.aimed[-1:] and isinstance(fault.at, Trigger) and fault.at.type:
+        if fault.unit in hints.aimed[-1:] and isinstance(fault.at, Trigger) and fault.at.type:
             by_site = replace(fault, at=replace(fault.at, after=0, n=1))
-            moves = tuple(each for each in test.schedule if each.unit not in clues.aimed)
+            moves = tuple(fault for fault in test.schedule if fault.unit not in hints.aimed)
             for schedule in dict.fromkeys(((by_site,), (*moves, by_site))):
                 if schedule == test.schedule or (yield replace(test, schedule=whole(schedule))):
                     return
 
 
-def faults_near_failure(clues: FailureHints) -> Candidates:
+def faults_near_failure(hints: FailureHints) -> Candidates:
     """Keep only the last one or two crash-point faults, or else the faults that were active during the failure."""
-    test = clues.run.test
-    for units in (clues.aimed[-1:], clues.aimed[-2:], _active(clues)):
+    test = hints.run.test
+    for units in (hints.aimed[-1:], hints.aimed[-2:], _active(hints)):
         schedule = _with_forerunners(test, units)
         if 0 < len(schedule) <= MOST * len(test.schedule) and (yield replace(test, schedule=schedule)):
             return
 
 
-def requests_near_evidence(clues: FailureHints) -> Candidates:
+def requests_near_evidence(hints: FailureHints) -> Candidates:
     """Keep the counterexample's requests, and add groups of suspects until the test fails."""
-    if len(clues.run.test.requests) <= LITTLE:
+    if len(hints.run.test.requests) <= LITTLE:
         return
-    for proposal in _with_suspects(clues):
+    for proposal in _with_suspects(hints):
         if (yield proposal):
             return
 
 
-def with_time_to_settle(clues: FailureHints) -> Candidates:
+def with_time_to_settle(hints: FailureHints) -> Candidates:
     """Wait one timeout between the last fault and the rest of the counterexample.
 
     Then it no longer matters how long an election takes, or whether the fault has blocked a client.
     """
-    test = _on_time(clues)
-    last_fault = max((start for start, _ in _spans(clues, by_chance=False) if start < clues.end), default=clues.end)
-    following = (each for each in clues.evidence if 0 < each.invoked - last_fault < test.timeout)
-    first = min((_requested_at(clues, each) for each in following), default=test.time)
+    test = _on_time(hints)
+    last_fault = max((start for start, _ in _spans(hints, by_chance=False) if start < hints.end), default=hints.end)
+    following = (op for op in hints.evidence if 0 < op.invoked - last_fault < test.timeout)
+    first = min((_requested_at(hints, op) for op in following), default=test.time)
     if first < test.time:
         yield with_pause(test, first, test.timeout)
 
 
-def with_slack(clues: FailureHints) -> Candidates:
+def with_slack(hints: FailureHints) -> Candidates:
     """Separate operations of the counterexample that follow each other closely.
 
     A read that starts just as a write completes is stale only until the write gets slightly slower. Then they overlap.
     """
-    test = original = _on_time(clues)
-    latest_first = sorted(clues.evidence, key=lambda each: each.invoked, reverse=True)
+    test = original = _on_time(hints)
+    latest_first = sorted(hints.evidence, key=lambda op: op.invoked, reverse=True)
     for later, earlier in pairwise(latest_first):
-        requested = _requested_at(clues, later)
+        requested = _requested_at(hints, later)
         if earlier.completed is not None and requested < original.time:
             slack = min(LEAD, SLACK * (earlier.completed - earlier.invoked))
             if 0 <= later.invoked - earlier.completed < slack // 2:
@@ -196,77 +202,82 @@ def with_slack(clues: FailureHints) -> Candidates:
         yield test
 
 
-def rerolled_cores(clues: FailureHints) -> Iterator[Test]:
+def rerolled_cores(hints: FailureHints) -> Iterator[Test]:
     """Tests with little more than the most suspect requests, each with different timing.
 
     Each message takes the next random delay of its link, so even an unrelated request can decide a race, and removing
     requests one by one keeps losing the failure. Small tests are cheap, so many timings can be tried instead. Padding
     with a few random requests shifts only the delays. Another seed also changes the leader and the draws of each fault.
     """
-    test, random = _on_time(clues), stream(clues.run.test.seed, "shrinking", "padding")
-    most = int(MOST * len(test.requests))
-    evidence, *groups = islice(suspects(clues), GUESSES)
-    if drawing := _drawing_with_evidence(clues):
+    test = _on_time(hints)
+    random = stream(hints.run.test.seed, "shrinking", "padding")
+    max_requests = int(MOST * len(test.requests))
+    evidence, *groups = islice(suspects(hints), GUESSES)
+    if drawing := _drawing_with_evidence(hints):
         groups.insert(0, drawing)
-    cores = [core for core in accumulate((evidence, *groups), or_) if 0 < len(core) <= most]
+    cores = [core for core in accumulate((evidence, *groups), or_) if 0 < len(core) <= max_requests]
     for seed, core in enumerate(islice(cycle(cores), REROLLS)):
-        in_flight = (_with_requests_in_flight(clues, test, cores[0], random) for _ in range(NEARBY))
-        yield from (each for each in in_flight if len(each.requests) <= most)
+        in_flight = (_with_requests_in_flight(hints, test, cores[0], random) for _ in range(NEARBY))
+        yield from (candidate for candidate in in_flight if len(candidate.requests) <= max_requests)
         others = [index for index in range(len(test.requests)) if index not in core]
         for size in (random.randint(1, PADDING), len(others) // 4):
-            padding = random.sample(others, min(size, most - len(core)))
-            yield _with_only(clues, test, core.union(padding))
-        yield replace(_with_only(clues, test, core), seed=seed)
+            padding = random.sample(others, min(size, max_requests - len(core)))
+            yield _with_only(hints, test, core.union(padding))
+        yield replace(_with_only(hints, test, core), seed=seed)
 
 
-def cores_with_specific_messages(clues: FailureHints) -> Iterator[Test]:
+def cores_with_specific_messages(hints: FailureHints) -> Iterator[Test]:
     """Tests with only the most suspect requests, in which random message faults hit the same messages as in the run."""
-    test, operations = _on_time(clues), operations_of_requests(clues.run, clues.run.test)
-    evidence, keys = next(suspects(clues)), {each.key for each in clues.evidence}
+    test = _on_time(hints)
+    operations = operations_of_requests(hints.run, hints.run.test)
+    evidence = next(suspects(hints))
+    keys = {op.key for op in hints.evidence}
     concurrent = {
         index
-        for index, each in operations.items()
-        if each.key in keys and each.invoked <= clues.end and (each.completed or clues.end) >= clues.begin
+        for index, op in operations.items()
+        if op.key in keys and op.invoked <= hints.end and (op.completed or hints.end) >= hints.begin
     }
     for core in (evidence, evidence | concurrent):
         if 0 < len(core) < len(test.requests):
-            core_operations = [each for index, each in operations.items() if index in core]
-            yield from with_specific_messages(clues, _with_only(clues, test, core), core_operations)
+            core_operations = [op for index, op in operations.items() if index in core]
+            yield from with_specific_messages(hints, _with_only(hints, test, core), core_operations)
 
 
-def cores_with_one_message_class(clues: FailureHints) -> Iterator[Test]:
+def cores_with_one_message_class(hints: FailureHints) -> Iterator[Test]:
     """Tests with only the most suspect requests, in which random message faults concentrate on one class."""
-    for core in islice(_with_suspects(clues), 1):
-        yield from with_one_message_class(clues, core)
+    for core in islice(_with_suspects(hints), 1):
+        yield from with_one_message_class(hints, core)
 
 
-def racing_core(clues: FailureHints) -> Iterator[Test]:
+def racing_core(hints: FailureHints) -> Iterator[Test]:
     """A test with only the counterexample's requests, if some overlap. Message delays may decide their race."""
-    in_order = sorted(clues.evidence, key=lambda each: each.invoked)
+    in_order = sorted(hints.evidence, key=lambda op: op.invoked)
     if all(earlier.precedes(later) for earlier, later in pairwise(in_order)):
         return
-    with_same_faults = islice(_with_suspects(clues), 1)
-    yield from islice(chain(cores_with_specific_messages(clues), with_same_faults), 1)
+    with_same_faults = islice(_with_suspects(hints), 1)
+    yield from islice(chain(cores_with_specific_messages(hints), with_same_faults), 1)
 
 
-def fewer_requests_of_check(clues: FailureHints) -> Candidates:
+def fewer_requests_of_check(hints: FailureHints) -> Candidates:
     """After a failed check, remove requests before faults, because that also removes the faults that hit them."""
-    if clues.kind == "check":
-        yield from fewer_requests(clues)
+    if hints.kind == "check":
+        yield from fewer_requests(hints)
 
 
-def fewer_requests(clues: FailureHints) -> Candidates:
+def fewer_requests(hints: FailureHints) -> Candidates:
     """Remove requests, the least suspect first. Even the counterexample's may go, if others show the failure."""
-    test, (evidence, *groups) = _on_time(clues), suspects(clues)
+    test = _on_time(hints)
+    evidence, *groups = suspects(hints)
     others = (index for index in range(len(test.requests)) if index not in evidence)
-    chances = _chances({index: 2 ** sum(index in group for group in groups) for index in others})
-    chances |= dict.fromkeys(sorted(evidence), LIKELY)
-    yield from fewer_by_chance(chances, lambda indices: _with_only(clues, test, indices) if indices else None)
+    priors = _chances({index: 2 ** sum(index in group for group in groups) for index in others})
+    priors |= dict.fromkeys(sorted(evidence), LIKELY)
+    yield from fewer_by_chance(priors, lambda indices: _with_only(hints, test, indices) if indices else None)
 
 
-def fewer_requests_until_stuck(clues: FailureHints) -> Candidates:
+def fewer_requests_until_stuck(hints: FailureHints) -> Candidates:
     """Like `fewer_requests`, but gives up on a large test instead of trying its requests one by one."""
-    proposals, misses = fewer_requests(clues), 0
+    proposals = fewer_requests(hints)
+    misses = 0
     with suppress(StopIteration):
         proposal = next(proposals)
         while misses < PATIENCE or len(proposal.requests) <= LITTLE:
@@ -275,50 +286,52 @@ def fewer_requests_until_stuck(clues: FailureHints) -> Candidates:
             proposal = proposals.send(fails)
 
 
-def fewer_faults(clues: FailureHints) -> Candidates:
+def fewer_faults(hints: FailureHints) -> Candidates:
     """Remove faults, starting with the ones that had no effect."""
-    test, effective = clues.run.test, {each.unit for each in clues.run.record.effects if each.count}
-    chances = _chances({each.unit: 10 if each.unit in effective else 1 for each in test.schedule})
+    test = hints.run.test
+    effective = {effect.unit for effect in hints.run.record.effects if effect.count}
+    priors = _chances({fault.unit: 10 if fault.unit in effective else 1 for fault in test.schedule})
 
     def with_only(units: set[int]) -> Test:
-        return replace(test, schedule=whole(tuple(each for each in test.schedule if each.unit in units)))
+        return replace(test, schedule=whole(tuple(fault for fault in test.schedule if fault.unit in units)))
 
-    yield from fewer_by_chance(chances, with_only)
+    yield from fewer_by_chance(priors, with_only)
 
 
-def without_each_fault(clues: FailureHints) -> Candidates:
+def without_each_fault(hints: FailureHints) -> Candidates:
     """Remove one fault at a time, together with the faults that depend on it."""
-    test = clues.run.test
-    for gone in reversed(test.schedule):
-        proposal = replace(test, schedule=whole(tuple(each for each in test.schedule if each.unit != gone.unit)))
-        if gone in test.schedule and (yield proposal):
+    test = hints.run.test
+    for removed in reversed(test.schedule):
+        proposal = replace(test, schedule=whole(tuple(fault for fault in test.schedule if fault.unit != removed.unit)))
+        if removed in test.schedule and (yield proposal):
             test = proposal
 
 
-def easier_to_read(clues: FailureHints) -> Candidates:
+def easier_to_read(hints: FailureHints) -> Candidates:
     """Use fewer clients and smaller numbers. Both changes rarely matter, so try them together first."""
-    test = clues.run.test
-    fewer = next(clients_of_same_servers(clues), test)
+    test = hints.run.test
+    fewer = next(clients_of_same_servers(hints), test)
     for proposal in (*simpler_values(fewer), fewer, *simpler_values(test)):
         if proposal != test and (yield proposal):
             return
 
 
-def clients_of_same_servers(clues: FailureHints) -> Candidates:
+def clients_of_same_servers(hints: FailureHints) -> Candidates:
     """Renumber the clients as low as possible while each keeps its server. Servers are assigned round-robin."""
-    test, servers = clues.run.test, clues.run.test.servers
+    test, servers = hints.run.test, hints.run.test.servers
     numbers: dict[int, int] = {}
-    for thread in sorted({each.thread or 0 for each in test.requests}):
+    for thread in sorted({request.thread or 0 for request in test.requests}):
         free = range(thread % servers, thread + 1, servers)
         numbers[thread] = next(number for number in free if number not in numbers.values())
-    requests = tuple(changed(each, thread=numbers[each.thread or 0]) for each in test.requests)
+    requests = tuple(changed(request, thread=numbers[request.thread or 0]) for request in test.requests)
     proposal = replace(test, requests=requests, clients=max(numbers.values()) + 1)
     if proposal.clients < test.clients:
         yield proposal
 
 
 def _with_suspects(hints: FailureHints) -> Iterator[Test]:
-    test, included = _on_time(hints), set[int]()
+    test = _on_time(hints)
+    included = set[int]()
     for indices in suspects(hints):
         included |= indices
         if 0 < len(included) <= MOST * len(test.requests):
@@ -330,10 +343,11 @@ def _with_requests_in_flight(hints: FailureHints, test: Test, core: set[int], ra
 
     A fault may have to fall between a message and its acknowledgment. That moment moves with every removed request.
     """
-    durations = [(each.completed or 0) - each.invoked for each in hints.run.history.operations if each.outcome == "ok"]
+    durations = [(op.completed or 0) - op.invoked for op in hints.run.history.operations if op.outcome == "ok"]
     longest_lead = IN_FLIGHT * median_low(durations or [0])
-    timed = sorted((each.at, index) for index, each in enumerate(test.requests) if each.at is not None)
-    requests, included = list(test.requests), set(core)
+    timed = sorted((request.at, index) for index, request in enumerate(test.requests) if request.at is not None)
+    requests = list(test.requests)
+    included = set(core)
     for started, _ in _spans(hints, by_chance=False):
         start = started - hints.run.record.started_at
         if earlier := [index for at, index in timed if at < start < test.time and index not in included]:
@@ -346,32 +360,32 @@ def _with_requests_in_flight(hints: FailureHints, test: Test, core: set[int], ra
 def _drawing_with_evidence(hints: FailureHints) -> set[int]:
     """The requests that use up a fault's random draws, and so decide which messages of the counterexample it hits."""
     windows = [
-        (start, each.invoked)
+        (start, op.invoked)
         for start, stop in _spans(hints, by_chance=True)
-        for each in hints.evidence
-        if start <= each.invoked <= stop
+        for op in hints.evidence
+        if start <= op.invoked <= stop
     ]
     operations = operations_of_requests(hints.run, hints.run.test)
-    return {index for index, each in operations.items() if any(start <= each.invoked < end for start, end in windows)}
+    return {index for index, op in operations.items() if any(start <= op.invoked < end for start, end in windows)}
 
 
 def _spans(hints: FailureHints, *, by_chance: bool) -> list[tuple[int, int]]:
     """The starts and ends of the faults that hit a random share of the messages, or else of all other faults."""
-    partial = {each.unit for each in hints.run.test.schedule if 0 < each.rate < 1}
+    partial = {fault.unit for fault in hints.run.test.schedule if 0 < fault.rate < 1}
     return [span for unit, span in hints.spans.items() if (unit in partial) == by_chance]
 
 
 def _active(hints: FailureHints) -> list[int]:
     """Return the ids of the faults active during the failure, except request faults that hit no request."""
-    idle = {each.unit for each in hints.run.record.effects if each.family in REQUESTS and not each.count}
+    idle = {effect.unit for effect in hints.run.record.effects if effect.family in REQUESTS and not effect.count}
     active = (unit for unit, (start, stop) in hints.spans.items() if start <= hints.end and stop >= hints.begin)
     return [unit for unit in active if unit not in idle]
 
 
 def _with_forerunners(test: Test, units: Collection[int]) -> tuple[Fault, ...]:
     """Return these faults, the faults of the recovery phase, and their transitive dependencies."""
-    schedule = tuple(each for each in test.schedule if each.unit in units or each.after_heal)
-    missing = {unit for each in schedule for unit in each.refers_to} - {*units}
+    schedule = tuple(fault for fault in test.schedule if fault.unit in units or fault.after_heal)
+    missing = {unit for fault in schedule for unit in fault.refers_to} - {*units}
     return _with_forerunners(test, {*units, *missing}) if missing else whole(schedule)
 
 
@@ -403,9 +417,9 @@ def _with_only(hints: FailureHints, test: Test, indices: set[int]) -> Test:
     operations = operations_of_requests(hints.run, hints.run.test) if hints.caught else {}
 
     def hit_another(time: int) -> bool:
-        open_then = {index for index, each in operations.items() if each.invoked <= time <= (each.completed or time)}
+        open_then = {index for index, op in operations.items() if op.invoked <= time <= (op.completed or time)}
         return bool(open_then) and open_then.isdisjoint(indices)
 
-    gone = {unit for unit, time in hints.caught.items() if hit_another(time)}
-    schedule = whole(tuple(each for each in test.schedule if each.unit not in gone))
+    removed = {unit for unit, time in hints.caught.items() if hit_another(time)}
+    schedule = whole(tuple(fault for fault in test.schedule if fault.unit not in removed))
     return replace(test, requests=tuple(test.requests[index] for index in sorted(indices)), schedule=schedule)

@@ -1,6 +1,6 @@
 """Keeps only one time interval of a test (an *excerpt*), and moves it to the start.
 
-A `test` argument must be a pinned version of `clues.run` (see pinned_test.py).
+A `test` argument must be a pinned version of `hints.run` (see pinned_test.py).
 """
 
 from collections import Counter
@@ -22,107 +22,123 @@ LEAD: Final = 200 * MILLISECOND
 """How long an excerpt's requests precede its first fault. They open connections and write initial values."""
 HEAD_STARTS: Final = (128, 32, 8, 2)
 """How long before a fault a request is made so that the fault hits its work, in multiples of a request's duration."""
-AT_ONCE, KINDS = 4, 3
-"""To provoke a race, send `AT_ONCE` concurrent requests for each of the `KINDS` most common operation types."""
+AT_ONCE: Final = 4
+KINDS: Final = 3
+"""To provoke a race, concurrent requests are sent for each of this many most common operation types."""
 NEXT_FAULTS: Final = 3
 """The number of faults after a request that are suspected of interrupting its work."""
 
 
-def late_excerpt(clues: FailureHints, test: Test) -> Iterator[Test]:
+def late_excerpt(hints: FailureHints, test: Test) -> Iterator[Test]:
     """Yield the excerpt from the last fault-free moment before the failure, if that saves enough time.
 
     It includes a fault if the run had one by then, and is moved to the time at which the run first served a client.
     """
-    spans = sorted((span for span in clues.spans.values() if span[0] <= clues.end), reverse=True)
-    begin = min(clues.begin, spans[0][0] if spans else clues.begin) - LEAD
+    spans = sorted(((start, stop) for start, stop in hints.spans.values() if start <= hints.end), reverse=True)
+    last_fault_start = max((start for start, _ in spans), default=hints.begin)
+    begin = min(hints.begin, last_fault_start) - LEAD
     for start, stop in spans:
         if start - LEAD < begin <= stop:
             begin = start - LEAD
-    began, served = clues.run.record.started_at, _first_served(clues)
-    if begin - served > max(LEAD, (min(clues.end, began + test.time) - began) // 4):
-        yield from _excerpt(clues, test, begin - began, served - began)
+    started_at = hints.run.record.started_at
+    served = _first_served(hints)
+    time_to_failure = min(hints.end - started_at, test.time)
+    saved_time = begin - served
+    if saved_time > max(LEAD, time_to_failure // 4):
+        yield from _excerpt(hints, test, begin - started_at, served - started_at)
 
 
-def last_scene(clues: FailureHints, test: Test) -> Iterator[Test]:
+def last_scene(hints: FailureHints, test: Test) -> Iterator[Test]:
     """Keep only the last faults, even if the counterexample starts earlier. They may produce another one."""
-    late = list(late_excerpt(clues, test))
-    return (each for each in late_excerpt(changed(clues, begin=clues.end), test) if each not in late)
+    late = list(late_excerpt(hints, test))
+    return (excerpt for excerpt in late_excerpt(changed(hints, begin=hints.end), test) if excerpt not in late)
 
 
-def early_excerpt(clues: FailureHints, test: Test) -> Iterator[Test]:
+def early_excerpt(hints: FailureHints, test: Test) -> Iterator[Test]:
     """Yield the test truncated at its failure, if that saves enough time."""
-    if clues.end - clues.run.record.started_at < test.time - LEAD:
-        yield from _excerpt(clues, test, 0, 0)
+    if hints.end - hints.run.record.started_at < test.time - LEAD:
+        yield from _excerpt(hints, test, 0, 0)
 
 
-def requests_before_fault(clues: FailureHints, test: Test) -> Iterator[Test]:
+def requests_before_fault(hints: FailureHints, test: Test) -> Iterator[Test]:
     """For each suspect fault, yield a test with that fault and a few requests just before it.
 
     A check may fail because a fault interrupted work that follows a response, such as a queued job. In the original
     run, that work may have waited for other jobs or a retry. Alone, it is hit only if it is requested later.
     """
-    record, kinds = clues.run.record, {each.f for each in clues.evidence}
-    if not any(each.is_check for each in record.findings):
+    record = hints.run.record
+    if not any(finding.is_check for finding in record.findings):
         return
+    suspect_types = {op.f for op in hints.evidence}
     durations = {
-        index: (each.completed or 0) - each.invoked
-        for index, each in operations_of_requests(clues.run, test).items()
-        if each.outcome == "ok" and test.requests[index].at is not None and (each.f in kinds or not kinds)
+        index: (op.completed or 0) - op.invoked
+        for index, op in operations_of_requests(hints.run, test).items()
+        if op.outcome == "ok" and test.requests[index].at is not None and (op.f in suspect_types or not suspect_types)
     }
     if len(durations) <= len(HEAD_STARTS):
         return
-    began, median_duration = record.started_at, median_low(durations.values())
-    first, since = _first_served(clues) - began, min((each.invoked for each in clues.evidence), default=began)
-    plain, last = with_plain_faults(clues, test), [each for each in test.requests if each.at is None]
-    later_faults = [(start, stop) for start, stop in clues.spans.values() if since <= start < began + test.time]
+    median_duration = median_low(durations.values())
+
+    started_at = record.started_at
+    earliest = _first_served(hints) - started_at
+    since = min((op.invoked for op in hints.evidence), default=started_at)
+    later_faults = [(start, stop) for start, stop in hints.spans.values() if since <= start < started_at + test.time]
+    timed_test = with_plain_faults(hints, test)
+    final_requests = [request for request in test.requests if request.at is None]
+
     for start, stop in later_faults[:NEXT_FAULTS]:
-        if moments := [at for times in HEAD_STARTS if (at := start - began - times * median_duration) >= first]:
-            timed = (changed(test.requests[index], at=at) for index, at in zip(durations, moments, strict=False))
-            yield from _excerpt(changed(clues, end=stop), replace(plain, requests=(*timed, *last)), moments[0], first)
+        send_times = [start - started_at - factor * median_duration for factor in HEAD_STARTS]
+        send_times = [time for time in send_times if time >= earliest]
+        if send_times:
+            moved = (changed(test.requests[index], at=at) for index, at in zip(durations, send_times, strict=False))
+            candidate = replace(timed_test, requests=(*moved, *final_requests))
+            yield from _excerpt(changed(hints, end=stop), candidate, send_times[0], earliest)
 
 
-def requests_at_once(clues: FailureHints, test: Test) -> Iterator[Test]:
+def requests_at_once(hints: FailureHints, test: Test) -> Iterator[Test]:
     """For each of the most common operation types, yield a fault-free test with a few concurrent requests.
 
     A check that names no operation, such as a check of a total, often fails because requests race.
     """
-    if clues.kind != "check" or clues.evidence or test.clients < 2:
+    if hints.kind != "check" or hints.evidence or test.clients < 2:
         return
-    first, threads = _first_served(clues) - clues.run.record.started_at, range(min(AT_ONCE, test.clients))
-    for f, _ in Counter(each.f for each in test.requests).most_common(KINDS):
-        same_type = (each for each in test.requests if each.f == f)
+    first = _first_served(hints) - hints.run.record.started_at
+    threads = range(min(AT_ONCE, test.clients))
+    for f, _ in Counter(request.f for request in test.requests).most_common(KINDS):
+        same_type = (request for request in test.requests if request.f == f)
         requests = tuple(
-            changed(each, at=first, thread=thread) for thread, each in zip(threads, same_type, strict=False)
+            changed(request, at=first, thread=thread) for thread, request in zip(threads, same_type, strict=False)
         )
         if 1 < len(requests) < len(test.requests):
             yield replace(test, requests=requests, schedule=(), time=first + LEAD)
 
 
-def with_plain_faults(clues: FailureHints, test: Test) -> Test:
+def with_plain_faults(hints: FailureHints, test: Test) -> Test:
     """Replace fault triggers with the recorded start times and durations, wherever a time is precise enough."""
-    effects = {each.unit: each for each in clues.run.record.effects}
+    effects = {effect.unit: effect for effect in hints.run.record.effects}
 
     def plain(fault: Fault) -> Fault:
         is_plain = isinstance(fault.at, int) and fault.until is None
-        if is_plain or fault.unit not in clues.spans or fault.after_heal or _needs_its_moment(fault):
+        if is_plain or fault.unit not in hints.spans or fault.after_heal or _needs_its_moment(fault):
             return fault
-        lasts = clues.run.timing.lasted(effects[fault.unit], clues.run.record.ended_at)
-        return replace(_at_its_start(clues, fault), lasts=lasts, until=None)
+        lasts = hints.run.timing.lasted(effects[fault.unit], hints.run.record.ended_at)
+        return replace(_at_its_start(hints, fault), lasts=lasts, until=None)
 
     return replace(test, schedule=tuple(map(plain, test.schedule)))
 
 
 def _first_served(hints: FailureHints) -> int:
     """Return the invocation time of the first successful operation, on the mode's clock."""
-    served = (each.invoked for each in hints.run.history.operations if each.outcome == "ok")
+    served = (op.invoked for op in hints.run.history.operations if op.outcome == "ok")
     return min(served, default=hints.run.record.started_at)
 
 
-def _excerpt(hints: FailureHints, test: Test, begin: int, to: int) -> Iterator[Test]:
-    """Yield the part of the test from time `begin` until its failure, shifted to start at time `to`."""
-    began, shift = hints.run.record.started_at, begin - to
-    end = min(test.time, hints.end + MILLISECOND - began)
-    units = {unit for unit, (start, _) in hints.spans.items() if begin <= start - began < end}
+def _excerpt(hints: FailureHints, test: Test, begin: int, new_begin: int) -> Iterator[Test]:
+    """Yield the part of the test from time `begin` until its failure, shifted to start at time `new_begin`."""
+    started_at = hints.run.record.started_at
+    shift = begin - new_begin
+    end = min(test.time, hints.end + MILLISECOND - started_at)
+    units = {unit for unit, (start, _) in hints.spans.items() if begin <= start - started_at < end}
 
     def moved(fault: Fault) -> Fault:
         if fault.after_heal or fault.in_first_start:
@@ -133,27 +149,29 @@ def _excerpt(hints: FailureHints, test: Test, begin: int, to: int) -> Iterator[T
         if isinstance(at, Trigger) and (at.follows in units or (at.follows is None and at.after >= begin)):
             return replace(fault, at=replace(at, after=max(0, at.after - shift)))
         if isinstance(at, Trigger) and _needs_its_moment(fault):
-            return replace(fault, at=replace(at, after=to, follows=None))
+            return replace(fault, at=replace(at, after=new_begin, follows=None))
         timed = _at_its_start(hints, fault)
         return replace(timed, at=timed.begins - shift)
 
-    is_late = end == test.time or hints.kind == "liveness"  # The failure may need what follows the heal.
+    needs_recovery = end == test.time or hints.kind == "liveness"  # The failure may need what follows the heal.
     faults = (
         fault
         for fault in test.schedule
-        if fault.unit in units or fault.in_first_start or (is_late and fault.after_heal)
+        if fault.unit in units or fault.in_first_start or (needs_recovery and fault.after_heal)
     )
     timed = (
-        changed(each, at=each.at - shift) for each in test.requests if each.at is not None and begin <= each.at < end
+        changed(request, at=request.at - shift)
+        for request in test.requests
+        if request.at is not None and begin <= request.at < end
     )
-    requests = (*timed, *(each for each in test.requests if is_late and each.at is None))
+    requests = (*timed, *(request for request in test.requests if needs_recovery and request.at is None))
     if requests and begin < end:
         yield replace(test, time=end - shift, requests=requests, schedule=whole(tuple(map(moved, faults))))
 
 
 def _at_its_start(hints: FailureHints, fault: Fault) -> Fault:
     """Replace a fault's trigger with its recorded start time."""
-    effect = next(each for each in hints.run.record.effects if each.unit == fault.unit)
+    effect = next(effect for effect in hints.run.record.effects if effect.unit == fault.unit)
     on = fault.on
     if on == "trigger":  # The `targets` of a partition would be the nodes on both sides.
         at_leader = isinstance(fault.at, Trigger) and fault.at.node == "primaries"

@@ -40,8 +40,12 @@ SEEDS_OF_RACE, SEEDS_OF_RARE_RACE = 100, 1000
 """The number of seeds for a test of a few requests that needs one order of its messages: at first, and last."""
 POLISH: Final = 15
 """The budget of the passes that only improve readability, in reruns of the failed run."""
-WALK, SIMPLER_WALK, REROLL, RESTART, RARE_RACE = 30, 15, 15, 15, 150
-"""The budgets of these passes, in reruns of the failed run."""
+# The budgets of other passes, in the same unit.
+WALK: Final = 30
+SIMPLER_WALK: Final = 15
+REROLL: Final = 15
+RESTART: Final = 15
+RARE_RACE: Final = 150
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
 
@@ -81,21 +85,21 @@ def schedule(seeds: int) -> list[Pass]:
     ]
 
 
-def finish(trials: ShrinkAttempts) -> None:
+def finish(attempts: ShrinkAttempts) -> None:
     """Let the smallest run come to its end, and try it without each of its faults."""
-    trials.allow(POLISH)
-    if not trials.failed.test.stop_on_violation:
-        _cuts(guided_passes.run_to_its_end)(trials)
-    _repeated(_cuts(guided_passes.without_each_fault))(trials)
-    _cuts(without_rejections)(trials)
+    attempts.allow(POLISH)
+    if not attempts.failed.test.stop_on_violation:
+        _cuts(guided_passes.run_to_its_end)(attempts)
+    _repeated(_cuts(guided_passes.without_each_fault))(attempts)
+    _cuts(without_rejections)(attempts)
 
 
-def _shorter_walk(trials: ShrinkAttempts) -> None:
+def _shorter_walk(attempts: ShrinkAttempts) -> None:
     """Shorten a churn plan if attempts are costly. Each step left adds an election that later cuts may change."""
-    with trials.separate_budget(WALK):
-        while len(trials.smallest.plan.walk) > 1:
-            attempts = (light_tails, FEW_SEEDS), (shorter_walks, 0), (shorter_walks, FEW_SEEDS)
-            if not any(trials.first(step(trials.smallest), seeds) for step, seeds in attempts):
+    with attempts.separate_budget(WALK):
+        while len(attempts.smallest.plan.walk) > 1:
+            batches = (light_tails, FEW_SEEDS), (shorter_walks, 0), (shorter_walks, FEW_SEEDS)
+            if not any(attempts.first(step(attempts.smallest), seeds) for step, seeds in batches):
                 return
 
 
@@ -112,7 +116,7 @@ def _smaller_walk(attempts: ShrinkAttempts, seeds: int) -> None:
             attempts.first(walk_tails(attempts.smallest), count)
     with attempts.separate_budget(SIMPLER_WALK):
         for step in (plainer_scenes, fewer_walk_scenes):
-            if attempts.smallest.plan.walk:  # `ShrinkAttempts.first` may have turned it into fixed requests.
+            if attempts.smallest.plan.walk:  # An attempt may have turned it into fixed requests.
                 attempts.take(partial(step, attempts.smallest), few)
 
 
@@ -136,22 +140,22 @@ def _specific_messages(attempts: ShrinkAttempts) -> None:
             _cuts(guided_passes.fewer_faults)(attempts)
 
 
-def _rare_race(trials: ShrinkAttempts) -> None:
+def _rare_race(attempts: ShrinkAttempts) -> None:
     """The other requests may only select the delays of a race. A test without them is cheap enough for many seeds."""
-    if not _is_large(trials):
+    if not _is_large(attempts):
         return
-    hints = clues_of(trials.smallest)
+    hints = clues_of(attempts.smallest)
     widened = list(guided_passes.cores_with_one_message_class(hints))
-    attempts = (
+    batches = (
         (widened, FEW_SEEDS),
         (widened, MANY_SEEDS),
         (widened, SEEDS_OF_RACE),
         (guided_passes.racing_core(hints), SEEDS_OF_RARE_RACE),
     )
-    with trials.separate_budget(RARE_RACE):
-        is_found = any(trials.first(tests, seeds) for tests, seeds in attempts)
+    with attempts.separate_budget(RARE_RACE):
+        is_found = any(attempts.first(tests, seeds) for tests, seeds in batches)
     if is_found:
-        trials.allow_at_least(RESTART)
+        attempts.allow_at_least(RESTART)
 
 
 def _reroll(attempts: ShrinkAttempts) -> None:
@@ -176,9 +180,10 @@ def _restart_while_large(attempts: ShrinkAttempts) -> None:
 
 def _first_cut(attempts: ShrinkAttempts) -> bool:
     """Find a test with fixed faults and requests that fails."""
-    return _has_requests(attempts) or any(
-        attempts.first(*each) for each in _first_attempts(clues_of(attempts.smallest))
-    )
+    if _has_requests(attempts):
+        return True
+    batches = _first_attempts(clues_of(attempts.smallest))
+    return any(attempts.first(tests, seeds) for tests, seeds in batches)
 
 
 def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]:
@@ -190,19 +195,20 @@ def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]
     full_tests = sorted(chosen(hints.run), key=lambda test: not has_evidence(hints, test))
     late_excerpts: list[Test] = []
     if full_tests and has_evidence(hints, full_tests[0]):
-        whole = guided_passes.until_first_symptom(hints, full_tests[0])
-        early, late_excerpts = list(early_excerpt(hints, whole)), list(late_excerpt(hints, whole))
-        from_start = (*early, whole)[0]
-        guesses = list(guided_passes.guesses(changed(hints, run=changed(hints.run, test=whole))))
+        complete = guided_passes.until_first_symptom(hints, full_tests[0])
+        early = list(early_excerpt(hints, complete))
+        late_excerpts = list(late_excerpt(hints, complete))
+        from_start = early[0] if early else complete
+        guesses = list(guided_passes.guesses(changed(hints, run=changed(hints.run, test=complete))))
         yield guesses, 0
         yield list(with_frequent_resets(guesses)), FEW_SEEDS
-        yield [*requests_at_once(hints, whole), *requests_before_fault(hints, whole)], 0
-        late_excerpts = [*last_scene(hints, whole), *late_excerpts]
+        yield [*requests_at_once(hints, complete), *requests_before_fault(hints, complete)], 0
+        late_excerpts = [*last_scene(hints, complete), *late_excerpts]
         for late in late_excerpts:
             # Together, these attempts cost no more than one attempt from the start.
             yield [late], min(FEW_SEEDS, len(from_start.requests) // len(late.requests) - 1)
         yield [*beginnings_with_end(hints, from_start), *with_short_waits(hints, from_start)], 0
-        yield [*early, *with_short_waits(hints, whole), whole], 0
+        yield [*early, *with_short_waits(hints, complete), complete], 0
     yield full_tests, 0
     yield late_excerpts[-1:], MANY_SEEDS
     yield full_tests, FEW_SEEDS
@@ -210,34 +216,36 @@ def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]
 
 
 def _cuts(*cuts: Cut) -> Pass:
-    def take(attempts: ShrinkAttempts) -> None:
+    def run_pass(attempts: ShrinkAttempts) -> None:
         if not _has_requests(attempts):
             return
         for cut in cuts:
             attempts.take(partial(cut, clues_of(attempts.smallest)))
 
-    return take
+    return run_pass
 
 
 def _round(reductions: Sequence[Reduction], seeds: int) -> Pass:
-    def take(attempts: ShrinkAttempts) -> None:
+    def run_pass(attempts: ShrinkAttempts) -> None:
         if _has_requests(attempts):
             attempts.take(partial(guided_passes.each_plain_fault, clues_of(attempts.smallest)), seeds)
             for step in reductions:
                 attempts.take(partial(step, attempts.smallest.test), seeds)
 
-    return take
+    return run_pass
 
 
 def _repeated(once: Pass) -> Pass:
     """Return a pass that repeats `once` until the test stops getting smaller."""
 
-    def take(attempts: ShrinkAttempts) -> None:
-        size = None
-        while size != (size := _size(attempts.smallest.test)):
+    def run_pass(attempts: ShrinkAttempts) -> None:
+        while True:
+            size_before = _size(attempts.smallest.test)
             once(attempts)
+            if _size(attempts.smallest.test) == size_before:
+                return
 
-    return take
+    return run_pass
 
 
 def _has_requests(attempts: ShrinkAttempts) -> bool:

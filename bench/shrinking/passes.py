@@ -50,9 +50,9 @@ def earlier_end(test: Test, precision: int = MILLISECOND) -> Candidates:
 def shorter_waits(test: Test) -> Candidates:
     """Shorten one gap between scheduled events, trying the longest first."""
     begins = (fault.begins for fault in test.schedule)
-    planned = {0, *begins, *(each.at for each in test.requests if each.at is not None)}
-    moments = sorted(moment for moment in planned if moment < test.time)
-    waits = sorted(((after - before, after) for before, after in pairwise(moments)), reverse=True)
+    planned = {0, *begins, *(request.at for request in test.requests if request.at is not None)}
+    times = sorted(time for time in planned if time < test.time)
+    waits = sorted(((after - before, after) for before, after in pairwise(times)), reverse=True)
     for length, end in waits:
         for eighths in (8, 6, 4):
             if length > SHORT and (yield _sooner(test, end, length * eighths // 8)):
@@ -72,9 +72,9 @@ def fewer_clients(test: Test) -> Candidates:
     """Merge clients by reassigning one client's requests to another."""
     test = _with_threads(test, {})
     yield test
-    for gone in range(test.clients - 1, 0, -1):
-        for other in range(gone):
-            proposal = _with_threads(test, {gone: other})
+    for removed in range(test.clients - 1, 0, -1):
+        for other in range(removed):
+            proposal = _with_threads(test, {removed: other})
             if (yield proposal):
                 test = proposal
                 break
@@ -83,44 +83,51 @@ def fewer_clients(test: Test) -> Candidates:
 def fewer_servers(test: Test) -> Candidates:
     """Find the fewest servers that fail. Redirect requests that name a removed server, such as final reads."""
     system = resolve(test)[0]
-    named = [name for name in deploy(system, test).servers if any(each.input == name for each in test.requests)]
+    named = [name for name in deploy(system, test).servers if any(request.input == name for request in test.requests)]
     for servers in range(1, test.servers):
         smaller = replace(test, servers=servers)
         try:
-            left = list(deploy(system, smaller).servers) if named else []
+            remaining = list(deploy(system, smaller).servers) if named else []
         except SplitbrainError:
             continue  # The system cannot have this number of servers.
-        gone, free = [name for name in named if name not in left], [name for name in left if name not in named]
-        for chosen in islice(permutations(free, len(gone)), RENAMINGS):
-            names: dict[Value, Value] = dict(zip(gone, chosen, strict=True))
-            requests = tuple(changed(each, input=names.get(each.input, each.input)) for each in test.requests)
+        removed = [name for name in named if name not in remaining]
+        free = [name for name in remaining if name not in named]
+        for chosen in islice(permutations(free, len(removed)), RENAMINGS):
+            names: dict[Value, Value] = dict(zip(removed, chosen, strict=True))
+            requests = tuple(
+                changed(request, input=names.get(request.input, request.input)) for request in test.requests
+            )
             if (yield replace(smaller, requests=requests)):
                 return
 
 
 def fewer_keys(test: Test) -> Candidates:
     """Merge keys into the first key, one at a time."""
-    keys = list(dict.fromkeys(each.key for each in test.requests))
-    for gone in keys[:0:-1]:
-        requests = tuple(changed(each, key=keys[0]) if each.key == gone else each for each in test.requests)
+    keys = list(dict.fromkeys(request.key for request in test.requests))
+    for removed in reversed(keys[1:]):
+        requests = tuple(
+            changed(request, key=keys[0]) if request.key == removed else request for request in test.requests
+        )
         if (yield replace(test, requests=requests)):
             test = replace(test, requests=requests)
-    yield replace(test, keys=max(1, len({each.key for each in test.requests})))
+    yield replace(test, keys=max(1, len({request.key for request in test.requests})))
 
 
 def simpler_values(test: Test) -> Candidates:
     """Replace positive integers with 1, 2, 3, …, preserving equality and order. An `$ID` stays large."""
     if test.workload == TESTS:
         return
-    numbers = sorted({number for each in test.requests for number in _numbers(each.input) if number > 0})
+    numbers = sorted({number for request in test.requests for number in _numbers(request.input) if number > 0})
     small = dict(zip(numbers, count(1), strict=False))
-    yield replace(test, requests=tuple(changed(each, input=_with(each.input, small)) for each in test.requests))
+    yield replace(
+        test, requests=tuple(changed(request, input=_with(request.input, small)) for request in test.requests)
+    )
 
 
 def shorter_texts(test: Test) -> Candidates:
     """Shorten strings to their first word, or else to half their words."""
     for part in (0, 2):
-        requests = tuple(changed(each, input=_shortened(each.input, part)) for each in test.requests)
+        requests = tuple(changed(request, input=_shortened(request.input, part)) for request in test.requests)
         if requests != test.requests and (yield replace(test, requests=requests)):
             return
 
@@ -163,7 +170,9 @@ def fewer_old_messages(test: Test) -> Candidates:
 
 def rounder_times(test: Test) -> Candidates:
     """Round all times at once, or else the times of one fault or request at a time."""
-    rounded = tuple(each if each.at is None else changed(each, at=_round(each.at)) for each in test.requests)
+    rounded = tuple(
+        request if request.at is None else changed(request, at=_round(request.at)) for request in test.requests
+    )
     schedule = tuple(map(_rounded, test.schedule))
     proposal = _with_room(replace(test, schedule=schedule), rounded)
     if (yield proposal):
@@ -185,15 +194,17 @@ def numbered_faults(test: Test) -> Candidates:
     def selector(text: str) -> str:
         return re.sub(r"\b(unit|others|rest):(\d+)", lambda match: f"{match[1]}:{numbers[int(match[2])]}", text)
 
-    def trigger(moment: T) -> T:
-        if not isinstance(moment, Trigger):
-            return moment
-        follows = None if moment.follows is None else numbers[moment.follows]
-        return replace(moment, node=selector(moment.node), follows=follows)
+    def trigger(when: T) -> T:
+        if not isinstance(when, Trigger):
+            return when
+        follows = None if when.follows is None else numbers[when.follows]
+        return replace(when, node=selector(when.node), follows=follows)
 
     schedule = tuple(
-        replace(each, unit=numbers[each.unit], on=selector(each.on), at=trigger(each.at), until=trigger(each.until))
-        for each in test.schedule
+        replace(
+            fault, unit=numbers[fault.unit], on=selector(fault.on), at=trigger(fault.at), until=trigger(fault.until)
+        )
+        for fault in test.schedule
     )
     if schedule != test.schedule:
         yield replace(test, schedule=schedule)
@@ -224,45 +235,47 @@ def fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) ->
     while size:
         end = len(items)
         while end > 0:
-            left = (*items[: max(0, end - size)], *items[end:])
-            proposal = make(left)
+            remaining = (*items[: max(0, end - size)], *items[end:])
+            proposal = make(remaining)
             if proposal is not None and (yield proposal):
-                items = left
+                items = remaining
             end -= size
         size = min(size, len(items) + 1) // 2
 
 
-def fewer_by_chance(chances: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
-    """Remove items, given the probability that the failure requires each. This takes fewer attempts than `fewer`.
+def fewer_by_chance(probabilities: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
+    """Remove items, given the probability that the failure requires each. This is cheaper than `remove_chunks`.
 
     Each candidate omits the least likely items, as many as maximize the expected gain. If it passes, one of them is
     required, and their probabilities rise by Bayes' rule (Wang et al. 2021, "Probabilistic Delta Debugging").
     """
-    chances = dict(chances)
-    while undecided := sorted((item for item in reversed(chances) if chances[item] < 1), key=chances.__getitem__):
-        none_needed = list(accumulate((1 - chances[item] for item in undecided), mul))
+    probabilities = dict(probabilities)
+    while undecided := sorted(
+        (item for item in reversed(probabilities) if probabilities[item] < 1), key=probabilities.__getitem__
+    ):
+        none_needed = list(accumulate((1 - probabilities[item] for item in undecided), mul))
         count = max(range(len(undecided), 0, -1), key=lambda count: count * none_needed[count - 1])
         omitted = undecided[:count]
-        proposal = make(chances.keys() - omitted)
+        proposal = make(probabilities.keys() - omitted)
         fails = proposal is not None and (yield proposal)
         for item in omitted:
             if fails:
-                del chances[item]
+                del probabilities[item]
             else:
-                chances[item] = 1 if count == 1 else chances[item] / (1 - none_needed[count - 1])
+                probabilities[item] = 1 if count == 1 else probabilities[item] / (1 - none_needed[count - 1])
 
 
 def whole(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
     """Remove the faults that depend, directly or indirectly, on a fault that is not in the schedule."""
     units = {fault.unit for fault in schedule}
-    left = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
-    return schedule if len(left) == len(schedule) else whole(left)
+    remaining = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
+    return schedule if len(remaining) == len(schedule) else whole(remaining)
 
 
 def _until(time: int, test: Test) -> Test:
     """The test without the faults and requests that are planned for that time or later."""
-    requests = tuple(each for each in test.requests if each.at is None or each.at < time)
-    schedule = tuple(each for each in test.schedule if each.begins < time)
+    requests = tuple(request for request in test.requests if request.at is None or request.at < time)
+    schedule = tuple(fault for fault in test.schedule if fault.begins < time)
     return replace(test, time=min(time, test.time), requests=requests, schedule=whole(schedule))
 
 
@@ -285,7 +298,8 @@ def _sooner(test: Test, since: int, by: int) -> Test:
         return replace(fault, at=replace(fault.at, after=fault.at.after - by))
 
     requests = (
-        each if each.at is None or each.at < since else changed(each, at=each.at - by) for each in test.requests
+        request if request.at is None or request.at < since else changed(request, at=request.at - by)
+        for request in test.requests
     )
     return replace(test, time=test.time - by, requests=tuple(requests), schedule=tuple(map(moved, test.schedule)))
 
@@ -296,10 +310,14 @@ def _with_fault(test: Test, index: int, fault: Fault) -> Test:
 
 def _with_threads(test: Test, others: Mapping[int, int]) -> Test:
     """Reassign requests as `others` maps their threads, and renumber the threads that still have requests."""
-    threads = [others.get(each.thread or 0, each.thread or 0) for each in test.requests]
+    threads = [others.get(request.thread or 0, request.thread or 0) for request in test.requests]
     numbers = {thread: number for number, thread in enumerate(sorted(set(threads)))}
-    requests = (changed(each, thread=numbers[thread]) for each, thread in zip(test.requests, threads, strict=True))
-    names = {f"c{each.thread or 0}": f"c{numbers[thread]}" for each, thread in zip(test.requests, threads, strict=True)}
+    requests = (
+        changed(request, thread=numbers[thread]) for request, thread in zip(test.requests, threads, strict=True)
+    )
+    names = {
+        f"c{request.thread or 0}": f"c{numbers[thread]}" for request, thread in zip(test.requests, threads, strict=True)
+    }
     schedule = tuple(_with_renamed_targets(fault, names) for fault in test.schedule)
     return replace(test, requests=tuple(requests), schedule=schedule, clients=len(numbers))
 
@@ -310,31 +328,34 @@ def _with_renamed_targets(fault: Fault, names: Mapping[str, str]) -> Fault:
 
 def _with_room(test: Test, requests: Sequence[Request]) -> Test:
     """Set the test's requests, and round its duration, extending it if the last request needs that."""
-    last = max((each.at for each in requests if each.at is not None), default=0)
+    last = max((request.at for request in requests if request.at is not None), default=0)
     time = _round(test.time)
     return replace(test, requests=tuple(requests), time=time if time > last else last + MILLISECOND)
 
 
 def _numbers(value: Value) -> Iterator[int]:
     if isinstance(value, tuple):
-        for each in value:
-            yield from _numbers(each)
+        for element in value:
+            yield from _numbers(element)
     elif isinstance(value, int) and not isinstance(value, bool):
         yield value
 
 
 def _with(value: Value, numbers: Mapping[int, int]) -> Value:
     if isinstance(value, tuple):
-        return tuple(_with(each, numbers) for each in value)
+        return tuple(_with(element, numbers) for element in value)
     return numbers.get(value, value) if isinstance(value, int) and not isinstance(value, bool) else value
 
 
 def _shortened(value: Value, part: int) -> Value:
     """Keep the first 1/`part` of the words of each string in the value. If `part` is 0, keep only the first word."""
     if isinstance(value, tuple):
-        return tuple(_shortened(each, part) for each in value)
+        return tuple(_shortened(element, part) for element in value)
     words = value.split() if isinstance(value, str) else []
-    return " ".join(words[: len(words) // part if part else 1]) if len(words) > 1 else value
+    if len(words) <= 1:
+        return value
+    length = len(words) // part if part else 1
+    return " ".join(words[:length])
 
 
 def _rounded(fault: Fault) -> Fault:

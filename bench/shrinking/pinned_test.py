@@ -1,7 +1,7 @@
 """Converts a run into a *pinned test*, whose faults and requests are fixed data while its delays stay random."""
 
 import dataclasses
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -22,93 +22,116 @@ def chosen(result: RunResult) -> Iterator[Test]:
     """Yield pinned tests that may reproduce the run's failure, starting with the fewest requests.
 
     Final requests stay at the end, after the system has had time to settle. If they came earlier, a correct system
-    could appear to fail. The last test also moves the recovery probes into the fault phase, and ends each fault at its
-    recorded time.
+    could appear to fail.
     """
-    test, record, operations = result.test, result.record, result.history.operations
-    plan, began = result.timing.chosen or result.plan.faults, record.started_at
-    healed = record.ended_at if record.healed_at is None else record.healed_at
-    before = [each for each in operations if each.invoked < healed]
-    after = [each for each in operations if each.invoked >= healed]
-    probes = after[: len(after) - min(len(after), _last(result))]
-    last = [_request(test, each) for each in after[len(probes) :]]
+    test = result.test
+    record = result.record
+    operations = result.history.operations
+    started_at = record.started_at
+    healed_at = record.ended_at if record.healed_at is None else record.healed_at
+
+    # The operations have three parts: the fault phase, the recovery probes and the final requests.
+    before_heal = [op for op in operations if op.invoked < healed_at]
+    after_heal = [op for op in operations if op.invoked >= healed_at]
+    probe_count = max(0, len(after_heal) - _last(result))
+    probes = after_heal[:probe_count]
+    final_operations = after_heal[probe_count:]
+    under_faults = _timed_requests(result, before_heal, _of_new_clients(before_heal, test.clients))
+    final_requests = [_request(test, op) for op in final_operations]
+
+    # The faults that started belong to the fault phase, or are *absences* during the recovery.
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
-    absences = [_unconditional(fault) for fault in plan if fault.after_heal and fault.unit in effects]
-    timeline = [
-        _as_it_came(fault, effects[fault.unit], result, healed)
-        for fault in plan
-        if fault.unit in effects and not fault.after_heal
-    ]
-    faults = tuple(_begun(timeline, effects, began))
+    started = [fault for fault in result.timing.chosen or result.plan.faults if fault.unit in effects]
+    absences = [_unconditional(fault) for fault in started if fault.after_heal]
+    timeline = [_as_it_came(fault, effects[fault.unit], result, healed_at) for fault in started if not fault.after_heal]
+    faults = tuple(_begun(timeline, effects, started_at))
 
-    of_new_clients = _of_new_clients(before, test.clients)
+    # 1. Only the fault phase.
+    yield from _pinned(result, under_faults, faults, healed_at)
 
-    def on_time(operation: Operation) -> Request:
-        at = result.timing.requested.get(operation.index, operation.invoked) - began
-        request = _request(test, operation, at, new_client=operation.index in of_new_clients)
-        return dataclasses.replace(request, timeout=result.timing.timeouts.get(operation.index))
-
-    under_faults = list(map(on_time, before))
-
-    def until(time: int, requests: list[Request], schedule: tuple[Fault, ...] = faults) -> Iterator[Test]:
-        if requests:
-            duration = time - began + MILLISECOND
-            yield replace(
-                test,
-                requests=tuple(requests),
-                schedule=schedule,
-                time=duration,
-                faults="none",
-                open_ended=False,
-                plan=None,
-            )
-
-    yield from until(healed, under_faults)
+    # 2. After a liveness failure, also the probes that show it.
     if absences and record.liveness.since is not None:
-        starts = [healed, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
-        first_probes = [next(_request(test, each) for each in after if each.invoked >= start) for start in starts]
-        yield from until(healed, under_faults + first_probes, (*faults, *absences))
+        starts = [healed_at, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
+        first_probes = [next(_request(test, op) for op in after_heal if op.invoked >= start) for start in starts]
+        yield from _pinned(result, under_faults + first_probes, (*faults, *absences), healed_at)
     elif record.liveness.promised and not record.liveness.met:
-        last_attempts = {(each.node, each.f): each for each in probes}
-        missed = [_request(test, each) for each in last_attempts.values() if each.outcome != "ok"]
-        yield from until(healed, under_faults + missed)
-    yield from until(healed, under_faults + last)
-    timed = (
-        *faults,
-        *(_in_fault_phase(fault, effects[fault.unit], began) for fault in absences if effects[fault.unit].count),
+        last_attempts = {(op.node, op.f): op for op in probes}
+        missed = [_request(test, op) for op in last_attempts.values() if op.outcome != "ok"]
+        yield from _pinned(result, under_faults + missed, faults, healed_at)
+
+    # 3. The fault phase and the final requests.
+    yield from _pinned(result, under_faults + final_requests, faults, healed_at)
+
+    # 4. Everything. The recovery becomes part of the fault phase, and each fault ends at its recorded time.
+    timed_absences = [
+        _in_fault_phase(fault, effects[fault.unit], started_at) for fault in absences if effects[fault.unit].count
+    ]
+    all_faults = tuple(
+        replace(fault, lasts=result.timing.lasted(effects[fault.unit], record.ended_at))
+        for fault in (*faults, *timed_absences)
     )
-    ended = tuple(replace(fault, lasts=result.timing.lasted(effects[fault.unit], record.ended_at)) for fault in timed)
-    timed_probes = list(map(on_time, probes))
-    begun = min((each.invoked for each in after[len(probes) :]), default=record.ended_at)
-    yield from until(begun, under_faults + timed_probes + last, ended)
+    recovered_at = min((op.invoked for op in final_operations), default=record.ended_at)
+    yield from _pinned(
+        result, under_faults + _timed_requests(result, probes) + final_requests, all_faults, recovered_at
+    )
 
 
-def _as_it_came(fault: Fault, effect: Effect, result: RunResult, healed: int) -> Fault:
+def _pinned(result: RunResult, requests: Sequence[Request], schedule: tuple[Fault, ...], end: int) -> Iterator[Test]:
+    """Yield the test with these requests and faults, unless there are no requests. Its fault phase lasts to `end`."""
+    if requests:
+        time = end - result.record.started_at + MILLISECOND
+        yield replace(
+            result.test,
+            requests=tuple(requests),
+            schedule=schedule,
+            time=time,
+            faults="none",
+            open_ended=False,
+            plan=None,
+        )
+
+
+def _timed_requests(
+    result: RunResult, operations: Sequence[Operation], on_new_clients: Collection[int] = ()
+) -> list[Request]:
+    """Return a request for each operation, with its recorded time and timeout."""
+    requests = []
+    for op in operations:
+        at = result.timing.requested.get(op.index, op.invoked) - result.record.started_at
+        request = _request(result.test, op, at, new_client=op.index in on_new_clients)
+        requests.append(dataclasses.replace(request, timeout=result.timing.timeouts.get(op.index)))
+    return requests
+
+
+def _as_it_came(fault: Fault, effect: Effect, result: RunResult, healed_at: int) -> Fault:
     """Delay the fault as the warm-up or an outage did in the run. An outage becomes a timed fault."""
-    began = result.record.started_at
+    started_at = result.record.started_at
     if fault.family in REQUESTS:  # With other requests, it would choose another kind.
         fault = replace(fault, type=effect.kind)
     if fault.outage or fault.in_outage:
-        start = (effect.started or 0) - began
-        return replace(fault, at=start, lasts=result.timing.lasted(effect, healed), outage=False, linger=0, until=None)
+        start = (effect.started or 0) - started_at
+        return replace(
+            fault, at=start, lasts=result.timing.lasted(effect, healed_at), outage=False, linger=0, until=None
+        )
     if result.plan.chooses_faults and effect.place is None:  # A controller ended it.
-        fault = replace(fault, lasts=result.timing.lasted(effect, healed))
-    due = result.timing.due_at[fault.unit] - began
+        fault = replace(fault, lasts=result.timing.lasted(effect, healed_at))
+    due = result.timing.due_at[fault.unit] - started_at
     at = due if isinstance(fault.at, int) else replace(fault.at, after=max(0, due))
     return replace(fault, at=at, by=fault.by and fault.by + due - fault.begins)
 
 
-def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> Iterator[Fault]:
+def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], started_at: int) -> Iterator[Fault]:
     """Yield the started faults with durations capped by their deadlines, and without waits for unstarted faults.
 
-    `began` is the run's start time on the mode's clock.
+    `started_at` is the run's start time on the mode's clock.
     """
     for fault in plan:
-        max_duration = fault.by + began - (effects[fault.unit].started or 0) if fault.by else fault.lasts
+        max_duration = fault.by + started_at - (effects[fault.unit].started or 0) if fault.by else fault.lasts
         ends = fault.until is None or fault.until.follows is None or fault.until.follows in effects
-        at, effect = fault.at, effects[fault.unit]
+        at = fault.at
+        effect = effects[fault.unit]
         if isinstance(at, Trigger) and at.moment == "writes" and not at.type:
-            started = (effect.started or 0) - began
+            started = (effect.started or 0) - started_at
             if effect.writes:
                 # Which sequence is rare changes with the requests, so the trigger names the one that it has hit.
                 at = replace(at, type=effect.writes, n=1, after=max(0, started - 1), node=effect.targets[0])
@@ -126,9 +149,9 @@ def _unconditional(absence: Fault) -> Fault:
     return replace(absence, at=replace(absence.at, follows=None)) if isinstance(absence.at, Trigger) else absence
 
 
-def _in_fault_phase(absence: Fault, effect: Effect, began: int) -> Fault:
+def _in_fault_phase(absence: Fault, effect: Effect, started_at: int) -> Fault:
     """Move a recovery-phase fault into the fault phase, with its recorded time and targets."""
-    return replace(absence, at=(effect.started or 0) - began, on=",".join(effect.targets), until=None)
+    return replace(absence, at=(effect.started or 0) - started_at, on=",".join(effect.targets), until=None)
 
 
 def _last(result: RunResult) -> int:

@@ -60,7 +60,8 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
     The file belongs in `folder`. Its paths are relative to the current working directory, wherever pytest starts.
     `original` is the test before shrinking. For external programs, it becomes a second test in the file.
     """
-    test, name = result.test, f"test_{subject(result)}"
+    test = result.test
+    name = f"test_{subject(result)}"
     failure = failure_of(result)
     assert failure is not None
     tests = {"TEST": test}
@@ -71,10 +72,11 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
         comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {search} --until-failure")
         functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
     # The tests are defined outside the functions, because pytest prints the source of a failing function.
-    is_inside = _has_paths(test)
-    constants = "\n\n".join(_constant(constant, each, 4 * is_inside) for constant, each in tests.items())
+    needs_chdir = _has_paths(test)
+    indent = 4 if needs_chdir else 0
+    constants = "\n\n".join(_constant(constant, definition, indent) for constant, definition in tests.items())
     glossary = "".join(f"{line}\n" for line in _glossary(constants))
-    if is_inside:
+    if needs_chdir:
         constants = f"# {WHY_FOLDER}\nwith chdir({_way_back(folder)}):\n{constants}"
     head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), glossary + constants))
     return "\n\n\n".join((head, *functions)) + "\n"
@@ -94,7 +96,7 @@ def _imports(tests: Sequence[Test]) -> list[str]:
     test = tests[0]
     module, _, attribute = system_names().get(canonical(test.system), test.system).partition(":")
     renamed = "" if attribute == "system" else " as system"
-    used = {type(part).__name__ for each in tests for part in _parts(each)}
+    used = {type(part).__name__ for definition in tests for part in _parts(definition)}
     names = ", ".join([*sorted({*used, "Test"}), "verify"])
     system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
     standard = ["from contextlib import chdir", "from pathlib import Path", ""] if _has_paths(test) else []
@@ -148,7 +150,7 @@ def _docstring(result: RunResult) -> str:
         story_text(record.story, record.started_at, LINE) if record.story is not None and record.story.sentences else ()
     )
     parts = ([first], [rest] if rest else [], counterexample, ["Key events:", *key_events] if key_events else [])
-    text = "\n\n".join("\n".join(line for long in part for line in _wrapped(printable(long))) for part in parts if part)
+    text = "\n\n".join(_paragraph(lines) for lines in parts if lines)
     return text.replace("\\", "\\\\").replace('"""', r"\"\"\"") + ("\n" if "\n" in text else "")
 
 
@@ -163,6 +165,10 @@ def _summary(sentence: str) -> tuple[str, str]:
     return "This fails.", sentence
 
 
+def _paragraph(lines: Sequence[str]) -> str:
+    return "\n".join(wrapped for line in lines for wrapped in _wrapped(printable(line)))
+
+
 def _wrapped(line: str) -> list[str]:
     indent = " " * (len(line) - len(line.lstrip()) + 2)
     return wrap(line, LINE, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
@@ -174,7 +180,7 @@ def _parts(test: Test) -> Iterator[Part]:
         yield from filter(None, (plan, plan.outline, plan.aim, plan.stalls, *plan.walk))
     for fault in (*test.schedule, *(() if test.plan is None else test.plan.faults)):
         yield fault
-        yield from (moment for moment in (fault.at, fault.until) if isinstance(moment, Trigger))
+        yield from (when for when in (fault.at, fault.until) if isinstance(when, Trigger))
 
 
 def _arguments(test: Test) -> Iterator[Code]:
@@ -189,10 +195,11 @@ def _arguments(test: Test) -> Iterator[Code]:
         is_implied = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
         if name not in LEFT_OUT and not is_implied:
             yield _named(name, value)
-    is_numbered = all(each.unit == index and _is_long(each) for index, each in enumerate(test.schedule))
+    is_numbered = all(fault.unit == index and _is_long(fault) for index, fault in enumerate(test.schedule))
+    implied_field = "unit" if is_numbered else ""
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):
         if parts:
-            yield Bracketed(f"{name}=[", tuple(_call(each, without="unit" * is_numbered) for each in parts), "]")
+            yield Bracketed(f"{name}=[", tuple(_call(part, without=implied_field) for part in parts), "]")
 
 
 def _is_long(fault: Fault) -> bool:
@@ -202,26 +209,28 @@ def _is_long(fault: Fault) -> bool:
     return not any(isinstance(time, int) and 0 < time < SHORTEST for time in times)
 
 
-def _call(part: Part, before: str = "", without: str = "") -> Code:
+def _call(part: Part, prefix: str = "", without: str = "") -> Code:
     """Return the constructor call for a part of a test, omitting default arguments."""
     default_values: dict[str, object]
     if isinstance(part, Request):
-        values = {each.name: getattr(part, each.name) for each in fields(part)}
-        default_values = {each.name: each.default for each in fields(part)}
-        positional = 3 if part.input is not None else 2 if part.key is not None else 1
+        values = {field.name: getattr(part, field.name) for field in fields(part)}
+        default_values = {field.name: field.default for field in fields(part)}
+        positional = 1 if part.key is None else 2  # Request(f, key, input)
+        if part.input is not None:
+            positional = 3
     else:
         values = {name: getattr(part, name) for name in part.__struct_fields__}
         defaults = part.__struct_defaults__
         default_values = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
         positional = 0
     if isinstance(part, Fault) and not _is_long(part):
-        return Bracketed(f"{before}Fault(", tuple(_in_nanoseconds(values, default_values)), ")")
+        return Bracketed(f"{prefix}Fault(", tuple(_in_nanoseconds(values, default_values)), ")")
     written = [
         _value(name, value) if index < positional else _named(name, value)
         for index, (name, value) in enumerate(values.items())
         if name != without and (index < positional or name not in default_values or value != default_values[name])
     ]
-    return Bracketed(f"{before}{type(part).__name__}(", tuple(written), ")")
+    return Bracketed(f"{prefix}{type(part).__name__}(", tuple(written), ")")
 
 
 def _in_nanoseconds(values: Mapping[str, object], usual: Mapping[str, object]) -> Iterator[Code]:
@@ -235,14 +244,14 @@ def _named(name: str, value: object) -> Code:
     return _value(name, value, f"{name}=")
 
 
-def _value(name: str, value: Any, before: str = "") -> Code:
+def _value(name: str, value: Any, prefix: str = "") -> Code:
     if isinstance(value, Trigger | Plan | Outline | Aim):
-        return _call(value, before)
+        return _call(value, prefix)
     if isinstance(value, tuple) and value and isinstance(value[0], Fault | Scene):
-        return Bracketed(f"{before}[", tuple(map(_call, value)), "]")
+        return Bracketed(f"{prefix}[", tuple(map(_call, value)), "]")
     if name in TIMES and isinstance(value, int) and value:
-        return before + (_time(value) if value >= SHORTEST else f"{value:_}")
-    return _quoted(value, before)
+        return prefix + (_time(value) if value >= SHORTEST else f"{value:_}")
+    return _quoted(value, prefix)
 
 
 def _time(nanoseconds: int) -> str:
@@ -251,12 +260,12 @@ def _time(nanoseconds: int) -> str:
     return f'"{(Decimal(nanoseconds) / UNITS[unit]).normalize():f}{unit}"'
 
 
-def _quoted(value: object, before: str = "") -> Code:
+def _quoted(value: object, prefix: str = "") -> Code:
     """Return the value's repr, preferring double quotes as formatters do."""
     if isinstance(value, tuple):
         if len(value) == 1:
-            return f"{before}({joined(_quoted(value[0]))},)"
-        return Bracketed(f"{before}(", tuple(map(_quoted, value)), ")")
+            return f"{prefix}({joined(_quoted(value[0]))},)"
+        return Bracketed(f"{prefix}(", tuple(map(_quoted, value)), ")")
     if isinstance(value, str) and not {'"', "\\"} & {*value}:
-        return f'{before}"{repr(value)[1:-1]}"'
-    return f"{before}{value!r}"
+        return f'{prefix}"{repr(value)[1:-1]}"'
+    return f"{prefix}{value!r}"

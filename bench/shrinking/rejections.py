@@ -6,9 +6,9 @@ from .failure_hints import FailureHints
 from .passes import Candidates
 
 
-def without_rejections(clues: FailureHints) -> Candidates:
+def without_rejections(hints: FailureHints) -> Candidates:
     """Turn each rejecting partition into one that drops packets."""
-    test = clues.run.test
+    test = hints.run.test
     for rejecting in [fault for fault in test.schedule if fault.reject]:
         schedule = (replace(fault, reject=False) if fault == rejecting else fault for fault in test.schedule)
         proposal = replace(test, schedule=tuple(schedule))

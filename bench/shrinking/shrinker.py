@@ -59,14 +59,15 @@ def shrink(
     """Search for the smallest test that has the same failure as the run.
 
     The result is deterministic, unless the time limit or Ctrl-C ends the search. The search resumes from `checkpoint`
-    and updates it. `tell` is called with each smaller result. Costly attempts run in `processes` parallel processes.
-    `investigation` has the time limit, and collects other failures.
+    and updates it. `on_result` is called with each smaller result. Costly attempts run in `processes` parallel
+    processes. `investigation` has the time limit, and collects other failures.
     """
     system, workload = resolve(result.test)
     if result.test.trace or workload.script:
         return ShrinkResult(None, 0, finished=True)  # A trace was shortened by its search, and a script has no parts.
     deployment = deploy(system, result.test)
-    is_service, is_costly = isinstance(deployment.platform, Programs), runtime_kind_for(result.test).costly
+    is_service = isinstance(deployment.platform, Programs)
+    is_costly = runtime_kind_for(result.test).costly
     if is_service and any(crash.node not in ("", *deployment.servers) for crash in result.record.crashes):
         return ShrinkResult(None, 0, finished=True)  # The session is wrong, and its traceback says where.
 
@@ -75,14 +76,13 @@ def shrink(
             tell(attempt)
         after_trial()
 
+    extra_seeds = SEEDS_OF_SERVICES if is_service else SEEDS_OF_NODES
     investigation = investigation or Investigation()
     investigation.subject = result
     with closing(Workers(processes if is_costly else 1)) as workers:
         attempts = ShrinkAttempts(investigation, workers, checkpoint or Checkpoint(), show)
         try:
-            is_complete = _follow_schedule(
-                attempts, 0 if is_costly else SEEDS_OF_SERVICES if is_service else SEEDS_OF_NODES
-            )
+            is_complete = _follow_schedule(attempts, 0 if is_costly else extra_seeds)
             finish(attempts)
         except (KeyboardInterrupt, OutOfTime) as ending:
             return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), isinstance(ending, KeyboardInterrupt))
@@ -109,7 +109,8 @@ def _follow_schedule(attempts: ShrinkAttempts, seeds: int) -> bool:
     """Run the remaining passes, and return whether there was time for all."""
     attempts.allow(RUNS)
     attempts.resume()
-    passes, checkpoint = schedule(seeds), attempts.checkpoint
+    passes = schedule(seeds)
+    checkpoint = attempts.checkpoint
     attempts.share = HURRY
     with suppress(OutOfTime):
         for run_pass in passes[checkpoint.passes :]:

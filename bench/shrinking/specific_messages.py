@@ -37,19 +37,19 @@ MOST_FAULTS: Final = 64
 """A test with more specific faults would be harder to read and to shrink than the original."""
 
 
-def with_specific_messages(clues: FailureHints, test: Test, operations: Sequence[Operation]) -> Iterator[Test]:
+def with_specific_messages(hints: FailureHints, test: Test, operations: Sequence[Operation]) -> Iterator[Test]:
     """Limit the test's random message faults to the messages that they hit during these operations of the run.
 
     Each retry adds to the timing that must recur. So after the test with all those messages come tests with the
     messages of only one operation.
     """
-    for chosen in (operations, *([each] for each in operations[-MOST_OPERATIONS:])):
-        proposal = _limited_to(chosen, clues, test)
+    for chosen in (operations, *([op] for op in operations[-MOST_OPERATIONS:])):
+        proposal = _limited_to(chosen, hints, test)
         if proposal is not None:
             yield proposal
 
 
-def with_one_message_class(clues: FailureHints, test: Test) -> Iterator[Test]:
+def with_one_message_class(hints: FailureHints, test: Test) -> Iterator[Test]:
     """For each message class, the test with random message faults that hit most of that class throughout the run.
 
     This widens a race that depended on slow messages: a lost message arrives only with its retry.
@@ -58,43 +58,43 @@ def with_one_message_class(clues: FailureHints, test: Test) -> Iterator[Test]:
     if not random_faults:
         return
     handled = messages_of(deploy(resolve(test)[0], test).servers)
-    affected = (each.type for each in clues.run.timing.affected_messages)
+    affected = (message.type for message in hints.run.timing.affected_messages)
     for name in dict.fromkeys((*handled, *affected)):
         concentrated = partial(replace, type=name, rate=CONCENTRATED_RATE, at=0, lasts=test.time, until=None)
-        schedule = (concentrated(each) if each in random_faults else each for each in test.schedule)
+        schedule = (concentrated(fault) if fault in random_faults else fault for fault in test.schedule)
         yield replace(test, schedule=tuple(schedule))
 
 
 def _random_faults(test: Test) -> list[Fault]:
-    return [each for each in test.schedule if each.family in FAMILIES and 0 < each.rate < 1]
+    return [fault for fault in test.schedule if fault.family in FAMILIES and 0 < fault.rate < 1]
 
 
 def _limited_to(operations: Sequence[Operation], hints: FailureHints, test: Test) -> Test | None:
     """None if the faults hit no message of these operations, or too many."""
     random_faults = _random_faults(test)
-    messages = [each for each in hints.run.timing.affected_messages if _may_belong_to(each, operations, hints)]
-    specific = [each for fault in random_faults for each in _specific_faults(fault, messages, hints)]
+    messages = [message for message in hints.run.timing.affected_messages if _may_belong_to(message, operations, hints)]
+    specific = [narrowed for fault in random_faults for narrowed in _specific_faults(fault, messages, hints)]
     if not 0 < len(specific) <= MOST_FAULTS:
         return None
-    units = count(1 + max(each.unit for each in test.schedule))
-    numbered = [replace(each, unit=next(units)) for each in specific]
-    others = [each for each in test.schedule if each not in random_faults]
+    units = count(1 + max(fault.unit for fault in test.schedule))
+    numbered = [replace(fault, unit=next(units)) for fault in specific]
+    others = [fault for fault in test.schedule if fault not in random_faults]
     return replace(test, schedule=whole((*others, *numbered)))
 
 
 def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], hints: FailureHints) -> bool:
     """Whether it was sent during one of the operations, between servers or on a link of that operation's client."""
     clients = {message.src, message.dst} & {f"c{thread}" for thread in range(hints.run.test.clients)}
-    running = (each for each in operations if each.invoked <= message.sent <= (each.completed or message.sent))
-    return any(clients <= {each.node} for each in running)
+    running = (op for op in operations if op.invoked <= message.sent <= (op.completed or message.sent))
+    return any(clients <= {op.node} for op in running)
 
 
 def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], hints: FailureHints) -> Iterator[Fault]:
     """One fault for each broadcast or single message that the random fault has hit."""
     receivers: defaultdict[tuple[int, str, str], set[str]] = defaultdict(set)
-    for each in messages:
-        if each.unit == fault.unit:
-            receivers[each.sent, each.src, each.type].add(each.dst)
+    for message in messages:
+        if message.unit == fault.unit:
+            receivers[message.sent, message.src, message.type].add(message.dst)
     for (sent, src, message_class), names in sorted(receivers.items()):
         start = max(0, sent - hints.run.record.started_at - MARGIN_NS)
         links = f"{src} > {','.join(sorted(names))}"

@@ -45,12 +45,12 @@ class Shrinking:
         self._is_costly = runtime_kind_for(recorded.test).costly
         self._carried_on = ""
 
-    def search(self, processes: int, tell: Callable[[RunResult], None] = lambda _: None) -> ShrinkResult:
-        """Try to make an invariant violation client-visible, then shrink. `tell` is called with each smaller run."""
+    def search(self, processes: int, on_result: Callable[[RunResult], None] = lambda _: None) -> ShrinkResult:
+        """Try to make an invariant violation client-visible, then shrink. `on_result` gets each smaller run."""
 
         def take(smaller: RunResult) -> None:
             self.smallest = smaller
-            tell(smaller)
+            on_result(smaller)
 
         self._report()
         try:
@@ -66,26 +66,26 @@ class Shrinking:
         finally:
             self.checkpoint.save(self._directory)
 
-    def recording(self, where: Path, *, minimal: bool) -> Recording:
+    def recording(self, destination: Path, *, minimal: bool) -> Recording:
         """Return the settings for the rerun that saves the smallest run."""
-        plan, place = self._recorded.plan, self._recorded.record.place
+        plan, location = self._recorded.plan, self._recorded.record.place
         return Recording(
             self.smallest.plan,
-            replay_command(where),
+            replay_command(destination),
             minimal,
             trial_log=self.smallest.record.event_log,
             blamed=len(plan.blamed),
             anomaly=anomaly_of(self._recorded),
             carried_on=self._carried_on,
-            place=f"in the original run, {place}" if plan.walk and place else "",
+            place=f"in the original run, {location}" if plan.walk and location else "",
         )
 
-    def store(self, where: Path) -> RunResult:
+    def store(self, destination: Path) -> RunResult:
         """Save the smallest run without rerunning it, and therefore without logs or messages."""
         small = self.smallest
-        story = story_of_history(CheckedRun(small.record, small.history, small.verdicts))
-        record = msgspec.structs.replace(small.record, story=story, carried_on=self._carried_on)
-        stored = store(replace(small, record=record), where)
+        key_events = story_of_history(CheckedRun(small.record, small.history, small.verdicts))
+        record = msgspec.structs.replace(small.record, story=key_events, carried_on=self._carried_on)
+        stored = store(replace(small, record=record), destination)
         if stored.directory is not None:  # Shrinking can resume from either run.
             msgspec.structs.replace(self.checkpoint, event_log=record.event_log).save(stored.directory)
         return stored
@@ -111,17 +111,18 @@ def shrink_and_save(
     The run is saved in `smallest/`, and the report in `directory` is rewritten to show it. Raises RunDirectoryError if
     the report cannot be written.
     """
-    shrinking, time_budget = Shrinking(result, directory, investigation), investigation.allowance
+    shrinker = Shrinking(result, directory, investigation)
+    time_budget = investigation.allowance
     is_too_long = result.events > time_budget.seconds * EVENTS_PER_SECOND
-    shrunk = ShrinkResult(None, 0) if is_too_long else shrinking.search(processes)
+    shrunk = ShrinkResult(None, 0) if is_too_long else shrinker.search(processes)
     small = None
     if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
         investigation.progress(Progress("rerunning the shrunk run to record its logs and trace", 0, 0, KEEPS))
-        small = _kept(shrinking, shrunk, directory / SHRUNK_DIR, investigation)
+        small = _kept(shrinker, shrunk, directory / SHRUNK_DIR, investigation)
         if small is None:
             return None, False
         _show_in_report(small, result, directory)
-    checkpoint = shrinking.checkpoint
+    checkpoint = shrinker.checkpoint
     checkpoint.seconds = max(checkpoint.seconds, time_budget.seconds)
     checkpoint.finished = shrunk.finished
     checkpoint.save(directory)
@@ -132,19 +133,22 @@ def size_of(result: RunResult) -> Size:
     return result.record.size(len(result.history))
 
 
-def _kept(shrinking: Shrinking, shrunk: ShrinkResult, where: Path, investigation: Investigation) -> RunResult | None:
+def _kept(
+    shrinker: Shrinking, shrunk: ShrinkResult, destination: Path, investigation: Investigation
+) -> RunResult | None:
     """Save and return the smallest run. Return None if its rerun differed or it cannot be written."""
-    shutil.rmtree(where, ignore_errors=True)  # An earlier search has left its result there.
+    shutil.rmtree(destination, ignore_errors=True)  # An earlier search has left its result there.
     if not shrunk.interrupted:
-        small, recording = shrinking.smallest, shrinking.recording(where, minimal=shrunk.minimal)
+        small = shrinker.smallest
+        recording = shrinker.recording(destination, minimal=shrunk.minimal)
         has_time = shrunk.finished and investigation.allowance.share_after() < HURRY
-        saved = investigation.save(small, lambda: run(small.test, where, recording=recording, trials=has_time))
+        saved = investigation.save(small, lambda: run(small.test, destination, recording=recording, trials=has_time))
         if not isinstance(saved, NotSaved):
             return saved
-        shutil.rmtree(where, ignore_errors=True)
+        shutil.rmtree(destination, ignore_errors=True)
         if not saved.interrupted:
             return None
-    stored = shrinking.store(where)
+    stored = shrinker.store(destination)
     return None if stored.unwritten else stored
 
 

@@ -35,24 +35,24 @@ class Workers:
         self._running: dict[Test, _Fork] = {}
         self._done: dict[Test, RunResult | None] = {}
 
-    def result(self, test: Test, later: Iterable[Test], watch: Watcher = lambda _: None) -> RunResult | None:
+    def result(self, test: Test, later: Iterable[Test], on_progress: Watcher = lambda _: None) -> RunResult | None:
         """Run the test, or return None if it cannot run. `later` has the tests that follow if this one does not fail.
 
-        `watch` is called periodically, and may raise to abort.
+        `on_progress` is called periodically, and may raise to abort.
         """
         if self._processes == 1:
-            return _trial(test, watch)
+            return _trial(test, on_progress)
         upcoming = list(islice(chain([test], later), AHEAD * self._processes))
         self._keep_only(upcoming)
         while test not in self._done:
-            for each in upcoming:
-                has_room = len(self._running) < self._processes or each is test
-                if has_room and each not in self._running and each not in self._done:
+            for candidate in upcoming:
+                has_room = len(self._running) < self._processes or candidate is test
+                if has_room and candidate not in self._running and candidate not in self._done:
                     with blocked():
-                        self._running[each] = _Fork(each)
+                        self._running[candidate] = _Fork(candidate)
             self._collect()
             if test not in self._done:
-                watch(Progress("faults", 0, 0))
+                on_progress(Progress("faults", 0, 0))
         return self._done.pop(test)
 
     def close(self) -> None:
@@ -110,8 +110,8 @@ def _serve(test: Test, sender: Connection, parent: int) -> NoReturn:
         os._exit(0)
 
 
-def _trial(test: Test, watch: Watcher | None = None) -> RunResult | None:
+def _trial(test: Test, on_progress: Watcher | None = None) -> RunResult | None:
     try:
-        return run(test, progress=watch, budget=Budget(None, CONFIGURATIONS))
+        return run(test, progress=on_progress, budget=Budget(None, CONFIGURATIONS))
     except SplitbrainError:  # such as for a number of servers that the system cannot have
         return None

@@ -109,10 +109,10 @@ class RunDirectory:
     RunDirectoryError with a one-line message.
     """
 
-    def __init__(self, wanted: Path, recorded: StoredTest, plan: Plan) -> None:
+    def __init__(self, requested_path: Path, recorded: StoredTest, plan: Plan) -> None:
         self.recorded = recorded
-        with wrap_os_errors(wanted):
-            self.path, self._before = _take(wanted, _stored(recorded))
+        with wrap_os_errors(requested_path):
+            self.path, self._before = _take(requested_path, _stored(recorded))
         try:
             self.write_lines(PLAN, [{"format": PLAN_FORMAT, **msgspec.to_builtins(plan)}])
             self.journal = FileJournal(self.path / HISTORY)
@@ -176,7 +176,10 @@ class RunDirectory:
         In virtual time, they are then the same run. Files are only replaced by their counterparts.
         """
         previous = self._before
-        if previous is None or _read(previous / RESULTS) != (results := _read(self.path / RESULTS)) or results is None:
+        if previous is None:
+            return
+        results = _read(self.path / RESULTS)
+        if results is None or results != _read(previous / RESULTS):
             return
         if (self.path / DATA).exists():  # The files of servers have links, modes and empty folders, and stay in place.
             return
@@ -196,7 +199,8 @@ def run_path(runs: Path, campaign: str, test: Test) -> Path:
 
 def link_latest(runs: Path, directory: Path | None) -> None:
     """Point `runs/latest` at the run, if it was saved. Without symbolic links, write a file with the run's path."""
-    link, fresh = runs / LATEST, runs / f".latest.{os.getpid()}"
+    link = runs / LATEST
+    fresh = runs / f".latest.{os.getpid()}"
     if directory is not None and not link.is_symlink() and (link / TEST).is_file():
         _move_aside(link)
     if directory is None or (link.exists() and not link.is_symlink() and _pointed_at(link) is None):
@@ -226,7 +230,7 @@ def _move_aside(copy: Path) -> Path | None:
     """CI artifacts follow links, so `latest` arrives as a copy of a run. It may be the only copy, and is kept."""
     candidates = (_numbered(copy.parent / "downloaded" / "run", number) for number in count(1))
     with suppress(OSError):
-        free = next(each for each in candidates if not each.exists())
+        free = next(path for path in candidates if not path.exists())
         os.renames(copy, free)
         return free
     return None
@@ -313,7 +317,7 @@ def read_checkers(directory: Path, validity: str = "") -> tuple[str, ...]:
     """Return the names of a stored run's checkers. With `validity`, return only the checkers with that result."""
     try:
         verdicts = msgspec.json.decode((directory / RESULTS).read_bytes())["verdicts"]
-        return tuple(each["checker"] for each in verdicts if not validity or each["validity"] == validity)
+        return tuple(verdict["checker"] for verdict in verdicts if not validity or verdict["validity"] == validity)
     except (OSError, msgspec.DecodeError, KeyError, TypeError):
         return ()
 
@@ -354,9 +358,9 @@ def _read_faults(directory: Path) -> tuple[Fault, ...] | None:
         try:
             faults.append(msgspec.json.decode(line, type=_Planned).fault)
         except msgspec.DecodeError as error:
-            what = f"{path}: line {number} is not a valid fault: {error}"
+            problem = f"{path}: line {number} is not a valid fault: {error}"
             raise RunDirectoryError(
-                f"{what}; without this file the fault schedule is generated from the seed"
+                f"{problem}; without this file the fault schedule is generated from the seed"
             ) from None
     return tuple(faults)
 
@@ -374,7 +378,8 @@ def find_run(name: str, runs: Path) -> Path:
         return pointed
     for folder in (runs, *sorted(runs.glob("*"))):
         if os.path.isfile(folder / name / TEST):
-            return max(_runs(folder / name).items())[1]
+            by_number = _runs(folder / name)
+            return by_number[max(by_number)]
     prefix, _, subdirectory = name.partition("/")
     found = _run_with_prefix(prefix, runs)
     if found is not None and os.path.isfile(found / subdirectory / TEST):
@@ -413,7 +418,7 @@ def _take(preferred: Path, test: str) -> tuple[Path, Path | None]:
     The file is created exclusively, so only one process can claim a directory.
     """
     runs = _runs(preferred) if preferred.exists() else {}
-    previous = max(runs.items())[1] if runs else None
+    previous = runs[max(runs)] if runs else None
     for number in count(max(runs, default=0) + 1):
         path = _numbered(preferred, number)
         path.mkdir(parents=True, exist_ok=True)

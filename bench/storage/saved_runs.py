@@ -50,27 +50,30 @@ def list_saved_runs(runs: Path) -> Iterator[SavedRun]:
 
 def load_saved_run(directory: Path) -> SavedRun | None:
     """The run in a directory; None if its test cannot be read."""
-    recorded, results = decoded(directory / TEST, _Recorded), decoded(directory / RESULTS, _Results)
+    recorded = decoded(directory / TEST, _Recorded)
     if recorded is None:
         return None
-    ended = (directory / (TEST if results is None else RESULTS)).stat().st_mtime
+    results = decoded(directory / RESULTS, _Results)
+    last_written = directory / (TEST if results is None else RESULTS)
     results = results or _Results(_Record("interrupted", "the run did not finish"))
-    test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
-    outcome = (record.grade, record.sentence, results.cause, violation)
-    name = dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})")
-    failure = (results.violation.name or legacy.name_of_run(results.cause)) if results.violation else ""
+    test = recorded.test
+    record = results.record
+    violation = results.violation
     return SavedRun(
-        directory,
-        ended,
-        test.system,
-        test.seed,
-        *outcome,
-        test.bug,
-        test.options,
-        results.operations,
-        name,
-        failure,
-        results.origin,
+        directory=directory,
+        ended=last_written.stat().st_mtime,
+        system=test.system,
+        seed=test.seed,
+        grade=record.grade,
+        sentence=record.sentence,
+        cause=results.cause,
+        violation=violation.sentence if violation else "",
+        bug=test.bug,
+        options=test.options,
+        operations=results.operations,
+        name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
+        failure=(violation.name or legacy.name_of_run(results.cause)) if violation else "",
+        origin=results.origin,
     )
 
 

@@ -42,7 +42,7 @@ def find_bundle(run: Path) -> Path | None:
     """The stored bundle with the files of this run, preferably of the same commit."""
     if (recorded := decoded(run / TEST, _Recorded)) is None:
         return None
-    manifests = {path: each for folder in run.resolve().parents for path, each in _manifests(folder).items()}
+    manifests = {path: manifest for folder in run.resolve().parents for path, manifest in _manifests(folder).items()}
     return _best(manifests, recorded.provenance)
 
 
@@ -68,7 +68,7 @@ def prune_bundles(runs: Path) -> None:
     if not (manifests := _manifests(runs)):
         return
     stored = filter(None, (decoded(path, _Recorded) for path in runs.rglob(TEST)))
-    for path in manifests.keys() - {_best(manifests, each.provenance) for each in stored}:
+    for path in manifests.keys() - {_best(manifests, run.provenance) for run in stored}:
         shutil.rmtree(_unpacked(path), ignore_errors=True)
         with suppress(OSError):
             path.unlink()

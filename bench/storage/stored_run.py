@@ -21,7 +21,8 @@ from .saved_runs import decoded
 
 def read_run(directory: Path) -> CheckedRun:
     """Raises RunDirectoryError or HistoryError if the results or the history cannot be read."""
-    record, results = read_record(directory), decoded(directory / RESULTS, _Results)
+    record = read_record(directory)
+    results = decoded(directory / RESULTS, _Results)
     damaged = f"{directory / RESULTS}: missing or damaged: `splitbrain replay` records the run again"
     if record is None or results is None:
         raise RunDirectoryError(damaged)
@@ -58,9 +59,10 @@ class _Evidence(msgspec.Struct):
 
     def restored(self, operations: Mapping[int, Operation]) -> Evidence:
         fields = msgspec.structs.asdict(self)
-        fields["operations"] = tuple(operations[each.index] for each in self.operations)
+        fields["operations"] = tuple(operations[op.index] for op in self.operations)
         fields["relaxed"] = tuple(map(_operation, self.relaxed))
-        fields["key"], fields["elements"] = to_value(self.key), to_value(self.elements)
+        fields["key"] = to_value(self.key)
+        fields["elements"] = to_value(self.elements)
         return Evidence(**fields)
 
 
@@ -73,7 +75,7 @@ class _Verdict(msgspec.Struct):
 
     def restored(self, operations: Mapping[int, Operation]) -> Verdict:
         fields = msgspec.structs.asdict(self)
-        fields["evidence"] = tuple(each.restored(operations) for each in self.evidence)
+        fields["evidence"] = tuple(evidence.restored(operations) for evidence in self.evidence)
         return Verdict(**fields)
 
 

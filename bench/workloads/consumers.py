@@ -66,30 +66,32 @@ class Consumers:
         self._next.update({(thread, key): 0 for key in self.keys})
 
     def update(self, update: Update) -> None:
-        op, done, thread = update.op, update.completion, update.thread
-        if done is None:
+        op = update.op
+        completion = update.completion
+        thread = update.thread
+        if completion is None:
             return
-        if done.outcome == "info":  # a new client takes its place
+        if completion.outcome == "info":  # a new client takes its place
             self.rewind(thread)
             self._uncommitted.pop(thread, None)
-        if done.outcome != "ok":
+        if completion.outcome != "ok":
             return
         if op.f == "send":
             self._sent[op.input] = op.key
         elif op.f == "committed":
             # Clamp the response (-1 is common) to offsets that are known to exist.
-            for log, offset in answers(done):
+            for log, offset in answers(completion):
                 self._next[thread, log] = min(max(offset, 0), self._next[thread, log])
         elif op.f == "poll":
-            last = {log: max(offset for offset, _ in records) for log, records in answers(done) if records}
-            self._shown |= {message for _, records in answers(done) for _, message in records}
+            last = {log: max(offset for offset, _ in records) for log, records in answers(completion) if records}
+            self._shown |= {message for _, records in answers(completion) for _, message in records}
             self._next.update({(thread, log): offset + 1 for log, offset in last.items()})
             self._uncommitted[thread] = tuple(last.items())
 
 
-def answers(done: Completion) -> Sequence[tuple[Value, Any]]:
+def answers(completion: Completion) -> Sequence[tuple[Value, Any]]:
     """Return the (log, result) pairs of a response."""
-    return cast("Sequence[tuple[Value, Any]]", done.output)
+    return cast("Sequence[tuple[Value, Any]]", completion.output)
 
 
 class CaughtUp:
@@ -125,10 +127,10 @@ class CaughtUp:
 
     def update(self, update: Update) -> None:
         self._consumers.update(update)
-        done, thread = update.completion, update.thread
-        if done is not None and done.outcome == "ok":
-            self._left[thread] = [log for log, records in answers(done) if records]
-        elif done is not None:
+        completion, thread = update.completion, update.thread
+        if completion is not None and completion.outcome == "ok":
+            self._left[thread] = [log for log, records in answers(completion) if records]
+        elif completion is not None:
             self._left[thread] = self._left[thread][1:]
 
     def _begin(self, thread: int, keys: Sequence[Value]) -> None:

@@ -27,7 +27,7 @@ def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
             random,
             (5, Repeat(lambda: Request("write", input=next(values)))),
             (5, Repeat(lambda: Request("read"))),
-            (2 * deletes, Repeat(lambda: Request("delete"))),
+            (2 if deletes else 0, Repeat(lambda: Request("delete"))),
         )
 
     servers = [f"s{number}" for number in range(1, test.servers + 1)]

@@ -77,7 +77,8 @@ def _for_database(test: Test, calls: Calls) -> Calls | None:
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     if system.database is None:
         return None
-    groups, declared = system.deploy(test.servers, None).groups, system.database.groups
+    groups = system.deploy(test.servers, None).groups
+    declared = system.database.groups
     targets = [name for name, group in groups.items() if not declared or declared[group].clients] or list(groups)[:1]
     if not system.fault_model.application:
         own = tuple(Request("read", input=name, thread=index) for index, name in enumerate(targets[: test.clients]))
@@ -97,7 +98,8 @@ def ids(test: Test, random: random.Random) -> Calls:
 
 def logs(test: Test, random: random.Random) -> Calls:
     """Mix sends, polls, commits and committed-offset reads 5:3:1:1, with random offsets below 10."""
-    values, keys = count(1), cycle(key_names(test))
+    values = count(1)
+    keys = cycle(key_names(test))
 
     def offset() -> int:
         return random.randrange(10)

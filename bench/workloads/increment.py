@@ -18,15 +18,13 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     return ((state + 1, state + 1),)
 
 
-def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
     """Report a lost update if two increments returned the same count."""
-    duplicates = [
-        each for each in operations if each is not culprit and each.outcome == "ok" and each.output == culprit.output
-    ]
+    duplicates = [op for op in operations if op is not culprit and op.outcome == "ok" and op.output == culprit.output]
     return (
         ("lost update", tuple(duplicates[:1]))
         if culprit.outcome == "ok" and duplicates
-        else unnamed(culprit, kept, operations)
+        else unnamed(culprit, counterexample, operations)
     )
 
 

@@ -33,14 +33,17 @@ Pattern: TypeAlias = Callable[[int, Random], Iterator[Steps]]
 
 def random_steps(write: str, keys: int, random: Random) -> Iterator[Steps]:
     """Reads and writes in equal parts. `write` is "append" for lists and "w" for registers."""
-    active, written, fresh = list(range(keys)), [0] * keys, count(keys)
+    active = list(range(keys))
+    written = [0] * keys
+    fresh = count(keys)
 
     def step() -> tuple[str, int, int | None]:
         slot = random.randrange(keys)
         if random.random() < 0.5:
             return "r", active[slot], None
         if written[slot] == WRITES:
-            active[slot], written[slot] = next(fresh), 0
+            active[slot] = next(fresh)
+            written[slot] = 0
         written[slot] += 1
         return write, active[slot], written[slot]
 
@@ -63,7 +66,7 @@ def long_forks(keys: int, random: Random) -> Iterator[Steps]:
         for key in group:
             yield (("w", key, 1),)
             for _ in range(random.randint(0, 3)):
-                yield tuple(("r", each, None) for each in random.sample(group, size))
+                yield tuple(("r", member, None) for member in random.sample(group, size))
 
 
 def range_steps(random: Random) -> Iterator[Steps]:

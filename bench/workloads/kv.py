@@ -1,6 +1,7 @@
 """A string per key: put, append and get, every piece of text unique."""
 
 import random
+from collections.abc import Iterator
 from itertools import count, cycle
 
 from splitbrain.checkers.linearizability import linearizable
@@ -12,28 +13,31 @@ from ..definition.workload import Calls, Workload, key_names
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """Mix gets, appends and puts 5:4:1, so that strings grow long enough to reveal lost appends."""
-    numbers, keys = count(1), cycle(key_names(test))
-
-    def piece() -> str:
-        return f"{next(numbers)} "
-
-    def string() -> Generator:
-        return Mix(
-            random,
-            (5, Repeat(lambda: Request("get"))),
-            (4, Repeat(lambda: Request("append", input=piece()))),
-            (1, Repeat(lambda: Request("put", input=piece()))),
-        )
-
+    pieces = unique_pieces()
+    keys = cycle(key_names(test))
     return Calls(
-        faults=PerKey(random, {key: string() for key in key_names(test)}),
+        faults=PerKey(random, {key: string_requests(random, pieces) for key in key_names(test)}),
         probes=(
             lambda: Request("get", next(keys)),
-            lambda: Request("append", next(keys), piece()),
-            lambda: Request("put", next(keys), piece()),
+            lambda: Request("append", next(keys), next(pieces)),
+            lambda: Request("put", next(keys), next(pieces)),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
+    )
+
+
+def unique_pieces() -> Iterator[str]:
+    """Return the strings to write: "1 ", "2 " and so on."""
+    return (f"{number} " for number in count(1))
+
+
+def string_requests(random: random.Random, pieces: Iterator[str]) -> Generator:
+    """Mix gets, appends and puts 5:4:1 for one key, so that its string grows long enough to reveal lost appends."""
+    return Mix(
+        random,
+        (5, Repeat(lambda: Request("get"))),
+        (4, Repeat(lambda: Request("append", input=next(pieces)))),
+        (1, Repeat(lambda: Request("put", input=next(pieces)))),
     )
 
 

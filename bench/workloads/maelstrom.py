@@ -26,7 +26,8 @@ def registers(test: Test, random: random.Random) -> Calls:
 
     The first value is 0, which careless programs confuse with a missing value.
     """
-    values, keys = count(), cycle(key_names(test))
+    values = count()
+    keys = cycle(key_names(test))
 
     def register() -> Generator:
         return Mix(

@@ -50,7 +50,8 @@ class Sequential:
 
 def difference(operation: Operation) -> str:
     """Describe the first word whose result differs from a sequential run, or return ""."""
-    expected, actual = expected_of(operation), found_of(operation)
+    expected = expected_of(operation)
+    actual = found_of(operation)
     for word in sorted(expected.keys() | actual.keys()):
         if expected.get(word) != actual.get(word):
             return f"{word!r} has {actual.get(word, 'nothing')}, expected {expected.get(word, 'nothing')}"

@@ -24,20 +24,22 @@ class ConditionalWrites:
     """The requests for one key. Conditions name the tag that was seen last, and sometimes the one before it."""
 
     def __init__(self, random: random.Random, contents: Iterator[int]) -> None:
-        self._random, self._contents = random, contents
-        self._tags: tuple[Value, Value] = (NO_TAG, NO_TAG)
+        self._random = random
+        self._contents = contents
+        self._latest_tag = self._previous_tag = NO_TAG
 
     def next(self, context: Context) -> Step:
         (f,) = self._random.choices([*WEIGHTS], [*WEIGHTS.values()])
-        return request(f, None, self._tags[self._random.random() < 0.8], self._contents)
+        tag = self._latest_tag if self._random.random() < 0.8 else self._previous_tag
+        return request(f, None, tag, self._contents)
 
     def update(self, update: Update) -> None:
         if update.completion is None or update.completion.outcome != "ok":
             return
         output = update.completion.output
         tag = content_and_tag(output)[1] if update.op.f == "get" else output
-        if isinstance(tag, str) and tag != self._tags[1]:
-            self._tags = self._tags[1], tag
+        if isinstance(tag, str) and tag != self._latest_tag:
+            self._previous_tag, self._latest_tag = self._latest_tag, tag
 
 
 def request(f: str, key: Value, tag: Value, contents: Iterator[int]) -> Request:
@@ -49,7 +51,8 @@ def request(f: str, key: Value, tag: Value, contents: Iterator[int]) -> Request:
 
 def calls(test: Test, random: random.Random) -> Calls:
     """Two gets to three writes."""
-    contents, keys = count(1), cycle(key_names(test))
+    contents = count(1)
+    keys = cycle(key_names(test))
     return Calls(
         faults=PerKey(random, {key: ConditionalWrites(random, contents) for key in key_names(test)}),
         probes=(

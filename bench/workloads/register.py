@@ -42,7 +42,8 @@ class CompareAndSet:
 
 def calls(test: Test, random: random.Random) -> Calls:
     """Mix reads, writes and compare-and-sets 5:3:2."""
-    values, keys = count(1), cycle(key_names(test))
+    values = count(1)
+    keys = cycle(key_names(test))
 
     def one() -> Generator:
         return Mix(
@@ -72,7 +73,8 @@ def readers(test: Test, random: random.Random) -> Calls:
 
 def reads_and_writes(test: Test, random: random.Random) -> Calls:
     """Mix reads and writes equally. Every key-value store supports these."""
-    values, keys = count(1), cycle(key_names(test))
+    values = count(1)
+    keys = cycle(key_names(test))
 
     def one() -> Generator:
         return Mix(

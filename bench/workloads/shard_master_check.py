@@ -26,7 +26,7 @@ _TIMED_OUT: Final = "timed out"
 
 def check_master(history: History, budget: Budget) -> Iterator[Verdict]:
     """The verdict on the master's operations in the history, and then the same with a counterexample."""
-    operations = history.with_operations(each for each in history if each.f in MODEL.functions)
+    operations = history.with_operations(op for op in history if op.f in MODEL.functions)
     narrow = next(stages(linearizable(_NARROW), _with_deadlines(operations), budget))
     if narrow.validity is Validity.VALID:
         yield narrow
@@ -38,14 +38,12 @@ def _with_deadlines(history: History) -> History:
     """The first guess: a change that timed out has no effect after its client's next successful operation."""
     next_success: dict[object, Operation] = {}
     operations = []
-    for each in reversed(history.operations):
-        if each.outcome == "ok":
-            next_success[each.node] = each
-        elif each.outcome == "info" and each.f != "query" and (later := next_success.get(each.node)):
-            each = structs.replace(
-                each, outcome="ok", output=_TIMED_OUT, return_=later.return_, completed=later.completed
-            )
-        operations.append(each)
+    for op in reversed(history.operations):
+        if op.outcome == "ok":
+            next_success[op.node] = op
+        elif op.outcome == "info" and op.f != "query" and (later := next_success.get(op.node)):
+            op = structs.replace(op, outcome="ok", output=_TIMED_OUT, return_=later.return_, completed=later.completed)
+        operations.append(op)
     return history.with_operations(reversed(operations))
 
 
@@ -53,7 +51,7 @@ def _narrow_step(state: Assignment, operation: Operation) -> tuple[Step, ...]:
     """The second guess: among equally good assignments, the master chooses as the bundled one does."""
     steps = step(state, operation)
     if len(steps) > 1:
-        steps = (min(steps, key=lambda each: _tie_break(state, each[1])),)
+        steps = (min(steps, key=lambda transition: _tie_break(state, transition[1])),)
     if operation.output == _TIMED_OUT:
         return ((ANY, state), *((ANY, after) for _, after in steps))
     return steps

@@ -41,12 +41,12 @@ def step(state: Assignment, operation: Operation) -> Steps:
     """The allowed outputs, each with the next state. Of an older configuration, only its existence is checked."""
     if not state.owners:
         starts = (state._replace(owners=owners) for owners in balanced_assignments(state.members))
-        return tuple(each for start in starts for each in step(start, operation))
+        return tuple(transition for start in starts for transition in step(start, operation))
     number, owners, members = state
     match operation.f, operation.input:
-        case "query", int(wanted) if wanted in (NEWEST, number):
+        case "query", int(requested) if requested in (NEWEST, number):
             return ((state, state),)
-        case "query", int(wanted) if 0 <= wanted < number:
+        case "query", int(requested) if 0 <= requested < number:
             return ((ANY, state),)
         case "query", _:
             return ((None, state),)
@@ -69,10 +69,11 @@ def _rebalance(state: Assignment, groups: set[str]) -> Steps:
 def _nearest(owners: tuple[str, ...], members: tuple[str, ...]) -> list[tuple[str, ...]]:
     """The balanced assignments that move the fewest shards."""
     moves = {
-        each: sum(old != new for old, new in zip(owners, each, strict=True)) for each in balanced_assignments(members)
+        candidate: sum(old != new for old, new in zip(owners, candidate, strict=True))
+        for candidate in balanced_assignments(members)
     }
     fewest = min(moves.values())
-    return [each for each, count in moves.items() if count == fewest]
+    return [candidate for candidate, count in moves.items() if count == fewest]
 
 
 @cache

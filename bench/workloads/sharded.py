@@ -7,7 +7,7 @@ against a sequential model.
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from itertools import count, cycle
+from itertools import cycle
 from typing import cast
 
 from splitbrain.checkers import findings
@@ -18,11 +18,13 @@ from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.signatures import Shape, Signature, Signatures
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
+from splitbrain.histories.operation import Value
 from splitbrain.reports.formatting.text import pluralize
 
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
+from .kv import string_requests, unique_pieces
 from .shard_master_check import check_master
 from .shard_master_model import GROUPS, NEWEST, NOBODY, SHARDS, AsData
 
@@ -36,24 +38,14 @@ ORDERS = {
 
 def calls(test: Test, random: random.Random) -> Calls:
     """Generate `kv` operations, and shard master operations (about one in seven with three keys)."""
-    numbers, keys = count(1), cycle(key_names(test))
-
-    def piece() -> str:
-        return f"{next(numbers)} "
-
-    def string() -> Generator:
-        return Mix(
-            random,
-            (5, Repeat(lambda: Request("get"))),
-            (4, Repeat(lambda: Request("append", input=piece()))),
-            (1, Repeat(lambda: Request("put", input=piece()))),
-        )
-
+    pieces = unique_pieces()
+    keys = cycle(key_names(test))
+    strings: dict[Value, Generator] = {key: string_requests(random, pieces) for key in key_names(test)}
     return Calls(
-        faults=PerKey(random, {**{key: string() for key in key_names(test)}, CONFIGURATION: orders(random)}),
+        faults=PerKey(random, {**strings, CONFIGURATION: orders(random)}),
         probes=(
             lambda: Request("get", next(keys)),
-            lambda: Request("append", next(keys), piece()),
+            lambda: Request("append", next(keys), next(pieces)),
             lambda: Request("query", CONFIGURATION, NEWEST),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
@@ -82,15 +74,17 @@ def orders(random: random.Random) -> Generator:
 
 def invented_configurations(history: History) -> list[findings.ValueAnomaly]:
     """Find impossible `query` responses, such as too high a number, or an unknown group or server."""
-    newest = len(GROUPS) + sum(each.f in ORDERS and each.f != "query" for each in history)
-    wrong = []
-    for each in history:
-        if each.f == "query" and each.outcome == "ok" and each.output is not None:
-            number, owners, groups = cast("AsData", each.output)
-            known = all(name in GROUPS and all(one.startswith(name) for one in servers) for name, servers in groups)
+    newest = len(GROUPS) + sum(op.f in ORDERS and op.f != "query" for op in history)
+    anomalies = []
+    for op in history:
+        if op.f == "query" and op.outcome == "ok" and op.output is not None:
+            number, owners, groups = cast("AsData", op.output)
+            known = all(
+                name in GROUPS and all(server.startswith(name) for server in servers) for name, servers in groups
+            )
             if not (known and 0 <= number <= newest and len(owners) == SHARDS and {*owners} <= {NOBODY, *GROUPS}):
-                wrong.append(findings.ValueAnomaly("configuration nobody made", number, (each,)))
-    return wrong
+                anomalies.append(findings.ValueAnomaly("configuration nobody made", number, (op,)))
+    return anomalies
 
 
 @dataclass(frozen=True)
@@ -115,23 +109,25 @@ class OfModel:
         if wrong := invented_configurations(history):
             yield findings.verdict("configurations", wrong, "")
             return
-        of_data = stages(self.checker, self._known(history), budget)
-        data = next(of_data)
-        if data.validity is Validity.INVALID or not any(each.f in ORDERS and each.outcome == "ok" for each in history):
+        data_stages = stages(self.checker, self._known(history), budget)
+        data = next(data_stages)
+        if data.validity is Validity.INVALID or not any(op.f in ORDERS and op.outcome == "ok" for op in history):
             yield data
-            yield from of_data
+            yield from data_stages
             return
         for master in check_master(history, budget):
             if master.validity is not Validity.VALID:
                 yield master
             elif data.validity is Validity.VALID:
-                orders = sum(each.f in ORDERS for each in history)
-                yield replace(data, reason=f"{data.reason}; {pluralize(orders, 'shard master operation')} linearizable")
+                master_count = sum(op.f in ORDERS for op in history)
+                yield replace(
+                    data, reason=f"{data.reason}; {pluralize(master_count, 'shard master operation')} linearizable"
+                )
             else:
                 yield data
 
     def _known(self, history: History) -> History:
-        return history.with_operations(each for each in history if each.f in self.model.functions)
+        return history.with_operations(op for op in history if op.f in self.model.functions)
 
 
 STRINGS: Checker = OfModel(kv(), linearizable(kv()))

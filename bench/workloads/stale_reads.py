@@ -28,7 +28,9 @@ def calls(test: Test, random: random.Random) -> Calls:
     """Build the requests. Clients are assigned to servers round-robin, so the first ones do the final reads."""
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     declared = system.database.groups if system.database else {}
-    servers = sum(not declared or declared[each].clients for each in system.deploy(test.servers, None).groups.values())
+    servers = sum(
+        not declared or declared[group].clients for group in system.deploy(test.servers, None).groups.values()
+    )
     served = catalogue.served(system)
     requests = _NewKeys(random, has_strings="kv" in served and "read_write" not in served)
     return Calls(

@@ -18,7 +18,8 @@ STRICTLY_SERIALIZABLE: Checker = OfModel(transactions(), linearizable(transactio
 
 def calls(test: Test, random: random.Random) -> Calls:
     """Mix multi-gets, multi-puts of unique values, swaps and shard master operations 8:5:5:2."""
-    numbers, names = count(1), key_names(test)
+    numbers = count(1)
+    names = key_names(test)
 
     def some(fewest: int) -> tuple[str, ...]:
         return tuple(random.sample(names, random.randint(min(fewest, len(names)), len(names))))

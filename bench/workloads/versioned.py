@@ -39,7 +39,8 @@ class PutNext:
 
 def calls(test: Test, random: random.Random) -> Calls:
     """As many gets as puts."""
-    values, keys = count(1), cycle(key_names(test))
+    values = count(1)
+    keys = cycle(key_names(test))
 
     def value() -> Generator:
         return Mix(random, (1, Repeat(lambda: Request("get"))), (1, PutNext(values)))

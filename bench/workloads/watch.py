@@ -35,7 +35,9 @@ class Writers:
 
     def next(self, context: Context) -> Step:
         draw = self._random.random()
-        if draw < 0.04 and (retained := [each for each in self.revisions[-RECENT:] if each > self._compacted]):
+        if draw < 0.04 and (
+            retained := [revision for revision in self.revisions[-RECENT:] if revision > self._compacted]
+        ):
             self._compacted = self._random.choice(retained)
             return Request("compact", input=self._compacted)
         return Request("delete", self._random.choice(self._keys)) if draw < 0.4 else self.put()
@@ -54,7 +56,8 @@ class Watchers:
         self._random = random
 
     def next(self, context: Context) -> Step:
-        thread, draw = context.free[0], self._random.random()
+        thread = context.free[0]
+        draw = self._random.random()
         if draw < 0.07:
             earlier = self._random.choice(self._writers.revisions[-2 * RECENT :] or [1])
             self.positions[thread] = min(self.positions[thread], earlier)
@@ -69,7 +72,7 @@ class Watchers:
 
 
 class CatchUp:
-    """One last put. Then each client follows until it has all changes, or for `CATCH_UP`, and ends with a `drain`."""
+    """One last put. Then each client follows until it has all changes or time is up, and ends with a `drain`."""
 
     def __init__(self, writers: Writers, watchers: Watchers) -> None:
         self._writers = writers
@@ -84,7 +87,7 @@ class CatchUp:
             self._end = context.now + CATCH_UP
         if self._drained.issuperset(context.threads) or context.now > self._end + CATCH_UP // 2:
             return DONE
-        thread = next((each for each in context.free if each not in self._drained), None)
+        thread = next((candidate for candidate in context.free if candidate not in self._drained), None)
         if thread is None or (not self._written and len(context.free) < len(context.threads)):
             return Wait()
         if context.now < self._due:

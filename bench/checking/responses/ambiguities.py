@@ -48,12 +48,12 @@ def about_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> Res
     pattern = pattern_for(read, exchanges)
     advice = []
     if is_readable(read.text):
-        statuses = {each.status for each in exchanges if each.meaning == "missing"}
+        statuses = {exchange.status for exchange in exchanges if exchange.meaning == "missing"}
         is_default = read.status and statuses <= {HTTPStatus.NOT_FOUND}
         missing = f"pass missing=(404, {pattern})" if is_default else f"add {pattern} to `missing`"
         advice.append(f"If the value is gone, {missing}")
     if read.text:
-        are_values_bare = all(each.text == each.value for each in exchanges if each.meaning == "value")
+        are_values_bare = all(exchange.text == exchange.value for exchange in exchanges if exchange.meaning == "value")
         extractor = 'value="{value}"' if are_values_bare else "a `value` function that returns it"
         advice.append(f"If it is a corrupt value, pass {extractor}")
     advice.append(f"If it is an error, pass unknown={pattern}")

@@ -1,15 +1,23 @@
-"""Finds the guessed responses that the rest of a run does not confirm.
+"""Finds the responses of a `store()` whose guessed meaning the rest of the run does not confirm.
 
-A guess is confirmed if it has the *usual form* for its meaning. That is the most common form while no fault is active,
-among the forms that have a *witness*: an operation for which the meaning was demonstrably right.
+A client sometimes has to guess: it takes any `200` after a write as success. Suppose that 95 writes get `200 saved 17`
+(with varying numbers), and 5 get `200 leadership lost` during a partition. Counting those 5 as acknowledged could
+produce a false lost write. This module finds them, and review.py makes their outcome unknown.
 
-    meaning     witness
+Terms:
+
+- An *exchange* is a request with its raw response, and the meaning that the client assigned to it.
+- The *form* of a response is its text with the variable parts masked, such as `saved #` (forms.py).
+- A *witness* is an exchange whose meaning the history supports:
+
+    meaning     the exchange is a witness if
     ok          the written value was read back
     value       the value had been written to this key
     missing     nothing had been written to this key
     mismatch    the expected value had been overwritten
 
-A witness alone is not enough, because a write that gets `200 leadership lost` may still commit.
+A guess is confirmed if it has the *usual form* for its meaning: in short, the most common form that has a witness
+(`_with_usual_form`). A witness alone is not enough, because a write that gets `leadership lost` may still commit.
 """
 
 from collections import Counter, defaultdict
@@ -39,15 +47,17 @@ SENTINELS: Final = frozenset({"0", "-1"})
 
 def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
     """Return the exchanges on which no violation may rest, in their original order."""
-    facts = _Facts(history)
-    unconfirmed = {each for each in exchanges if each.certainty == "ambiguous" or facts.is_miss_with_value(each)}
-    guessed_meanings = {each.meaning for each in exchanges if each.certainty == "guess"}
-    samples = [facts.sample(each) for each in exchanges if each.meaning in guessed_meanings]
+    index = _Facts(history)
+    unconfirmed = {
+        exchange for exchange in exchanges if exchange.certainty == "ambiguous" or index.is_miss_with_value(exchange)
+    }
+
+    meanings = _guessed_meanings(exchanges)
+    samples = [index.sample(exchange) for exchange in exchanges if exchange.meaning in meanings]
     for group in _grouped(samples, _purpose):
-        guesses = {each.exchange for each in group if each.exchange.certainty == "guess"}
-        unconfirmed |= guesses - {each.exchange for each in _confirmed(group)}
-    # A rejected read has no effect, whatever the response meant.
-    return [each for each in exchanges if each in unconfirmed and (each.kind, each.meaning) != ("read", "not_leader")]
+        guesses = {sample.exchange for sample in group if sample.is_guess}
+        unconfirmed |= guesses - {sample.exchange for sample in _confirmed(group)}
+    return [exchange for exchange in exchanges if exchange in unconfirmed and not _is_rejected_read(exchange)]
 
 
 def contested_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
@@ -56,13 +66,14 @@ def contested_guesses(history: History, exchanges: Sequence[Exchange]) -> list[E
     Two forms are rivals if both have witnesses, and the store sends both for similar requests, even without faults.
     Then `saved` and `leadership lost` cannot be told apart, because the error may be the more common one.
     """
-    facts = _Facts(history)
-    meanings = {each.meaning for each in exchanges if each.certainty == "guess"} & {"ok", "missing", "mismatch"}
+    index = _Facts(history)
+    meanings = _guessed_meanings(exchanges) & {"ok", "missing", "mismatch"}
     contested: list[Exchange] = []
-    for group in _grouped((facts.sample(each) for each in exchanges if each.meaning in meanings), _purpose):
+    all_samples = [index.sample(exchange) for exchange in exchanges if exchange.meaning in meanings]
+    for group in _grouped(all_samples, _purpose):
         samples = _split_by_codes(group)
         rivals = _rival_forms(samples)
-        contested += (each.exchange for each in samples if each.form in rivals and each.exchange.certainty == "guess")
+        contested += (sample.exchange for sample in samples if sample.form in rivals and sample.is_guess)
     return contested
 
 
@@ -80,6 +91,14 @@ def values_in(value: Value) -> set[str]:
 
 @dataclass(frozen=True)
 class _Sample:
+    """An exchange, with the properties by which it is compared to others.
+
+    Attributes:
+        variables: The words that `form` masks, such as `("17",)` for `saved 17`.
+        is_fault_free: Whether the operation ran before the first fault, or after the end of fault injection.
+        is_new_key: Whether the key had not been written yet. None if that depends on the order of concurrent writes.
+    """
+
     exchange: Exchange
     form: Form
     variables: tuple[str, ...]
@@ -87,23 +106,27 @@ class _Sample:
     is_fault_free: bool
     is_new_key: bool | None
 
+    @property
+    def is_guess(self) -> bool:
+        return self.exchange.certainty == "guess"
+
 
 class _Facts:
-    """The facts of a history against which a meaning can be tested."""
+    """Indexes a history's reads and writes by key, to turn exchanges into samples."""
 
     def __init__(self, history: History) -> None:
         self._operations = history.operations
-        self._faults_start = min((each.time for each in history.nemesis if each.what == "start"), default=inf)
-        self._faults_end = min((each.time for each in history.nemesis if each.what == "heal"), default=inf)
+        self._faults_start = min((event.time for event in history.nemesis if event.what == "start"), default=inf)
+        self._faults_end = min((event.time for event in history.nemesis if event.what == "heal"), default=inf)
         self._writes: defaultdict[Value, list[Operation]] = defaultdict(list)
         self._written: defaultdict[Value, set[str]] = defaultdict(set)
         self._read: defaultdict[Value, set[str]] = defaultdict(set)
-        for each in history.operations:
-            if each.f in READS:
-                self._read[each.key] |= values_in(each.output)
-            elif each.outcome != "fail" and each.output is not False:
-                self._writes[each.key].append(each)
-                self._written[each.key] |= written_by(each)
+        for op in history.operations:
+            if op.f in READS:
+                self._read[op.key] |= values_in(op.output)
+            elif op.outcome != "fail" and op.output is not False:
+                self._writes[op.key].append(op)
+                self._written[op.key] |= written_by(op)
 
     def sample(self, exchange: Exchange) -> _Sample:
         operation = self._operations[exchange.operation]
@@ -122,14 +145,15 @@ class _Facts:
         return exchange.meaning == "missing" and self._has_written_value(exchange)
 
     def _is_new_key(self, operation: Operation) -> bool | None:
-        """Return None if it depends on the order of concurrent writes."""
         writes = self._writes[operation.key]
-        if all(operation.precedes(each) for each in writes if each is not operation):
+        if all(operation.precedes(write) for write in writes if write is not operation):
             return True
-        return False if any(each.precedes(operation) for each in writes) else None
+        return False if any(write.precedes(operation) for write in writes) else None
 
     def _has_written_value(self, exchange: Exchange) -> bool:
-        return exchange.value.partition("_")[0] in self._written[self._operations[exchange.operation].key]
+        key = self._operations[exchange.operation].key
+        first_value = exchange.value.partition("_")[0]  # Appended values are separated by "_".
+        return first_value in self._written[key]
 
     def _is_witness(self, exchange: Exchange, operation: Operation) -> bool:
         writes = self._writes[operation.key]
@@ -142,80 +166,103 @@ class _Facts:
                 return all(map(operation.precedes, writes))
             case "mismatch" if isinstance(operation.input, tuple):
                 expected = values_in(operation.input[0])
-                sources = [each for each in writes if written_by(each) == expected]
-                earlier = (each for each in writes if each.precedes(operation))
-                return any(all(source.precedes(each) for source in sources) for each in earlier)
+                sources = [write for write in writes if written_by(write) == expected]
+                earlier = (write for write in writes if write.precedes(operation))
+                return any(all(source.precedes(write) for source in sources) for write in earlier)
         return True
 
 
+def _guessed_meanings(exchanges: Sequence[Exchange]) -> set[str]:
+    return {exchange.meaning for exchange in exchanges if exchange.certainty == "guess"}
+
+
+def _is_rejected_read(exchange: Exchange) -> bool:
+    """A rejected read has no effect, so its exact meaning does not matter."""
+    return exchange.kind == "read" and exchange.meaning == "not_leader"
+
+
 def _purpose(sample: _Sample) -> Hashable:
-    """Responses with one purpose are expected to share a form."""
+    """Responses with the same key are expected to share a form. A rejection's form may depend on the request type."""
     exchange = sample.exchange
-    return exchange.meaning, exchange.kind if exchange.meaning in ("mismatch", "not_leader") else ""
+    is_rejection = exchange.meaning in ("mismatch", "not_leader")
+    return exchange.meaning, exchange.kind if is_rejection else ""
 
 
 def _confirmed(samples: Sequence[_Sample]) -> Iterator[_Sample]:
-    """A store may have several usual forms, such as `created` and `updated`, or `committed` and `forwarded`."""
+    """Yield the samples of one meaning that have a usual form: overall, for their request type, or for their server.
+
+    A store may have several usual forms, such as `created` and `updated`, or `committed` and `forwarded`.
+    """
     meaning = samples[0].exchange.meaning
     if meaning not in ("value", "not_leader"):  # Their numbers are values, lengths and servers.
         samples = _split_by_codes(samples)
     yield from _with_usual_form(samples)
     if meaning not in ("ok", "value"):
         return
-    by_request = _grouped(samples, lambda each: (each.exchange.kind, each.is_new_key))
-    by_server = _grouped(samples, lambda each: each.exchange.server)
+    by_request = _grouped(samples, lambda sample: (sample.exchange.kind, sample.is_new_key))
+    by_server = _grouped(samples, lambda sample: sample.exchange.server)
     for subgroup in (*by_request, *by_server):
         usual = _with_usual_form(subgroup)
-        if len(usual) == len(subgroup) or len(usual) >= max(LARGE_SAMPLE, CLEAR_MAJORITY * len(subgroup)):
+        is_unanimous = len(usual) == len(subgroup)
+        has_clear_majority = len(usual) >= max(LARGE_SAMPLE, CLEAR_MAJORITY * len(subgroup))
+        if is_unanimous or has_clear_majority:
             yield from usual
 
 
 def _with_usual_form(samples: Sequence[_Sample]) -> list[_Sample]:
-    witnesses = [each for each in samples if each.is_witness]
-    witnessed_forms = {each.form for each in witnesses}
-    # Most writes are overwritten before anybody reads them, so all acknowledgements are counted.
+    """Return the samples that have the usual form, if there is one.
+
+    Among the forms with a witness, that is the one with a clear majority without faults, or else the most common one.
+    """
+    witnesses = [sample for sample in samples if sample.is_witness]
+    witnessed_forms = {sample.form for sample in witnesses}
+    # Most writes are overwritten before they are read, so all acknowledgements are counted.
     counted = samples if samples[0].exchange.meaning == "ok" else witnesses
-    fault_free = Counter(each.form for each in counted if each.is_fault_free)
-    whole_run = Counter(each.form for each in counted if each.form in witnessed_forms)
-    if not whole_run:
+    fault_free_counts = Counter(sample.form for sample in counted if sample.is_fault_free)
+    counts = Counter(sample.form for sample in counted if sample.form in witnessed_forms)
+    if not counts:
         return []
-    form = max(whole_run, key=lambda form: (fault_free[form] > CLEAR_MAJORITY * fault_free.total(), whole_run[form]))
-    if fault_free and form not in fault_free:
+
+    majority = CLEAR_MAJORITY * fault_free_counts.total()
+    usual_form = max(counts, key=lambda form: (fault_free_counts[form] > majority, counts[form]))
+    if fault_free_counts and usual_form not in fault_free_counts:  # It occurs only under faults, so it may be an error.
         return []
-    return [each for each in samples if each.form == form]
+    return [sample for sample in samples if sample.form == usual_form]
 
 
 def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
-    witnessed = {each.form for each in samples if each.is_witness}
-    candidates = witnessed & {each.form for each in samples if each.is_fault_free}
+    witnessed = {sample.form for sample in samples if sample.is_witness}
+    candidates = witnessed & {sample.form for sample in samples if sample.is_fault_free}
     if samples[0].exchange.meaning != "ok":
         return candidates if len(candidates) > 1 else set()
     # An acknowledgement may depend on the server and the request, as `created` and `updated` do.
-    comparable = (each for each in samples if each.form in candidates and each.is_new_key is not None)
+    comparable = (sample for sample in samples if sample.form in candidates and sample.is_new_key is not None)
     rivals: set[Form] = set()
-    for group in _grouped(comparable, lambda each: (each.exchange.server, each.exchange.kind, each.is_new_key)):
-        forms = {each.form for each in group}
+    for group in _grouped(comparable, lambda sample: (sample.exchange.server, sample.exchange.kind, sample.is_new_key)):
+        forms = {sample.form for sample in group}
         if len(forms) > 1:
             rivals |= forms
     return rivals
 
 
 def _split_by_codes(samples: Iterable[_Sample]) -> list[_Sample]:
-    return [each for same_form in _grouped(samples, lambda each: each.form) for each in _with_status_codes(same_form)]
+    """Make possible status codes part of each sample's form, so that `{"ok": 0}` differs from `{"ok": 1}`."""
+    groups = _grouped(samples, lambda sample: sample.form)
+    return [sample for same_form in groups for sample in _with_status_codes(same_form)]
 
 
 def _with_status_codes(samples: Sequence[_Sample]) -> list[_Sample]:
-    """Split samples of one form by the numbers that may be status codes, so that `{"ok": 0}` is not `{"ok": 1}`."""
-    columns = [_codes_at(samples, position) for position in range(len(samples[0].variables))]
+    """Fill in `Form.codes` for samples of one form."""
+    codes_by_position = [_codes_at(samples, position) for position in range(len(samples[0].variables))]
     return [
-        replace(each, form=each.form._replace(codes=tuple(column[row] for column in columns)))
-        for row, each in enumerate(samples)
+        replace(sample, form=sample.form._replace(codes=tuple(codes[index] for codes in codes_by_position)))
+        for index, sample in enumerate(samples)
     ]
 
 
 def _codes_at(samples: Sequence[_Sample], position: int) -> list[str]:
     """Return each sample's variable at this position if it may be a code, and otherwise an empty string."""
-    variables = [each.variables[position] for each in samples]
+    variables = [sample.variables[position] for sample in samples]
     if _may_be_status_code(samples, position):
         return variables
     sentinels = SENTINELS if "0" in variables[1:] else SENTINELS - {"0"}  # A counter may start at 0.
@@ -224,15 +271,16 @@ def _codes_at(samples: Sequence[_Sample], position: int) -> list[str]:
 
 def _may_be_status_code(same_form: Sequence[_Sample], position: int) -> bool:
     """A code has few values. So has an election term, but that starts at 1, only grows, and has witnesses."""
-    values = {each.variables[position] for each in same_form}
-    is_echo = all(each.variables[position] == each.exchange.value for each in same_form)
+    values = {sample.variables[position] for sample in same_form}
+    is_echo = all(sample.variables[position] == sample.exchange.value for sample in same_form)
     if is_echo or len(values) > MAX_STATUS_CODES or values.isdisjoint(USUAL_STATUS_CODES):
         return False
-    witnessed = {each.variables[position] for each in same_form if each.is_witness}
-    if min(values) != "1" or values != witnessed:
+    witnessed = {sample.variables[position] for sample in same_form if sample.is_witness}
+    may_be_term = min(values) == "1" and values == witnessed
+    if not may_be_term:
         return True
-    by_server = _grouped(same_form, lambda each: each.exchange.server)
-    sequences = ([each.variables[position] for each in samples] for samples in by_server)
+    by_server = _grouped(same_form, lambda sample: sample.exchange.server)
+    sequences = ([sample.variables[position] for sample in samples] for samples in by_server)
     return any(sequence != sorted(sequence) for sequence in sequences)
 
 

@@ -26,7 +26,7 @@ class Form(NamedTuple):
 def form_of(exchange: Exchange) -> tuple[Form, tuple[str, ...]]:
     """Return the form of the response, and its variables: the key, the value, and all other words with a digit."""
     variables: list[str] = []
-    echoes = {exchange.key, *(b64encode(each.encode()).decode().rstrip("=") for each in (exchange.key, exchange.value))}
+    echoes = {exchange.key, *(b64encode(text.encode()).decode().rstrip("=") for text in (exchange.key, exchange.value))}
 
     def mask(word: re.Match[str]) -> str:
         if word[0] not in echoes and not any(map(str.isdigit, word[0])):

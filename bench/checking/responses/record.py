@@ -1,4 +1,4 @@
-"""Adds the raw responses of a declared store, and the question about an unclear one, to a run's record."""
+"""Adds the raw responses of a `store()`, and the description of an ambiguous one, to a run's record."""
 
 from collections.abc import Sequence
 
@@ -10,29 +10,29 @@ from splitbrain.reports.model.record import RunRecord
 from ..finished_run import FinishedRun
 
 
-def with_responses(record: RunRecord, played: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
-    """A question makes the run inconclusive. If the run failed or was interrupted, it becomes a warning."""
-    question = played.question
-    if question is not None and _only_lacks_reads(record, played, verdicts):
+def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
+    """An ambiguous response makes the run inconclusive. If the run failed or was interrupted, it is a warning."""
+    ambiguity = run.question
+    if ambiguity is not None and _only_lacks_reads(record, run, verdicts):
         warning = f"liveness was not confirmed: {record.liveness.sentence}"
         liveness = replace(record.liveness, promised=False)
         record = replace(record, grade="unknown", liveness=liveness, warnings=(warning, *record.warnings))
-    if question is not None and record.grade not in ("invalid", "crashed", "interrupted"):
+    if ambiguity is not None and record.grade not in ("invalid", "crashed", "interrupted"):
         return replace(
             record,
             grade="unknown",
-            sentence=question.sentence,
-            objection=("unknown", question.sentence),
-            reason_code=question.code,
+            sentence=ambiguity.sentence,
+            objection=("unknown", ambiguity.sentence),
+            reason_code=ambiguity.code,
             doubts=(*record.doubts, "unclear-response"),
-            responses=(question.exchange,),
+            responses=(ambiguity.exchange,),
         )
     counterexamples = (verdict.evidence[0] for verdict in verdicts if verdict.evidence)
-    operations = {each.index for counterexample in counterexamples for each in counterexample.operations}
+    operations = {op.index for counterexample in counterexamples for op in counterexample.operations}
     return replace(
         record,
-        responses=tuple(each for each in played.summary.exchanges if each.operation in operations),
-        warnings=record.warnings if question is None else (question.sentence, *record.warnings),
+        responses=tuple(exchange for exchange in run.summary.exchanges if exchange.operation in operations),
+        warnings=record.warnings if ambiguity is None else (ambiguity.sentence, *record.warnings),
     )
 
 

@@ -35,13 +35,13 @@ UNCONFIRMED: Final = "the result depends on an unconfirmed response"
 _EMPTY_FIELD: Final = re.compile(r'":\s*(null|"")')
 
 
-def reviewed(played: FinishedRun, test: Test, checkers: Sequence[Checker], budget: Budget) -> FinishedRun:
-    """Return the run with the history to check, and with the question that it raises unless that check fails."""
-    history, exchanges = played.history, played.summary.exchanges
+def reviewed(run: FinishedRun, test: Test, checkers: Sequence[Checker], budget: Budget) -> FinishedRun:
+    """Return the run with the history to check, and with any ambiguous response that keeps it from passing."""
+    history, exchanges = run.history, run.summary.exchanges
     if reads := _unrecognized_reads(exchanges):
-        played = replace_data(played, question=about_reads(reads, exchanges))
+        run = replace_data(run, question=about_reads(reads, exchanges))
     if test.requests and not test.rules.confirms_responses:
-        return played  # Earlier releases shrank runs without keeping the operations that confirm a form.
+        return run  # Earlier releases shrank runs without keeping the operations that confirm a form.
 
     def is_invalid_without(ignored: Sequence[Exchange]) -> bool:
         checked = _without(history, ignored, test.clients)
@@ -50,13 +50,13 @@ def reviewed(played: FinishedRun, test: Test, checkers: Sequence[Checker], budge
 
     guesses = [*dict.fromkeys(unconfirmed_guesses(history, exchanges) + contested_guesses(history, exchanges))]
     if not guesses:
-        return played
-    revised = replace_data(played, history=_without(history, guesses, test.clients), is_revised=True)
-    if played.interrupted:
+        return run
+    revised = replace_data(run, history=_without(history, guesses, test.clients), is_revised=True)
+    if run.interrupted:
         return revised
     try:
         if not is_invalid_without(()):
-            return played
+            return run
         if is_invalid_without(guesses):
             return revised
         return replace_data(revised, question=about_guess(_decisive(guesses, is_invalid_without), exchanges))
@@ -72,10 +72,12 @@ def _decisive(guesses: Sequence[Exchange], is_invalid_without: Callable[[Sequenc
 
 def _unrecognized_reads(exchanges: Sequence[Exchange]) -> list[Exchange]:
     """Return the reads that may show lost or corrupt data. Error messages, such as `200 no leader`, do not."""
-    reads = [each for each in exchanges if each.meaning == "unrecognized"]
+    reads = [exchange for exchange in exchanges if exchange.meaning == "unrecognized"]
     if not reads:
         return []
-    harmless_words = {word for each in exchanges if each.meaning == "value" for word in failure_words(each.text)}
+    harmless_words = {
+        word for exchange in exchanges if exchange.meaning == "value" for word in failure_words(exchange.text)
+    }
 
     def is_error_message(text: str) -> bool:
         words = failure_words(text) - harmless_words
@@ -83,17 +85,17 @@ def _unrecognized_reads(exchanges: Sequence[Exchange]) -> list[Exchange]:
             words.discard("false")  # as in {"value": null, "found": false}
         return bool(words) and is_readable(text)
 
-    return [each for each in reads if not is_error_message(each.text)]
+    return [exchange for exchange in reads if not is_error_message(exchange.text)]
 
 
 def _without(history: History, guesses: Sequence[Exchange], clients: int) -> History:
     """Return the history in which no outcome depends on these responses."""
-    doubtful = {each.operation for each in guesses}
+    doubtful = {guess.operation for guess in guesses}
     for guess in guesses:
         if guess.meaning == "not_leader":  # The write was retried, so it may have been applied twice.
             write = history.operations[guess.operation]
-            later = (each for each in history.by_key()[write.key] if not each.precedes(write))
-            doubtful |= {each.index for each in later if each.f == "cas" or written_by(write) & values_in(each.output)}
+            later = (op for op in history.by_key()[write.key] if not op.precedes(write))
+            doubtful |= {op.index for op in later if op.f == "cas" or written_by(write) & values_in(op.output)}
     return History.from_events(_with_unknown_outcomes(history, doubtful, clients))
 
 

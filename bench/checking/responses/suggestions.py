@@ -26,10 +26,12 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
     if not exchange.text:
         return '""'
     form, _ = form_of(exchange)
-    parts = _generalized(exchange, [each for each in exchanges if form_of(each)[0] == form])
+    parts = _generalized(exchange, [exchange for exchange in exchanges if form_of(exchange)[0] == form])
     phrase = "".join(parts)
     expression = phrase_expression(phrase)
-    is_part_of_another = any(expression.search(each.text) and not expression.fullmatch(each.text) for each in exchanges)
+    is_part_of_another = any(
+        expression.search(exchange.text) and not expression.fullmatch(exchange.text) for exchange in exchanges
+    )
     if COUNTER not in parts and not is_part_of_another:
         return quoted(phrase)
     source = "".join(WILDCARDS.get(part) or re.escape(part).replace("\\ ", " ") for part in parts)
@@ -39,12 +41,12 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
 def _generalized(exchange: Exchange, same_form: Sequence[Exchange]) -> list[str]:
     """Split the response, and replace the words that vary between responses of its form with placeholders."""
     parts = _split(exchange)
-    rows = {each: row for each in same_form if len(row := _split(each)) == len(parts)}
+    rows = {other: row for other in same_form if len(row := _split(other)) == len(parts)}
     for position, part in enumerate(parts):
-        column = {each: row[position] for each, row in rows.items()}
+        column = {other: row[position] for other, row in rows.items()}
         if part == exchange.key:
             parts[position] = "{key}"
-        elif exchange.kind != "read" and len(parts) > 1 and all(word == each.value for each, word in column.items()):
+        elif exchange.kind != "read" and len(parts) > 1 and all(word == other.value for other, word in column.items()):
             parts[position] = "{value}"
         elif re.fullmatch(WILDCARDS[COUNTER], part) and len(set(column.values())) > MAX_STATUS_CODES:
             parts[position] = COUNTER

@@ -40,21 +40,25 @@ class ChurnController(SteppedController):
     def __init__(
         self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: ChurnRequests
     ) -> None:
-        super().__init__(
-            test, requests, len(plan.faults), 2 * model.failover if model.failover else search_tuning.PATIENCE
-        )
+        max_wait = 2 * model.failover if model.failover else search_tuning.PATIENCE
+        super().__init__(test, requests, len(plan.faults), max_wait)
         scenes = plan.walk
-        self.count = PacketCount(needs_sends=model.traced and any(each.ends_at != "packets" for each in scenes))
+        self.count = PacketCount(needs_sends=model.traced and any(scene.ends_at != "packets" for scene in scenes))
         self._members = [name for name, group in groups.items() if scenes[0].group in ("", group)]
         self._tolerances = [model.tolerance(groups[name]) for name in self._members]
         self.changes: list[Change] = []
-        self._scenes, self._requests, self._timeout = scenes, requests, test.timeout
+        self._scenes = scenes
+        self._requests = requests
+        self._timeout = test.timeout
         self._absent: dict[str, int] = {}
         """The fault id of each absent server, in the order in which they left."""
         self._last_restart: int | None = None
         self._leader = ""
         """The server that leads, or that has begun the election."""
-        self._changed_at = self._longest_wait = 0
+        self._changed_at = 0
+        """When the set of absent servers last changed."""
+        self._longest_wait = 0
+        """The longest time from such a change to an acknowledged write."""
 
     @property
     def reported_changes(self) -> tuple[Change, ...]:
@@ -75,12 +79,12 @@ class ChurnController(SteppedController):
     def _course(self) -> Steps:
         """Run the scenes. If service stops, restore all servers. If that fails, leave it to the liveness check."""
         yield from self._sleep(search_tuning.AT_ONCE)
-        stalls = 0
+        outage_count = 0
         for scene in self._scenes:
             if scene.writes and not (yield from self._serve(scene)):
-                stalls += 1
+                outage_count += 1
                 yield from self._bring_all_back()
-                if not (yield from self._serve(scene)) or stalls == search_tuning.MOST_STALLS:
+                if not (yield from self._serve(scene)) or outage_count == search_tuning.MOST_STALLS:
                     return
             yield from self._play(scene)
             yield from self._sleep(search_tuning.AT_ONCE)
@@ -110,30 +114,33 @@ class ChurnController(SteppedController):
         yield from self._sleep(requests.latency + search_tuning.LEAST_TIMEOUT)
         return True
 
-    def _strand_writes(self, scene: Scene, leaver: str) -> None:
+    def _strand_writes(self, scene: Scene, departing: str) -> None:
         """Send writes to the departing server. They cannot commit, so clients wait only until it has received them."""
         stranded = scene.stranded
         if stranded and not scene.keeps_key:
             self._requests.change_key()
         if stranded and scene.ends_at != "packets":  # One client keeps waiting, in case the server leads again.
-            self._requests.write(leaver, None)
+            self._requests.write(departing, None)
             self._requests.skip_key()
             stranded -= 1
         for _ in range(stranded):
-            self._requests.write(leaver, min(self._timeout, 2 * self._requests.latency + search_tuning.LEAST_TIMEOUT))
+            self._requests.write(
+                departing, min(self._timeout, 2 * self._requests.latency + search_tuning.LEAST_TIMEOUT)
+            )
 
     def _until_served(self, send: Callable[[str, int | None], TargetedRequest], servers: Sequence[str]) -> Attempt:
         """Try the servers in turn until one succeeds. Requests cost CPU time, so back off during a long election."""
-        began, attempts = self._now, list[TargetedRequest]()
+        started_at = self._now
+        attempts = list[TargetedRequest]()
 
         def is_served() -> bool:
-            return any(each.has_succeeded for each in attempts)
+            return any(attempt.has_succeeded for attempt in attempts)
 
-        for server in cycle(sorted(servers, key=lambda each: each not in self._serving)):
-            if is_served() or self._now >= began + self._patience:
+        for server in cycle(sorted(servers, key=lambda name: name not in self._serving)):
+            if is_served() or self._now >= started_at + self._patience:
                 break
-            gap = max(search_tuning.PROBE_GAP, int(search_tuning.PROBE_GROWTH * (self._now - began)))
-            if all(each.is_over for each in attempts if each.server == server):
+            gap = max(search_tuning.PROBE_GAP, int(search_tuning.PROBE_GROWTH * (self._now - started_at)))
+            if all(attempt.is_over for attempt in attempts if attempt.server == server):
                 attempts.append(send(server, min(self._timeout, self._short + 2 * gap)))
             yield Until(self._now + gap, is_served)
         self._requests.forget()
@@ -156,18 +163,22 @@ class ChurnController(SteppedController):
         """Wait for the requests. If one fails, drop the unsent requests for the same server."""
         end = self._now + self._election
         while pending and self._now < end:
-            yield Until(end, lambda: any(each.is_over for each in pending))  # noqa: B023
-            for failed in (each for each in pending if each.is_over and not each.has_succeeded):
-                self._requests.forget(failed.server)
-            pending = [each for each in pending if not each.is_over]
+            yield Until(end, lambda: any(request.is_over for request in pending))  # noqa: B023
+            for request in pending:
+                if request.is_over and not request.has_succeeded:
+                    self._requests.forget(request.server)
+            pending = [request for request in pending if not request.is_over]
 
     # The faults
 
     def _play(self, scene: Scene) -> Steps:
-        if scene.ends_at == "packets":
-            yield from (self._count_in_writes if scene.writes else self._count_in_election)(scene.packets)
-        else:
+        """Wait for the packet that ends the scene, and then change the majority."""
+        if scene.ends_at != "packets":
             yield from self._await_trigger(scene)
+        elif scene.writes:
+            yield from self._count_in_writes(scene.packets)
+        else:
+            yield from self._count_in_election(scene.packets)
         self._change(scene)
 
     def _await_trigger(self, scene: Scene) -> Steps:
@@ -191,7 +202,8 @@ class ChurnController(SteppedController):
     def _acting_leader(self, scene: Scene) -> str:
         """The receiver of the message that ended the scene, or else a server in a leading role."""
         if scene.ends_at != "packets" and self.count.is_complete:
-            return self.count.packets[-1][1]
+            _, receiver = self.count.packets[-1]
+            return receiver
         return max(self._present, key=lambda name: (self._leads(name), name == self.count.first_sender))
 
     def _count_in_writes(self, packets: int) -> Steps:
@@ -221,53 +233,57 @@ class ChurnController(SteppedController):
         )
         self._leader = max(self._present, key=lambda name: (self._leads(name), name == count.first_sender))
 
-    def _count(self, packets: int, longest: int) -> Steps:
+    def _count(self, packets: int, timeout: int) -> Steps:
         self.count.begin(packets, self._present, self._now)
-        yield Until(self._now + longest, lambda: self.count.is_complete)
-        yield from self._sleep(
-            search_tuning.AT_ONCE
-        )  # A shrunk run has the fault at a time, which must not be the packet's.
+        yield Until(self._now + timeout, lambda: self.count.is_complete)
+        # A shrunk run has the fault at a fixed time, which must not be the packet's.
+        yield from self._sleep(search_tuning.AT_ONCE)
 
     def _change(self, scene: Scene) -> None:
+        """Remove one server of the last packet. An absent server may return first, and a server may restart."""
         leader, follower = self._talkers()
-        leaver, survivor = (leader, follower) if scene.leaves == "leader" else (follower, leader)
+        departing, survivor = (leader, follower) if scene.leaves == "leader" else (follower, leader)
         self._requests.forget()
         self._changed_at = self._now
-        returner = self._make_room(scene)
-        self._restart(scene, survivor, returner)
-        fault_type = scene.by if scene.by != "partition" and self._may_stop_another(scene.by, returner) else "partition"
+        returning = self._make_room(scene)
+        self._restart(scene, survivor, returning)
+        fault_type = (
+            scene.by if scene.by != "partition" and self._may_stop_another(scene.by, returning) else "partition"
+        )
         shape = "isolate" if fault_type == "partition" else ""
-        self._absent[leaver] = self._inject(family=fault_type, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
-        self._strand_writes(scene, leaver)
+        self._absent[departing] = self._inject(family=fault_type, shape=shape, on=departing, lasts=UNTIL_UNDONE)
+        self._strand_writes(scene, departing)
         packets = len(self.count.packets)
         ending = scene.ends_at if self.count.is_complete else "packets"
-        self.changes.append(Change(packets, bool(scene.writes), leaver, fault_type, returner, ending=ending))
+        self.changes.append(Change(packets, bool(scene.writes), departing, fault_type, returning, ending=ending))
 
     def _make_room(self, scene: Scene) -> str:
         """Bring a server back if a whole minority is absent. Returns its name, or ""."""
         if len(self._absent) < self._minority:
             return ""
-        returner = [*self._absent][0 if scene.returns == "first" else -1]
-        self._outbox.append(Undo(self._absent.pop(returner)))
-        return returner
+        returning = [*self._absent][0 if scene.returns == "first" else -1]
+        self._outbox.append(Undo(self._absent.pop(returning)))
+        return returning
 
     def _talkers(self) -> list[str]:
         """The two servers of the last packet, the leader first. Without a packet, any two."""
         talkers = self.count.packets[-1] if self.count.packets else self._present
         return sorted(talkers, key=lambda name: name != self._leader)[:2]
 
-    def _may_stop_another(self, fault_type: Way, returner: str) -> bool:
+    def _may_stop_another(self, fault_type: Way, returning: str) -> bool:
         """Whether the fault model allows it. A paused server is back at once, a killed one is not."""
         servers = self.count.servers
         stopped = [
-            name for name, each in servers.items() if not each.up or each.tries or (each.blocked and name != returner)
+            name
+            for name, server in servers.items()
+            if not server.up or server.tries or (server.blocked and name != returning)
         ]
         return all(len(stopped) < limit(fault_type, tolerance) for tolerance in self._tolerances)
 
-    def _restart(self, scene: Scene, survivor: str, returner: str) -> None:
+    def _restart(self, scene: Scene, survivor: str, returning: str) -> None:
         """Inject the scene's restart if all servers are running. The fault model counts one as down until it serves."""
-        on = {"nobody": "", "survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
-        if on and all(each.up and not each.tries and not each.blocked for each in self.count.servers.values()):
+        on = {"nobody": "", "survivor": survivor, "absent": returning, "all": "all"}[scene.restarts]
+        if on and all(server.up and not server.tries and not server.blocked for server in self.count.servers.values()):
             family, delay = ("power", search_tuning.AT_ONCE) if scene.loses_power else ("kill", 0)
             self._last_restart = self._inject(family=family, on=on, delay=delay, lasts=search_tuning.QUICK_RESTART)
 

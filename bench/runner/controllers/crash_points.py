@@ -34,7 +34,8 @@ class CrashPointController(SteppedController):
         super().__init__(test, Backoff(requests), first, max(PATIENCE, model.liveness or 0, 2 * self._failover))
         self.aimer = CrashPointSelector(aim, model, self._units, test.seed)
         self.aimer.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
-        self._aim, self._requests = aim, requests
+        self._aim = aim
+        self._requests = requests
         self._has_failovers = model.failover != 0
         self._deposes_by_writes = test.rules.deposes_by_writes
         self._disturbed = 0
@@ -59,10 +60,11 @@ class CrashPointController(SteppedController):
     def ended(self, unit: int, now: int) -> None:
         self._disturbed = now
 
-    def crashed(self, excuse: str) -> None:
+    def crashed(self, ignore_reason: str) -> None:
         """Stop skipping time if a skip made a server exit. That server has a deadline, and would exit every time."""
-        self._may_idle &= excuse != "idle"
-        super().crashed(excuse)
+        if ignore_reason == "idle":
+            self._may_idle = False
+        super().crashed(ignore_reason)
 
     # The sequence of moves
 
@@ -80,7 +82,8 @@ class CrashPointController(SteppedController):
         for _ in range(ROUNDS if self._aim.most else 1):
             before = len(selector.faults)
             yield from (move for move in self._aim.moves if not (selector.faults and selector.is_done))
-            selector.level += len(selector.faults) - before < FEW
+            if len(selector.faults) - before < FEW:
+                selector.level += 1
         if selector.faults and "restart" in self._aim.moves:
             yield "restart"
 
@@ -104,19 +107,19 @@ class CrashPointController(SteppedController):
         if len(self._names) < 2 or not self._has_failovers:
             return
         by_writes = self._deposes_by_writes and not self._leader()
-        old = self._last_writer() if by_writes else self._leader() or self._names[0]
-        began = self._now
+        old_leader = self._last_writer() if by_writes else self._leader() or self._names[0]
+        started_at = self._now
 
         def is_replaced() -> bool:
-            others = (name for name in self.aimer.replicas if name != old)
-            has_written = by_writes and any(self.aimer.last_writes.get(name, 0) > began for name in others)
-            return has_written or bool(self._leader(but=old))
+            others = (name for name in self.aimer.replicas if name != old_leader)
+            has_written = by_writes and any(self.aimer.last_writes.get(name, 0) > started_at for name in others)
+            return has_written or bool(self._leader(but=old_leader))
 
-        cut = self._inject(family="partition", shape="isolate", on=old, lasts=UNTIL_UNDONE)
+        partition = self._inject(family="partition", shape="isolate", on=old_leader, lasts=UNTIL_UNDONE)
         yield Until(self._now + self._failover, is_replaced)
         if is_replaced() or not by_writes:
             yield from self._serve(4)
-        self._outbox.append(Undo(cut))
+        self._outbox.append(Undo(partition))
         yield from self._sleep(SECOND)
 
     def _idle(self) -> Steps:
@@ -138,7 +141,7 @@ class CrashPointController(SteppedController):
         """In a control run, skip all the time while a server is down, so that all its data is old when it starts."""
         stop = self._aim.at_changes or "power"
         self._inject(
-            family=stop, on=self._leader() or self._names[0], delay=AT_ONCE * (stop == "power"), lasts=2 * DOWN
+            family=stop, on=self._leader() or self._names[0], delay=AT_ONCE if stop == "power" else 0, lasts=2 * DOWN
         )
         yield from self._sleep(DOWN)
         self._inject(family="idle", delay=IDLE * self._aim.moves.count("oversleep"), lasts=DOWN)
@@ -185,17 +188,18 @@ class CrashPointController(SteppedController):
         if len(self._names) < 3 or not survivor:
             return
         others = [name for name in self._names if name != survivor]
-        behind, partners = others[: len(others) // 2], others[-(len(others) // 2) :]
-        first = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=UNTIL_UNDONE)
+        behind = others[: len(others) // 2]
+        partners = others[-(len(others) // 2) :]
+        first_partition = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=UNTIL_UNDONE)
         yield from self._serve(BURST // 5)
-        second = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=UNTIL_UNDONE)
-        self._outbox.append(Undo(first))
+        second_partition = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=UNTIL_UNDONE)
+        self._outbox.append(Undo(first_partition))
         for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.
             self._inject(family="kill", on=survivor, lasts=DOWN)
             yield from self._sleep(2 * SECOND)
         yield Until(self._now + self._patience, lambda: self._requests.has_read_all)
         yield from self._serve(BURST // 10)
-        self._outbox.append(Undo(second))
+        self._outbox.append(Undo(second_partition))
         yield from self._sleep(SECOND)
 
     @property
@@ -215,7 +219,7 @@ class CrashPointController(SteppedController):
         """A server that believes that it leads; "" if there is none."""
         servers = self.aimer.servers.items()
         return next(
-            (name for name, each in servers if name != but and each.up and each.believes() in PRIMARY_ROLES), ""
+            (name for name, server in servers if name != but and server.up and server.believes() in PRIMARY_ROLES), ""
         )
 
 

@@ -42,8 +42,8 @@ class FaultController(Protocol):
     def ended(self, unit: int, now: int) -> None:
         """Called when a fault has ended."""
 
-    def crashed(self, excuse: str) -> None:
-        """Called when a server has crashed. `excuse` is the fault type that permits the crash, or ""."""
+    def crashed(self, ignore_reason: str) -> None:
+        """Called when a server has crashed. `ignore_reason` is the fault type that permits the crash, or ""."""
 
 
 @dataclass(frozen=True)

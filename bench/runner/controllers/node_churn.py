@@ -49,7 +49,8 @@ class NodeWalkCourse(ChurnController):
 
     def _serve(self, scene: Scene) -> Attempt:
         """Find the server that responds, read the keys that were written since it was last read, and write."""
-        requests, deadline = self._requests, self._now + self._patience
+        requests = self._requests
+        deadline = self._now + self._patience
         while not (yield from self._complete(requests.read(self._contact, None))):
             if self._now >= deadline:
                 return False
@@ -86,7 +87,7 @@ class NodeWalkCourse(ChurnController):
             self._requests.skip_key()
         self._requests.write(self._contact, None)
 
-    def _strand_writes(self, scene: Scene, leaver: str) -> None:
+    def _strand_writes(self, scene: Scene, departing: str) -> None:
         """These writes go to the server that their clients know, which is usually the one that has just left."""
         idle = self._clients - self._requests.in_flight
         for _ in range(min(scene.stranded, idle - search_tuning.SPARE_CLIENTS)):
@@ -131,9 +132,9 @@ class NodeWalkCourse(ChurnController):
     def _make_room(self, scene: Scene) -> str:
         """Servers that left together return together."""
         before = dict(self._absent)
-        returner = super()._make_room(scene)
-        self._absent = {name: fault for name, fault in before.items() if fault != before.get(returner)}
-        return returner
+        returning = super()._make_room(scene)
+        self._absent = {name: fault for name, fault in before.items() if fault != before.get(returning)}
+        return returning
 
     def _lose_quorum(self) -> Steps:
         """Leave the leader alone until its timers expire. Unlike isolated servers, dead ones start no elections."""

@@ -34,12 +34,18 @@ GROWTH: Final = 0.25
 """The gap between operations as a fraction of the elapsed time, so that a fast failover is detected early."""
 ENDS_AT_A_WRITE: Final = 1 / 3
 FIRST_WRITES: Final = (1, 1, 2)
-"""The share of `Haste` outages that end at an acknowledged write, and the choices for that write's number."""
+"""The share of short outages that end at an acknowledged write, and the choices for that write's number."""
 
 
 @dataclass(frozen=True)
 class Stage:
-    """By the time `end` clients may have used up all operations but `keep`. Gaps grow from the time `since`."""
+    """One stage of an outage, and the pace of the operations in it.
+
+    Attributes:
+        since: If set, the gaps between operations start small at this time, and grow. Otherwise they are even.
+        end: The latest end of the stage.
+        reserve: The number of operations that must remain for the later stages.
+    """
 
     name: Literal["calm", "onset", "away", "recovery"]
     since: int | None
@@ -49,12 +55,12 @@ class Stage:
     def next_operation(self, last: int, left: int) -> int:
         """The earliest time of the operation after the one at the time `last`, if `left` operations are left."""
         steps = max(0, left - self.keep) + 1
-        even = (self.end - last) // steps
-        if self.since is None or even <= 0:
-            return last + even
-        so_far = max(last - self.since, MILLISECOND)
-        growth: float = (1 + (self.end - last) / so_far) ** (1 / steps) - 1  # the least that reaches the end
-        return last + min(even, int(so_far * max(GROWTH, growth)))
+        even_gap = (self.end - last) // steps
+        if self.since is None or even_gap <= 0:
+            return last + even_gap
+        elapsed = max(last - self.since, MILLISECOND)
+        growth: float = (1 + (self.end - last) / elapsed) ** (1 / steps) - 1  # the least that reaches the end
+        return last + min(even_gap, int(elapsed * max(GROWTH, growth)))
 
 
 @dataclass(frozen=True)
@@ -62,7 +68,7 @@ class Haste:
     """Makes an outage save its operations for just after the failover, and then last only for its `linger`.
 
     Attributes:
-        part: How far into the calm's last operation the outage starts, as a fraction of the previous latency.
+        start_fraction: How far into the calm's last operation the outage starts, relative to the previous latency.
         writes: If set, the outage ends after this many writes are acknowledged following the failover. Followers may
             not yet know that they are committed.
     """
@@ -71,9 +77,9 @@ class Haste:
     writes: int | None
 
 
-def recovery(away: int) -> int:
+def recovery(downtime: int) -> int:
     """Return a simulated system's recovery time. One that is slow to detect an outage is slow to detect its end."""
-    return away // 3
+    return downtime // 3
 
 
 class Outages:
@@ -83,8 +89,8 @@ class Outages:
     `is_counted`, it continues until no operation has succeeded for the test's `time`.
 
     Attributes:
-        length: The total duration of the finished outages.
-        finished: Their number.
+        total_duration: The duration of all finished outages.
+        finished_count: Their number.
         warnings: Messages about failovers that did not happen.
     """
 
@@ -109,7 +115,10 @@ class Outages:
         self._extended_end = 0
         self._wake: int | None = None
         """The time of the current outage's next action, or None while the runtime is performing one."""
-        self._cut = self._in_vain = False
+        self._cut = False
+        """Whether the test's time limit has shortened the current outage."""
+        self._in_vain = False
+        """Whether an outage has ended without the expected failover."""
 
     def begin(self, now: int) -> None:
         self._last, self._end = now, now + self._outline.time
@@ -175,17 +184,17 @@ class Outages:
         outage = self.current
         if outage is None or outage.fault.unit != unit or outage.start is None:
             return
-        away = now - outage.start
-        self.length += away
+        downtime = now - outage.start
+        self.length += downtime
         self.finished += 1
-        self._wake = now + (0 if self._real_time else recovery(away))
+        self._wake = now + (0 if self._real_time else recovery(downtime))
         self._reach("return", unit, now)
         # If no client has noticed the outage, the remaining operations are better spent on the other faults.
         outage.stage = Stage("recovery", None, self._wake, self._left // 3 if outage.noticed else self._left)
         if self._test.open_ended:
             self._end += max(0, self._wake - outage.start - outage.fault.linger)
 
-    def crashed(self, excuse: str) -> None:
+    def crashed(self, ignore_reason: str) -> None:
         """Do nothing: the schedule continues after a crash."""
 
     def next_operation(self) -> int:
@@ -217,7 +226,7 @@ class Outages:
             self._to_come -= 1
 
     def _haste(self, outage: Fault) -> Haste | None:
-        """Return the `Haste` for one of several outages, each of which has few operations. A single outage has none."""
+        """Keep each of several outages short, because each has few operations. Return None for a single outage."""
         if not self._is_one_of_many:
             return None
         random = stream(self._test.seed, "nemesis", "haste", str(outage.unit))
@@ -235,13 +244,16 @@ class Outages:
             self._warn(outage)
             return [Undo(outage.fault.unit)]
         if outage.stage.name == "calm":
-            if not outage.may_begin(self._left) and 2 * now <= (outage.stage.since or 0) + self._end:
+            can_wait = 2 * now <= (outage.stage.since or 0) + self._end  # Half of the remaining time is still left.
+            if can_wait and not outage.may_begin(self._left):
                 return []
             if delay := outage.hesitate():
                 self._wake = now + delay
                 return []
             return self._inject(now)
-        following, self._next_outage, self.current = self._next_outage, None, None
+        # The recovery is over.
+        following = self._next_outage
+        self.current = self._next_outage = None
         if following is None:
             return []
         self.is_due(following, now)
@@ -256,9 +268,9 @@ class Outages:
             self.current.stage = Stage("onset", now, self._end, self._left - self._left // 4)
         return [Inject(self.current.fault)]
 
-    def _reach(self, moment: TriggerEvent, unit: int, now: int) -> None:
+    def _reach(self, event: TriggerEvent, unit: int, now: int) -> None:
         """Fire a trigger event. An outage that waits for this one's `return` cuts the recovery short."""
-        if following := self._moments.reach(moment, unit, now):
+        if following := self._moments.reach(event, unit, now):
             self._next_outage, self._wake = following
 
     def _follow(self, outage: "Outage", now: int) -> None:
@@ -270,7 +282,8 @@ class Outages:
 
     def _warn(self, outage: "Outage") -> None:
         """Warn if an outage ends without the expected failover. Later outages then do not wait for one."""
-        waited, unit = outage.stage.end - (outage.start or 0), outage.fault.unit
+        waited = outage.stage.end - (outage.start or 0)
+        unit = outage.fault.unit
         if outage.seen or self._in_vain or not waited or not outage.fault.linger:
             return
         if outage.fault.in_outage or (self._is_one_of_many and (self.finished or waited <= self._outline.scale)):
@@ -316,12 +329,12 @@ class Outage:
 
     Attributes:
         start: When its fault began.
-        seen: Whether a failover was detected since then.
+        has_failed_over: Whether a failover was detected since then.
         by_roles: Whether failovers are detected from server roles, rather than from client responses.
         is_served: Whether the last completed operation succeeded.
     """
 
-    def __init__(self, fault: Fault, clients: int, calm: Stage, haste: Haste | None) -> None:
+    def __init__(self, fault: Fault, clients: int, calm: Stage, short_outage: Haste | None) -> None:
         self.fault = fault
         self.stage = calm
         self.start: int | None = None
@@ -329,7 +342,7 @@ class Outage:
         self.by_roles = False
         self.is_served = False
         self._clients = clients
-        self._haste = haste
+        self._haste = short_outage
         self._successes = 0
         self._latency = 0
         self._writes = 0
@@ -350,12 +363,15 @@ class Outage:
         """Return the delay from the end of the calm to the fault. Later calls return 0."""
         if self._haste is None:
             return 0
-        delay, self._haste = int(self._haste.part * min(self._latency, STALL)), replace(self._haste, part=0)
+        delay = int(self._haste.part * min(self._latency, STALL))
+        self._haste = replace(self._haste, part=0)
         return delay
 
     def begin(self, unit: Unit, now: int, lasts: int, left: int) -> None:
         """Enter the `away` stage for at most `lasts`, with `left` operations remaining."""
-        self.fault, self.start, self.by_roles = unit.fault, now, unit.deposes
+        self.fault = unit.fault
+        self.start = now
+        self.by_roles = unit.deposes
         saves = self._haste is not None and unit.deposes
         self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves else left // 4)
 
@@ -363,7 +379,7 @@ class Outage:
         """Reschedule the end after a failover.
 
         The fault continues for half its elapsed time, or its `linger` if longer, within its original limit. With
-        `Haste`, it continues for exactly its `linger`.
+        `ShortOutage`, it continues for exactly its `linger`.
         """
         linger = self.fault.linger
         if self.stage.name != "away" or self.start is None or not linger or self.seen:

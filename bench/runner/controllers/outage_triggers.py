@@ -16,18 +16,18 @@ class Moments:
         self._soon: list[tuple[int, int, Fault]] = []
         """A heap of the triggered faults, ordered by start time."""
 
-    def reach(self, moment: TriggerEvent, unit: int, now: int) -> tuple[Fault, int] | None:
+    def reach(self, event: TriggerEvent, unit: int, now: int) -> tuple[Fault, int] | None:
         """Fire a trigger event of outage `unit`. If it triggers another outage, return that and its start time."""
         next_outage = None
         for fault in tuple(self._following):
-            at = fault.at
-            if not isinstance(at, Trigger) or (at.moment, at.follows) != (moment, unit):
+            trigger = fault.at
+            if not isinstance(trigger, Trigger) or (trigger.moment, trigger.follows) != (event, unit):
                 continue
             self._following.remove(fault)
             if fault.outage:
-                next_outage = fault, now + at.wait
+                next_outage = fault, now + trigger.wait
             else:
-                heapq.heappush(self._soon, (now + at.wait, fault.unit, fault))
+                heapq.heappush(self._soon, (now + trigger.wait, fault.unit, fault))
         return next_outage
 
     def wake(self, latest: int) -> int:
@@ -38,7 +38,8 @@ class Moments:
         """The faults that are due."""
         actions: list[Action] = []
         while self._soon and self._soon[0][0] <= now:
-            actions.append(Inject(heapq.heappop(self._soon)[2]))
+            _, _, fault = heapq.heappop(self._soon)
+            actions.append(Inject(fault))
         return actions
 
     def clear(self) -> None:

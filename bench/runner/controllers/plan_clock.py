@@ -19,23 +19,23 @@ class PlanClock:
     `waited` is the total time spent waiting for clients to be served again. Without a `pacer`, it stays 0.
     """
 
-    __slots__ = ("_late", "_now", "_outages", "_pacer", "waited")
+    __slots__ = ("_delay", "_now", "_outages", "_pacer", "waited")
 
     def __init__(self, outages: Outages, pacer: FaultPacer | None) -> None:
         self.waited = 0
         self._outages = outages
         self._pacer = pacer
-        self._late = 0
+        self._delay = 0
         self._now = 0
 
     def begin(self, now: int) -> None:
         """Make `now` time 0 of the schedule."""
-        self._now = self._late = now
+        self._now = self._delay = now
 
     def pass_time(self, now: int) -> None:
         """Advance to `now`. While the clock is paused, the elapsed time delays the schedule."""
         if self.stands:
-            self._late += now - self._now
+            self._delay += now - self._now
             self.waited += 0 if self._outages.current else now - self._now
         self._now = now
 
@@ -45,12 +45,12 @@ class PlanClock:
 
     @property
     def time(self) -> int:
-        """The present time of the plan."""
-        return self._now - self._late
+        """The current schedule time."""
+        return self._now - self._delay
 
     def when(self, planned: int) -> int:
         """Convert a schedule time to the runtime's clock, assuming no further pause."""
-        return planned + self._late
+        return planned + self._delay
 
     @property
     def stands(self) -> bool:
@@ -84,7 +84,7 @@ class PlanClock:
         has_waited = self._pacer.waiting
         self._pacer.success(self._time_without_outages)
         if has_waited and not self._pacer.waiting and upcoming is not None:
-            self._late -= max(0, min(self._late, upcoming - self.time))
+            self._delay -= max(0, min(self._delay, upcoming - self.time))
 
     @property
     def _time_without_outages(self) -> int:

@@ -35,7 +35,7 @@ LAST_ROUND: Final = 2 / 3
 class ScenarioController:
     """A `FaultController`, and also the generator of the fault phase. Times are nanoseconds.
 
-    The fault phase ends early if clients are not served for the time `patience`. An outage begins in the middle of
+    The fault phase ends early if clients are not served for the time `max_wait`. An outage begins in the middle of
     `writers` writes.
     """
 
@@ -43,7 +43,9 @@ class ScenarioController:
 
     def __init__(self, plan: Plan, rounds: Rounds, *, patience: int, writers: int, seed: int) -> None:
         self._rounds = rounds
-        self._scale, self._patience, self._seed = plan.outline.scale, patience, seed
+        self._scale = plan.outline.scale
+        self._patience = patience
+        self._seed = seed
         self._writers = writers
         self._moments = Moments(plan.faults)
         self._traffic = dict(plan.traffic)
@@ -85,7 +87,8 @@ class ScenarioController:
 
     def began(self, unit: Unit, now: int) -> bool:
         if unit.fault.outage:
-            self._current, self._has_failed_over = unit, False
+            self._current = unit
+            self._has_failed_over = False
             self._moments.reach("outage", unit.fault.unit, now)
         return unit.fault.outage
 
@@ -97,9 +100,10 @@ class ScenarioController:
     def ended(self, unit: int, now: int) -> None:
         if self._is_current(unit):
             following = self._moments.reach("return", unit, now)
-            self._current, self._sequel = None, following and following[0]
+            self._current = None
+            self._sequel = following and following[0]
 
-    def crashed(self, excuse: str) -> None:
+    def crashed(self, ignore_reason: str) -> None:
         """Do nothing: the schedule continues after a crash."""
 
     # The requests
@@ -113,9 +117,9 @@ class ScenarioController:
     # The sequence of steps
 
     def _course(self) -> Iterator[Until]:
-        last = "start"
+        stream_name = "start"
         while True:
-            random = stream(self._seed, "nemesis", "calm", last)
+            random = stream(self._seed, "nemesis", "calm", stream_name)
             yield from self._calm(random)
             if not self._rounds.is_done:
                 return
@@ -126,7 +130,8 @@ class ScenarioController:
                 return
             while outage is not None:
                 yield from self._outage(outage)
-                last, outage, self._sequel = str(outage.unit), self._sequel, None
+                stream_name = str(outage.unit)
+                outage, self._sequel = self._sequel, None
 
     def _calm(self, random: Random) -> Iterator[Until]:
         """Run a round, let the servers rest, and read all written keys. Stop early if clients are not served."""
@@ -158,7 +163,8 @@ class ScenarioController:
         rounds, start = self._rounds, self._now
         end = start + outage.lasts
         if traffic in ("workload", "flood"):
-            (rounds.flood if traffic == "flood" else rounds.run_workload)(start)
+            start_traffic = rounds.flood if traffic == "flood" else rounds.run_workload
+            start_traffic(start)
             yield Until(end, self._is_over)
             return
         if traffic == "rest":

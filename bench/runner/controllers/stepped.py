@@ -23,15 +23,15 @@ Steps = Iterator[Until]
 class SteppedController(ABC):
     """A `FaultController`, and also the generator of the fault phase, which ends with the last step.
 
-    Its faults are numbered from `first`. `patience` is its longest wait (nanoseconds).
+    Its faults are numbered from `first_unit`. `max_wait` is its longest wait (nanoseconds).
     """
 
     warnings: Final = ()
 
-    def __init__(self, test: Test, generator: Generator, first: int, patience: int) -> None:
+    def __init__(self, test: Test, generator: Generator, first_unit: int, max_wait: int) -> None:
         self._generator = generator
-        self._units = count(first)
-        self._patience = patience
+        self._units = count(first_unit)
+        self._patience = max_wait
         self._length = NEVER if test.open_ended else test.time
         self._now = self._end = 0
         self._outbox: list[Action] = []
@@ -72,9 +72,9 @@ class SteppedController(ABC):
     def failed_over(self, unit: int, now: int) -> None:  # noqa: B027
         """Do nothing: failovers are reported only for outages."""
 
-    def crashed(self, excuse: str) -> None:
+    def crashed(self, ignore_reason: str) -> None:
         """Further faults would only hide the cause of a crash."""
-        if not excuse:
+        if not ignore_reason:
             self.end()
 
     def next(self, context: Context) -> Step:

@@ -15,7 +15,7 @@ LONGEST: Final = SECOND
 
 
 class Backoff:
-    """Wraps a generator. After a failure, a thread pauses for as long as it has been failing, up to `LONGEST`."""
+    """Wraps a generator. After a failure, a thread pauses for as long as it has been failing, up to a second."""
 
     def __init__(self, generator: Generator) -> None:
         self._generator = generator
@@ -24,11 +24,11 @@ class Backoff:
 
     def next(self, context: Context) -> Step:
         ready = tuple(thread for thread in context.free if self._rests_until.get(thread, 0) <= context.now)
-        rests = [Wait(self._rests_until[thread]) for thread in context.free if thread not in ready]
+        pauses = [Wait(self._rests_until[thread]) for thread in context.free if thread not in ready]
         step = self._generator.next(Context(context.now, ready, context.threads)) if ready else Wait()
         if isinstance(step, Request) and step.thread is None:
             return replace(step, thread=ready[0])
-        return soonest([step, *rests]) if isinstance(step, Wait) else step
+        return soonest([step, *pauses]) if isinstance(step, Wait) else step
 
     def update(self, update: Update) -> None:
         self._generator.update(update)

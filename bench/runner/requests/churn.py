@@ -41,16 +41,17 @@ class ChurnRequests:
     def __init__(
         self,
         workload: Generator,
-        owed: PendingReads,
+        pending_reads: PendingReads,
         writes: Sequence[Callable[[], Request]],
         reconfigure: Callable[[], Request] | None,
     ) -> None:
-        self.owed = owed
+        self.owed = pending_reads
         self.served_at: dict[str, int] = {}
         """For each server whose last operation has succeeded, when that operation began."""
-        self._workload, self._reconfigure = workload, reconfigure
-        self._writes = cycle(writes) if writes and owed.reads else None
-        self._key: Value = next(iter(owed.reads), None)
+        self._workload = workload
+        self._reconfigure = reconfigure
+        self._writes = cycle(writes) if writes and pending_reads.reads else None
+        self._key: Value = next(iter(pending_reads.reads), None)
         self._acknowledged = self._key
         self._waiting: list[TargetedRequest] = []
         self._open: dict[int, TargetedRequest] = {}
@@ -112,7 +113,7 @@ class ChurnRequests:
     def next(self, context: Context) -> Step:
         waits = [Wait()]
         for thread in context.free:
-            targeted = next((each for each in self._waiting if each.server == self.owed.contacts[thread]), None)
+            targeted = next((queued for queued in self._waiting if queued.server == self.owed.contacts[thread]), None)
             if targeted is None:
                 continue
             step = targeted.request or self._workload.next(Context(context.now, (thread,), context.threads))
@@ -125,7 +126,9 @@ class ChurnRequests:
         return soonest(waits)
 
     def update(self, update: Update) -> None:
-        op, completion, targeted = update.op, update.completion, self._open[update.thread]
+        op = update.op
+        completion = update.completion
+        targeted = self._open[update.thread]
         self.owed.update(update)
         if targeted.request is None:
             self._workload.update(update)
@@ -145,8 +148,9 @@ class ChurnRequests:
         """The workload makes the whole request, because a value may fit only its own key."""
         if self._writes is None:
             return None
-        made = islice(iter(next(self._writes), None), 4 * len(self.owed.reads))
-        return next((write for write in made if write.key == self._key), None)
+        make_write = next(self._writes)
+        candidates = islice(iter(make_write, None), 4 * len(self.owed.reads))
+        return next((write for write in candidates if write.key == self._key), None)
 
     def _add(self, server: str, request: Request | None, timeout: int | None) -> TargetedRequest:
         self._waiting.append(TargetedRequest(server, request, timeout))

@@ -48,7 +48,8 @@ class CrashPointRequests:
 
 class _ReadsFirst:
     def __init__(self, workload: Generator, reads: Sequence[Request]) -> None:
-        self._workload, self._reads = workload, reads
+        self._workload = workload
+        self._reads = reads
         self._unread: list[Request] = []
         self._next_read: Request | None = None
         """The read that was just given out, until its thread is known."""
@@ -73,5 +74,7 @@ class _ReadsFirst:
             self._open[update.thread], self._next_read = self._next_read, None
         elif update.completion is None or update.thread not in self._open:
             self._workload.update(update)
-        elif (read := self._open.pop(update.thread)) not in self._unread and update.completion.outcome != "ok":
-            self._unread.append(read)
+        else:
+            read = self._open.pop(update.thread)
+            if read not in self._unread and update.completion.outcome != "ok":
+                self._unread.append(read)

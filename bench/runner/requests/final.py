@@ -15,13 +15,13 @@ class FinalRequests:
 
     A client's server may be permanently down, or the reads may have conflicted. Retries are therefore sent one at a
     time, and a client whose retry fails gets no more. A request that names its client is not retried. Retries stop
-    `patience` nanoseconds after the first request.
+    `timeout` nanoseconds after the first request.
     """
 
-    def __init__(self, requests: Generator, is_read: Callable[[Invocation], bool], patience: int) -> None:
+    def __init__(self, requests: Generator, is_read: Callable[[Invocation], bool], timeout: int) -> None:
         self._requests = requests
         self._is_read = is_read
-        self._patience = patience
+        self._patience = timeout
         self._until: int | None = None
         self._open: dict[int, Request] = {}
         """The request that each busy thread was given."""
@@ -41,7 +41,7 @@ class FinalRequests:
         if self._open:
             return Wait()
         self._is_repeating = True
-        thread = next((each for each in context.free if each not in self._failed), None)
+        thread = next((candidate for candidate in context.free if candidate not in self._failed), None)
         if thread is None or not self._unanswered or context.now > self._until:
             return DONE
         self._open[thread] = self._unanswered.popleft()

@@ -52,7 +52,8 @@ class FinalReads:
             self._requests.update(update)
         if update.completion is None:
             return
-        op, attempts = update.op, self._open.pop(update.thread)
+        op = update.op
+        attempts = self._open.pop(update.thread)
         if not (op.f in BULK_READS or self._is_read(op) or is_reading_transaction(op)):
             return
         if update.completion.outcome == "ok":
@@ -79,7 +80,8 @@ class FinalReads:
         thread = attempts.request.thread
         if thread is None:
             thread = min(
-                context.free, key=lambda each: (attempts.failures_by_thread[each], self._failures_by_thread[each])
+                context.free,
+                key=lambda candidate: (attempts.failures_by_thread[candidate], self._failures_by_thread[candidate]),
             )
         self._open[thread] = attempts
         return replace(attempts.request, thread=thread)

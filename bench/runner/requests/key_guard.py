@@ -28,9 +28,9 @@ DRAWS: Final = 50
 class KeyGuard:
     """Decides which keys are held, and which reads are due. `FreeKeys` and `GuardReads` follow it."""
 
-    def __init__(self, owed: PendingReads) -> None:
-        self._owed = owed
-        self._spare = next(iter(owed.reads))
+    def __init__(self, pending_reads: PendingReads) -> None:
+        self._owed = pending_reads
+        self._spare = next(iter(pending_reads.reads))
         self._active: dict[int, Unit] = {}
         self._held: list[Value] = []
         self._to_read: list[Value] = []
@@ -48,12 +48,13 @@ class KeyGuard:
             self._active[unit.fault.unit] = unit
             self._held += self._written[-1:]
 
-    def ended(self, number: int, now: int) -> None:
+    def ended(self, unit_id: int, now: int) -> None:
         """Schedule reads of the held keys. A stopped server may also have lost older writes, so read all keys there."""
-        if unit := self._active.pop(number, None):
+        if unit := self._active.pop(unit_id, None):
             self._owed.owe(self._owed.contacts, self._held, now)
             self._owed.owe(unit.nodes, self._written, now)
-            self._to_read, self._held = [*filter(self._owed.is_owed, self._written)], []
+            self._to_read = [*filter(self._owed.is_owed, self._written)]
+            self._held = []
             self._failures.clear()
 
     def next_read(self, context: Context) -> Request | Wait:
@@ -106,7 +107,8 @@ class FreeKeys:
     """The requests of a workload for the keys that are not held. The workload must not mind requests being dropped."""
 
     def __init__(self, guard: KeyGuard, workload: Generator) -> None:
-        self._guard, self._workload = guard, workload
+        self._guard = guard
+        self._workload = workload
 
     def next(self, context: Context) -> Step:
         for _ in range(DRAWS):
@@ -123,7 +125,8 @@ class GuardReads:
     """Sends the guard's due reads without pacing, and otherwise the requests of a generator."""
 
     def __init__(self, guard: KeyGuard, generator: Generator) -> None:
-        self._guard, self._generator = guard, generator
+        self._guard = guard
+        self._generator = generator
 
     def next(self, context: Context) -> Step:
         read = self._guard.next_read(context)

@@ -9,7 +9,7 @@ from ...definition.generators import Request, Update
 
 
 class PendingReads:
-    """A server *owes* a key from a write of that key until a later read of it has succeeded at this server.
+    """After a write, a read of its key is *pending* at each server until one succeeds there.
 
     `reads` has a read for each key. `contacts` has the server of each thread. Times are nanoseconds.
     """
@@ -26,9 +26,9 @@ class PendingReads:
     def owed_by(self, server: str) -> list[Value]:
         return [*self._owed_since.get(server, ())]
 
-    def latest_owed_by(self, server: str, most: int) -> list[Value]:
+    def latest_owed_by(self, server: str, count: int) -> list[Value]:
         pending = self._owed_since[server]
-        return sorted(pending, key=pending.__getitem__)[-most:]
+        return sorted(pending, key=pending.__getitem__)[-count:]
 
     def is_owed(self, key: Value) -> bool:
         return any(key in keys for keys in self._owed_since.values())

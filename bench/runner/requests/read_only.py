@@ -17,7 +17,9 @@ def reads_of(workload: Workload, calls: Calls) -> tuple[Request, ...]:
     """
     if not isinstance(calls.final, tuple) or calls.settle or not any(map(model_in, workload.checkers)):
         return ()
-    return tuple(each for each in calls.final if each.thread is None and workload.changes_nothing(_invoked(each)))
+    return tuple(
+        request for request in calls.final if request.thread is None and workload.changes_nothing(_invoked(request))
+    )
 
 
 class OnlyReads:

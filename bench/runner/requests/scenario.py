@@ -38,7 +38,7 @@ class Rounds:
     """A generator that works on one task at a time. A new task replaces the previous one.
 
     `reads` has a read for each key, and `writes` are factories for plain writes. A request that must succeed is retried
-    by another client after `pace`, and then at growing intervals up to `slowest`. Times are in nanoseconds.
+    by another client after `pace`, and then at growing intervals up to `max_gap`. Times are in nanoseconds.
     """
 
     def __init__(
@@ -56,7 +56,9 @@ class Rounds:
         self._workload = workload
         self._reads = {read.key: read for read in reads} if writes else {}
         self._writes = writes if reads else ()
-        self._pace, self._slowest, self._random = pace, slowest, random
+        self._pace = pace
+        self._slowest = slowest
+        self._random = random
         self._written: dict[Value, Request] = {}
         """The reads of the keys that were written."""
         self._last_key: Value = None
@@ -99,7 +101,8 @@ class Rounds:
     def write(self, now: int, *, writes: int = 1, witnesses: int = 0) -> None:
         """Send writes without retries. Shortly afterward, witnesses read the last key, regardless of the outcome."""
         self._begin("write", now)
-        self._writes_left, self._witnesses = writes, witnesses
+        self._writes_left = writes
+        self._witnesses = witnesses
 
     def flood(self, now: int) -> None:
         """Send one write every `pace` nanoseconds."""
@@ -132,7 +135,8 @@ class Rounds:
             self._workload.update(update)
         if completion is None:
             if op.key in self._reads and not self._is_read(op):
-                self._written[op.key], self._last_key = self._reads[op.key], op.key
+                self._written[op.key] = self._reads[op.key]
+                self._last_key = op.key
             return
         self._of_workload.discard(update.thread)
         if completion.outcome == "ok" and op.time >= self._since and self._task in ("read all", "round"):
@@ -162,7 +166,8 @@ class Rounds:
             if self._task == "read all" and not self._unread:
                 self._task = "rest"
         elif self._task == "round":
-            self._task, self._last_key = "rest", op.key
+            self._task = "rest"
+            self._last_key = op.key
             self.latency = min(completion.time - op.time, self._pace)
         self._due, self._gap = completion.time, self._pace
 
@@ -184,7 +189,8 @@ class Rounds:
         if not self._witnesses:
             return Wait()
         step = self._reads.get(self._last_key) or self._from_workload(context)
-        self._witnesses -= isinstance(step, Request)
+        if isinstance(step, Request):
+            self._witnesses -= 1
         return step
 
     def _from_workload(self, context: Context) -> Step:

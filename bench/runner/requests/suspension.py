@@ -7,8 +7,9 @@ from ...definition.generators import DONE, Context, Generator, Step, Update
 
 
 class WhileStalling:
-    def __init__(self, staller: ThreadSuspender, generator: Generator) -> None:
-        self._staller, self._generator = staller, generator
+    def __init__(self, suspender: ThreadSuspender, generator: Generator) -> None:
+        self._staller = suspender
+        self._generator = generator
         self._answers = 0
 
     def next(self, context: Context) -> Step:

@@ -10,15 +10,17 @@ from ...run import RunResult
 from ...shrinking.churn_passes import shorter_walks
 
 
-def blame_scenes(investigation: Investigation, tell: Callable[[RunResult], None] = lambda _: None) -> RunResult:
+def blame_scenes(investigation: Investigation, on_result: Callable[[RunResult], None] = lambda _: None) -> RunResult:
     """Return the shortest churn run with the same failure that the rerun budget can find.
 
-    `tell` is called with each improvement, so that an interrupt loses no progress.
+    `on_result` is called with each improvement, so that an interrupt loses no progress.
     """
     tried: set[tuple[Plan | None, int]] = set()
     result, budget = investigation.subject, search_tuning.BLAMED_SCENES
     while budget > 0:
-        test = next((each for each in shorter_walks(result) if (each.plan, each.seed) not in tried), None)
+        test = next(
+            (candidate for candidate in shorter_walks(result) if (candidate.plan, candidate.seed) not in tried), None
+        )
         if test is None:
             break
         tried.add((test.plan, test.seed))
@@ -26,5 +28,5 @@ def blame_scenes(investigation: Investigation, tell: Callable[[RunResult], None]
         budget -= len(rerun.plan.walk) + search_tuning.SCENES_OF_START
         if investigation.is_reproduction(rerun):
             result = rerun
-            tell(result)
+            on_result(result)
     return result

@@ -32,16 +32,18 @@ def node_scenes(
 
 def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> Iterator[Scene]:
     """Isolate one leader after another."""
-    served, hides = random.choice(search_tuning.SERVED_SCENES), random.choice(search_tuning.HIDES)
-    writes, stranded = random.choice(search_tuning.NODE_WRITES), random.choice(search_tuning.NODE_STRANDED)
+    write_probability = random.choice(search_tuning.SERVED_SCENES)
+    hide_probability = random.choice(search_tuning.HIDES)
+    max_writes = random.choice(search_tuning.NODE_WRITES)
+    stranded = random.choice(search_tuning.NODE_STRANDED)
     for _ in range(search_tuning.NODE_STYLE):
         ending = weighted(endings, random)
         yield Scene(
-            writes=random.randint(1, writes) if random.random() < served else 0,
+            writes=random.randint(1, max_writes) if random.random() < write_probability else 0,
             ends_at=ending,
             packets=random.randint(1, search_tuning.ELECTION_PACKETS * (servers // 2)) if ending == "packets" else 1,
             stranded=stranded,
-            hides=random.random() < hides,
+            hides=random.random() < hide_probability,
             returns=random.choice(("first", "last")) if servers > 4 else "first",
         )
 
@@ -51,15 +53,15 @@ def _mixed_style(families: Collection[str], servers: int, random: Random) -> Ite
     fault_weights = {
         fault_type: weight for fault_type, weight in random.choice(search_tuning.WAYS).items() if fault_type in families
     }
-    restarts = random.choice(search_tuning.NODE_RESTARTS) if "kill" in families else 0
-    follower_leaves = random.choice(search_tuning.FOLLOWER_LEAVES)
+    restart_probability = random.choice(search_tuning.NODE_RESTARTS) if "kill" in families else 0
+    follower_probability = random.choice(search_tuning.FOLLOWER_LEAVES)
     keeps_key = random.random() < search_tuning.KEEPS_KEY
     for scene in _plain_style(random.choice(search_tuning.ENDINGS), servers, random):
         fault_type = weighted(fault_weights, random)
-        has_restart = fault_type == "partition" and random.random() < restarts
+        has_restart = fault_type == "partition" and random.random() < restart_probability
         yield replace(
             scene,
-            leaves="follower" if random.random() < follower_leaves else "leader",
+            leaves="follower" if random.random() < follower_probability else "leader",
             by=fault_type,
             restarts=weighted(search_tuning.RESTARTED, random) if has_restart else "nobody",
             keeps_key=keeps_key,
@@ -69,8 +71,10 @@ def _mixed_style(families: Collection[str], servers: int, random: Random) -> Ite
 def _with_rule(scenes: Iterator[Scene], rule: Rule, families: Collection[str], random: Random) -> Iterator[Scene]:
     """Restarts come with more races, because a forgotten vote matters only if there is a second candidate."""
     reply_class = random.choice(search_tuning.REPLY_CLASSES) if rule in ("restart", "redeliver") else 0
-    races = max(search_tuning.RACES) if rule == "restart" else random.choice(search_tuning.RACES)
+    race_probability = max(search_tuning.RACES) if rule == "restart" else random.choice(search_tuning.RACES)
     for scene in scenes:
-        if "pause" in families and random.random() < races:  # Isolate the first winner before it stops a second one.
+        if (
+            "pause" in families and random.random() < race_probability
+        ):  # Isolate the first winner before it stops a second one.
             scene = replace(scene, races=True, ends_at="broadcast", packets=1)
         yield replace(scene, rule=rule, reply_class=reply_class)

@@ -1,4 +1,4 @@
-"""Plans a quorum churn run (a *walk*) by generating its steps (`Scene`)."""
+"""Plans a quorum churn run by generating its steps: the `Scene`s of `Plan.walk`."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator
@@ -50,7 +50,8 @@ def can_walk(test: Test) -> bool:
 def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
     """Give the test a churn plan of `scenes` steps within one group. Steps for Python nodes always use triggers."""
     group, size = stream(test.seed, "nemesis", "walk", "group").choice(_walkable_groups(test))
-    model, random = resolve(test)[0].fault_model, stream(test.seed, "nemesis", "walk")
+    model = resolve(test)[0].fault_model
+    random = stream(test.seed, "nemesis", "walk")
     if model.traced and has_triggers:
         steps = _triggered_scenes(size, random)
     elif model.traced:
@@ -60,8 +61,8 @@ def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
         steps = node_scenes(families, size, random, has_message_classes=not model.sockets)
         if test.rules.varies_node_search:
             steps = with_variations(steps, families, size, test.seed, has_message_classes=not model.sockets)
-    walk = tuple(replace(scene, group=group) for scene in islice(steps, scenes))
-    return replace(test, plan=Plan((), Outline(test.time), walk=walk))
+    planned_scenes = tuple(replace(scene, group=group) for scene in islice(steps, scenes))
+    return replace(test, plan=Plan((), Outline(test.time), walk=planned_scenes))
 
 
 def _suits_node_walks(test: Test) -> bool:
@@ -92,7 +93,9 @@ def _walkable_groups(test: Test) -> list[tuple[str, int]]:
 def _families(test: Test) -> set[str]:
     system, _ = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
-    names = {*parse(test.faults, model), *(("kill", "pause", "power") if is_swarm(test.faults) else ())}
+    names = set(parse(test.faults, model))
+    if is_swarm(test.faults):
+        names.update(("kill", "pause", "power"))
     if not model.traced:
         names.update(demanded(test.faults, model))
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
@@ -151,7 +154,8 @@ def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator
 def _scene(style: _Style, previous: Scene | None, followers: int, random: Random) -> Scene:
     """`followers` is the number of followers in a smallest majority."""
     if random.random() < _chance_to_cut_short(style, previous):
-        writes, packets = 0, round(random.triangular(1, search_tuning.ELECTION_PACKETS * followers))
+        writes = 0
+        packets = round(random.triangular(1, search_tuning.ELECTION_PACKETS * followers))
     else:
         writes = search_tuning.FLOOD if random.random() < style.floods else random.randint(1, style.writes)
         packets = random.randint(1, search_tuning.WRITE_PACKETS * followers)

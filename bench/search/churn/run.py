@@ -46,8 +46,8 @@ class WalkRun(SearchRun):
             return
         if result.found_by and choices:
             self._hold_until_control(result)
-            if (proof := self._proof_of_limit(test)) is not None:
-                self.judge(self._give_up(choices[0], test, proof.record.sentence, self._shown(proof)))
+            if (control := self._proof_of_limit(test)) is not None:
+                self.judge(self._give_up(choices[0], test, control.record.sentence, self._shown(control)))
                 return
         if has_tested_little(result):
             self._replace(result)
@@ -69,19 +69,22 @@ class WalkRun(SearchRun):
 
     def _proof_of_limit(self, test: Test) -> RunResult | None:
         """Return a fault-free run with a related failure, provided that the same test passes with the default sizes."""
-        failure, fault_free = failure_of(self.result), _without_faults(test)
-        proof = self._investigation.control(fault_free)
-        if failure is None or not any(map(failure.is_related, failures_of(proof))):
+        failure = failure_of(self.result)
+        fault_free = _without_faults(test)
+        control = self._investigation.control(fault_free)
+        if failure is None or not any(map(failure.is_related, failures_of(control))):
             return None
         usual = self._investigation.rerun(with_usual(fault_free, dict(self.effort.sizes)))
-        return proof if usual.grade == "valid" else None
+        return control if usual.grade == "valid" else None
 
     def _give_up(self, name: str, test: Test, sentence: str, replay_command: str) -> Test:
         """Report an unsupported size, avoid it from now on, and return the test with its default value."""
         chosen = dict(self.effort.sizes)
         names = chosen.keys() & ({"servers", "clients"} if name == "servers" else {name})
         usual = with_usual(test, names)
-        self.effort = replace(self.effort, sizes=tuple(each for each in chosen.items() if each[0] not in names))
+        self.effort = replace(
+            self.effort, sizes=tuple((size, value) for size, value in chosen.items() if size not in names)
+        )
         self._avoid(name)
         self._ignore(
             f"{truncate_text(sentence, QUOTED)}. This happens without faults when the search chooses {chosen[name]} "
@@ -89,14 +92,14 @@ class WalkRun(SearchRun):
         )
         return usual
 
-    def _replace(self, walk: RunResult) -> None:
-        random_test = replace(with_usual(walk.test, dict(self.effort.sizes)), plan=None)
-        is_larger = random_test.servers != walk.test.servers
+    def _replace(self, result: RunResult) -> None:
+        random_test = replace(with_usual(result.test, dict(self.effort.sizes)), plan=None)
+        is_larger = random_test.servers != result.test.servers
         self._avoid("servers" if is_larger else "walk")
-        dropped = f"runs with {walk.test.servers} servers" if is_larger else "quorum churn"
+        dropped = f"runs with {result.test.servers} servers" if is_larger else "quorum churn"
         self._notes.append(
-            f"a run with quorum churn was inconclusive ({truncate_text(walk.record.sentence, QUOTED)}), so the search "
-            f"continues without {dropped}. Reproduce: {self._shown(walk)}"
+            f"a run with quorum churn was inconclusive ({truncate_text(result.record.sentence, QUOTED)}), so the "
+            f"search continues without {dropped}. Reproduce: {self._shown(result)}"
         )
         self.effort = SearchCost("drawn")
         self._hold(self._counted(self._run(random_test)))
@@ -120,5 +123,5 @@ def has_tested_little(result: RunResult) -> bool:
     healed_at = result.record.healed_at
     if result.grade not in ("vacuous", "inert") or healed_at is None:
         return False
-    late = [each for each in result.history.operations if each.invoked >= healed_at]
-    return {each.f for each in late} == {each.f for each in late if each.outcome == "ok" or not each.error}
+    late = [op for op in result.history.operations if op.invoked >= healed_at]
+    return {op.f for op in late} == {op.f for op in late if op.outcome == "ok" or not op.error}

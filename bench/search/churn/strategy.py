@@ -1,4 +1,4 @@
-"""Quorum churn: the majority keeps changing in the middle of a protocol. Its plan is a *walk* of *scenes*."""
+"""Quorum churn: the majority keeps changing in the middle of a protocol. `Plan.walk` has its steps."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -40,8 +40,8 @@ class QuorumChurn(SearchStrategy):
         return walking(test, search_tuning.MOST_SCENES, has_triggers=has_triggers)
 
 
-def _is_triggered_turn(test: Test, earlier: int) -> bool:
-    offset = earlier - search_tuning.FIRST_TRIGGERED
+def _is_triggered_turn(test: Test, earlier_runs: int) -> bool:
+    offset = earlier_runs - search_tuning.FIRST_TRIGGERED
     return (
         test.rules.has_walk_triggers and is_traced(test) and offset >= 0 and offset % search_tuning.TRIGGERED_EVERY == 0
     )

@@ -24,23 +24,23 @@ Failing = Callable[..., RunResult | None]
 """Reruns the test with changes to its aim, and returns the run if it reproduces the failure."""
 
 
-def blame(investigation: Investigation, tell: Callable[[RunResult], None]) -> RunResult:
+def blame(investigation: Investigation, on_result: Callable[[RunResult], None]) -> RunResult:
     """Return the simplest run found with the same failure. Its `Aim.blamed` names the crash point, if there is one.
 
-    `tell` is called with each shorter run, so that stopping early loses no progress.
+    `on_result` is called with each shorter run, so that stopping early loses no progress.
     """
     result = investigation.subject
     # A rerun that skipped more time than the original could fail at a deadline, and so hide the bug.
     test = result.test if SKIPPED_TIME.came_before_failure(result) else SKIPPED_TIME.without(result.test)
 
-    def failing(**changes: object) -> RunResult | None:
+    def reproduce(**changes: object) -> RunResult | None:
         return investigation.reproduces(with_aim(test, **changes))
 
     # If crash points use power failures, the control run gets a power failure that targets no point.
     blackout: tuple[Move, ...] = ("blackout",) if aim_of(test).at_syncs == "power" else ()
     all_moves = tuple(dict.fromkeys((*aim_of(test).moves, *blackout)))
-    control = failing(most=0, tried=(), spared=(), moves=all_moves)
-    return _with_place(result, failing, tell) if control is None else control
+    control = reproduce(most=0, tried=(), spared=(), moves=all_moves)
+    return _with_place(result, reproduce, on_result) if control is None else control
 
 
 def family_of_last_move(result: RunResult) -> str:
@@ -49,40 +49,41 @@ def family_of_last_move(result: RunResult) -> str:
     A move may have several faults, such as kills during a partition. The earliest active one represents it.
     """
     failure = failure_of(result)
-    begun = [each for each in faults_before_failure(result) if each.place is None]
+    begun = [effect for effect in faults_before_failure(result) if effect.place is None]
     if failure is None or not begun:
         return ""
-    begun.sort(key=lambda each: each.started or 0)
-    active = (each for each in begun if each.stopped is None or each.stopped >= failure.time)
+    begun.sort(key=lambda effect: effect.started or 0)
+    active = (effect for effect in begun if effect.stopped is None or effect.stopped >= failure.time)
     return next(active, begun[-1]).family
 
 
-def _with_place(result: RunResult, failing: Failing, on_progress: Callable[[RunResult], None]) -> RunResult:
+def _with_place(result: RunResult, reproduce: Failing, on_result: Callable[[RunResult], None]) -> RunResult:
     faults = _aimed_faults(result)
     if not faults:  # The moves have failed, but only in a later round.
         return result
-    guess = max(1, sum(each.place is not None for each in faults_before_failure(result)))
-    if (alone := _alone(faults[:guess], failing)) is not None:
+    guess = max(1, sum(effect.place is not None for effect in faults_before_failure(result)))
+    if (alone := _alone(faults[:guess], reproduce)) is not None:
         return alone
-    passes, fails = 0, len(faults)
+    longest_passing, shortest_failing = 0, len(faults)
     likeliest = iter((guess - 1, guess, guess - 2))
-    while fails - passes > 1:
-        count = next((each for each in likeliest if passes < each < fails), (passes + fails) // 2)
-        if (shorter := failing(most=count)) is not None:
-            fails, result = count, shorter
-            on_progress(result)
+    while shortest_failing - longest_passing > 1:
+        middle = (longest_passing + shortest_failing) // 2
+        count = next((length for length in likeliest if longest_passing < length < shortest_failing), middle)
+        if (shorter := reproduce(most=count)) is not None:
+            shortest_failing, result = count, shorter
+            on_result(result)
         else:
-            passes = count
-    alone = None if fails == guess else _alone(faults[:fails], failing)
-    return _blaming(result, _suspects(faults[:fails])[-1]) if alone is None else alone
+            longest_passing = count
+    alone = None if shortest_failing == guess else _alone(faults[:shortest_failing], reproduce)
+    return _blaming(result, _suspects(faults[:shortest_failing])[-1]) if alone is None else alone
 
 
-def _alone(faults: Sequence[Effect], failing: Failing) -> RunResult | None:
+def _alone(faults: Sequence[Effect], reproduce: Failing) -> RunResult | None:
     """Rerun with faults only at the suspected crash points. Return the first run that fails, or None."""
     for sites in _suspects(faults):
-        result = failing(only=sites, most=len(sites), tried=(), spared=())
+        result = reproduce(only=sites, most=len(sites), tried=(), spared=())
         if result is not None:
-            hit = tuple(each.place.site for each in _aimed_faults(result) if each.place)
+            hit = tuple(effect.place.site for effect in _aimed_faults(result) if effect.place)
             return _blaming(result, hit)
     return None
 
@@ -93,7 +94,7 @@ def _suspects(faults: Sequence[Effect]) -> list[tuple[str, ...]]:
     Usually that is only the last fault's point. If that fault interrupted the recovery from the previous one, try the
     previous point, and then both.
     """
-    *earlier, last = (each.place for each in faults if each.place)
+    *earlier, last = (effect.place for effect in faults if effect.place)
     if last.in_recovery and earlier and last.server in faults[-2].targets:
         return [(earlier[-1].site,), (earlier[-1].site, last.site)]
     return [(last.site,)]

@@ -61,7 +61,8 @@ def first_aim(test: Test) -> Aim | None:
     names = {*parse(test.faults, model)}
     if is_swarm(test.faults):
         names |= {"power", "kill"}.intersection(allowed(model))
-        names |= {"idle"} if not catalogue.is_users(test.workload) and not workload.expires else set()
+        if not catalogue.is_users(test.workload) and not workload.expires:
+            names.add("idle")
     kill: Family | None = "kill" if "kill" in names else None
     power: Family | None = "power" if "power" in names else None
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
@@ -73,21 +74,24 @@ def first_aim(test: Test) -> Aim | None:
     return Aim(moves, kill, power, MOST, enlarges_values=may_enlarge, kinds=kinds) if kill or power or kinds else None
 
 
-def aimed(test: Test, first: Aim, table: CoverageTable) -> Test:
+def aimed(test: Test, initial_aim: Aim, table: CoverageTable) -> Test:
     """Give the test a plan that targets the least-tried crash points. After the first run, shuffle the moves."""
-    left_out = table.avoided - {*(() if first.at_changes else MAY_REST)}  # Without kills, nothing would be left.
-    moves = [move for move in first.moves if left_out.isdisjoint(NEEDS.get(move, ()))]
+    avoided = table.avoided
+    if not initial_aim.at_changes:  # Without kills, no fault would be left.
+        avoided = avoided.difference(MAY_REST)
+    moves = [move for move in initial_aim.moves if avoided.isdisjoint(NEEDS.get(move, ()))]
     if table.runs:
         stream(test.seed, "nemesis", "moves").shuffle(moves)
         if table.runs == 1:  # A run may use up its faults before its last moves, and only this finds a missing sync.
             moves.sort(key=lambda move: move != "blackout")
     else:
         moves = [move for move in moves if move not in LATER]
-    may_enlarge = first.enlarges_values and LARGE_VALUES.name not in left_out and table.runs >= SMALL_RUNS
+    may_enlarge = initial_aim.enlarges_values and LARGE_VALUES.name not in avoided and table.runs >= SMALL_RUNS
     enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < LARGE_RUNS
-    tried, spared = tuple(sorted(table.tried.items())), tuple(sorted(table.failing))
-    aim = replace(first, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)
-    if aim.at_syncs in left_out:
+    tried = tuple(sorted(table.tried.items()))
+    spared = tuple(sorted(table.failing))
+    aim = replace(initial_aim, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)
+    if aim.at_syncs in avoided:
         aim = replace(aim, at_syncs=None)
     options = (*test.options, (large_values.OPTION, "large")) if enlarges else test.options
     return replace(test, options=options, plan=Plan((), Outline(test.time), aim=aim))

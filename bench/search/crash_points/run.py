@@ -18,28 +18,29 @@ from .localization import blame, family_of_last_move
 
 
 class AimedRun(SearchRun):
-    """Its `sites` also report the failure's crash point and the risky moves that the search should avoid."""
+    """Its `coverage` also reports the failure's crash point and the risky moves that the search should avoid."""
 
     def judge(self, test: Test) -> None:
         result = self._counted(self._first(test))
-        for crash in [each for each in result.record.crashes if each.excuse == "idle"][:1]:
+        crash = next((crash for crash in result.record.crashes if crash.excuse == "idle"), None)
+        if crash is not None:
             self._excuse(SKIPPED_TIME, crash.sentence, self._shown(result))  # No other fault had begun.
-        doubted: RunResult | None = None
+        unknown: RunResult | None = None
         for risk in RISKS:
             if not (result.found_by and risk.came_before_failure(result)):
                 continue
             self._hold_until_control(result)
-            weighed = weigh(result, risk, self._investigation.control)
-            if weighed.outcome == "failure":
-                self._investigation.record(weighed.careful)
-            elif weighed.outcome == "excused":
-                self._excuse(risk, result.record.sentence, self._shown(weighed.shown_by))
-            elif weighed.outcome == "unknown":
-                doubted = self._doubted(risk, result, weighed.shown_by)
-            result = weighed.shown_by if weighed.outcome == "failure" else weighed.careful
-        if doubted is not None and result.found_by:
-            self._notes.append(f"{doubted.record.sentence}: {doubted.record.command}")
-        self._hold(result if doubted is None or result.found_by else doubted)
+            assessment = weigh(result, risk, self._investigation.control)
+            if assessment.outcome == "failure":
+                self._investigation.record(assessment.careful)
+            elif assessment.outcome == "excused":
+                self._excuse(risk, result.record.sentence, self._shown(assessment.shown_by))
+            elif assessment.outcome == "unknown":
+                unknown = self._doubted(risk, result, assessment.shown_by)
+            result = assessment.shown_by if assessment.outcome == "failure" else assessment.careful
+        if unknown is not None and result.found_by:
+            self._notes.append(f"{unknown.record.sentence}: {unknown.record.command}")
+        self._hold(result if unknown is None or result.found_by else unknown)
 
     def find_place(self, unplaced: Collection[str]) -> None:
         failure = failure_of(self.result)
@@ -79,11 +80,11 @@ class AimedRun(SearchRun):
             f"The search continues without {risk.words}. Reproduce: {replay_command}"
         )
 
-    def _doubted(self, risk: Risk, result: RunResult, shown_by: RunResult) -> RunResult:
+    def _doubted(self, risk: Risk, result: RunResult, witness: RunResult) -> RunResult:
         self._avoid(risk.name)
         failure = truncate_text(result.record.sentence, QUOTED)
         sentence = f"the run fails only with {risk.words}, so {risk.limit} ({risk.advice}): {failure}"
         record = replace(
-            result.record, grade="unknown", sentence=sentence, command=self._shown(shown_by), doubts=("risky-move",)
+            result.record, grade="unknown", sentence=sentence, command=self._shown(witness), doubts=("risky-move",)
         )
         return changed(result, record=record)

@@ -39,39 +39,38 @@ NOT_OVERTAKEN: Final = (
 )
 
 
-def blame_stalls(investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
-    """Call `tell` with each simpler run that has the same failure. The last names the race location, if found."""
+def blame_stalls(investigation: Investigation, on_result: Callable[[RunResult], None]) -> None:
+    """Call `on_result` with each simpler run with the same failure. The last names the race location, if found."""
     result = investigation.subject
     if not _stalls(result):
         return
-    localizer = _Blame(result, investigation, tell)
-    is_localized = localizer.fails_at_one(
-        _suspects(result), search_tuning.FIRST_SUSPECTS
-    )  # This makes the control cheaper.
+    localizer = _Blame(result, investigation, on_result)
+    # Trying the likeliest sites first makes the control run without stalls cheaper.
+    is_localized = localizer.fails_at_one(_suspects(result), search_tuning.FIRST_SUSPECTS)
     if localizer.fails(_without_stalls(localizer.result)):
         return
     if not is_localized:
         localizer.drop_later_stalls()
         suspects = list(_last_stalls(localizer.result))
-        is_localized = localizer.fails_at_one(suspects, search_tuning.LAST_SUSPECTS) or localizer.fails_at_several(
-            suspects
-        )
+        is_localized = localizer.fails_at_one(suspects, search_tuning.LAST_SUSPECTS)
+        is_localized = is_localized or localizer.fails_at_several(suspects)
     if is_localized:
         localizer.drop_needless_kills()
         localizer.drop_later_stalls()
         if _is_in_window(localizer.result):
-            tell(_blaming(localizer.result))
+            on_result(_blaming(localizer.result))
             return
-        tell(_blaming(localizer.result, NOT_OVERTAKEN))
+        on_result(_blaming(localizer.result, NOT_OVERTAKEN))
     racing = _behind_lock(result, _sites(_stalls(localizer.result)) if is_localized else [], investigation)
     if racing is not None:
-        tell(_blaming(racing))
+        on_result(_blaming(racing))
 
 
 class _Blame:
     def __init__(self, result: RunResult, investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
         self.result = result
-        self._investigation, self._tell = investigation, tell
+        self._investigation = investigation
+        self._tell = tell
         self._cleared: set[str] = set()
 
     def fails(self, test: Test) -> bool:
@@ -85,7 +84,8 @@ class _Blame:
 
     def fails_at_one(self, suspects: Iterable[Effect], most: int) -> bool:
         """Try up to `most` untried sites of the suspects individually. Return whether one reproduces the failure."""
-        for site in islice((each for each in _sites(suspects) if each not in self._cleared), most):
+        untried = [site for site in _sites(suspects) if site not in self._cleared]
+        for site in islice(untried, most):
             if self._fails_at([site]):
                 return True
             self._cleared.add(site)
@@ -96,27 +96,31 @@ class _Blame:
         if not self._fails_at(sites):
             return False
         for site in sites[::-1]:
-            fewer = [each for each in sites if each != site]
+            fewer = [other for other in sites if other != site]
             if (len(fewer) > 1 or not self._cleared.issuperset(fewer)) and self._fails_at(fewer):
                 sites = fewer
         return True
 
     def drop_needless_kills(self) -> None:
         """Retry without kills, so that an in-memory race is not attributed to a kill."""
-        if any(any(kills_during(each, self.result.record.effects)) for each in _stalls(self.result)):
+        if any(any(kills_during(stall, self.result.record.effects)) for stall in _stalls(self.result)):
             self.fails(with_stalls(self.result.test, endings=()))
 
     def drop_later_stalls(self) -> None:
         """Bisect for the shortest failing prefix of the stalls. The run is unchanged up to the last of them."""
         stalls = _stalls(self.result)
-        passes, fails = 0, len(stalls)
-        guesses = [stalls.index(each) + more for each in _suspects(self.result)[:1] for more in (1, 0)]
-        while fails - passes > 1:
-            count = next((each for each in guesses if passes < each < fails), (passes + fails) // 2)
+        longest_passing, shortest_failing = 0, len(stalls)
+        guesses = []
+        if suspects := _suspects(self.result):  # First try the prefixes with and without the main suspect.
+            index = stalls.index(suspects[0])
+            guesses = [index + 1, index]
+        while shortest_failing - longest_passing > 1:
+            middle = (longest_passing + shortest_failing) // 2
+            count = next((guess for guess in guesses if longest_passing < guess < shortest_failing), middle)
             if self.fails(with_stalls(self.result.test, most=count)):
-                fails = count
+                shortest_failing = count
             else:
-                passes = count
+                longest_passing = count
 
     def _fails_at(self, sites: list[str]) -> bool:
         stalls = self.result.plan.stalls
@@ -133,13 +137,13 @@ def _behind_lock(first: RunResult, holders: Sequence[str], investigation: Invest
     spared = {*first.plan.stalls.spared, *holders}
     tried = first
     for seed_offset in range(1, search_tuning.BEHIND_LOCKS + 1):
-        left_out = tuple(sorted(spared | _blocking_sites(tried)))
+        excluded = tuple(sorted(spared | _blocking_sites(tried)))
         reseeded = replace(first.test, seed=first.test.seed + seed_offset)
-        tried = investigation.rerun(with_stalls(reseeded, spared=left_out, only=()))
+        tried = investigation.rerun(with_stalls(reseeded, spared=excluded, only=()))
         if not investigation.is_reproduction(tried, in_race=True):
             continue
         localizer = _Blame(tried, investigation, tell=lambda _: None)
-        overtaken = [each for each in _suspects(tried) if _is_overtaken(each, _failed_operations(tried))]
+        overtaken = [stall for stall in _suspects(tried) if _is_overtaken(stall, _failed_operations(tried))]
         if localizer.fails_at_one(overtaken, search_tuning.FIRST_SUSPECTS):
             localizer.drop_needless_kills()
             localizer.drop_later_stalls()
@@ -159,28 +163,30 @@ def _is_in_window(result: RunResult) -> bool:
 def _failed_operations(result: RunResult) -> Sequence[Operation]:
     """Return the operations on the failure's keys, or all without keys. The counterexample may omit the racing one."""
     failure = failure_of(result)
-    keys = [each.key for each in failure.operations] if failure else []
-    return [each for each in result.history.operations if not keys or each.key in keys]
+    keys = [op.key for op in failure.operations] if failure else []
+    return [op for op in result.history.operations if not keys or op.key in keys]
 
 
 def _is_overtaken(stall: Effect, operations: Iterable[Operation]) -> bool:
     """Return whether one of the operations started and completed while the thread was suspended."""
     start, end = stall.started or 0, (stall.stopped or NEVER) - search_tuning.BEFORE_END
-    return any(start <= each.invoked and (each.completed or NEVER) <= end for each in operations)
+    return any(start <= op.invoked and (op.completed or NEVER) <= end for op in operations)
 
 
 def _blocking_sites(result: RunResult) -> set[str]:
     """Return the sites where no stall was overtaken. That thread, or another suspended one, may have held a lock."""
-    stalls, operations = _stalls(result), result.history.operations
-    overtaken = {*_sites(each for each in stalls if _is_overtaken(each, operations))}
+    stalls = _stalls(result)
+    operations = result.history.operations
+    overtaken = {*_sites(stall for stall in stalls if _is_overtaken(stall, operations))}
     return {*_sites(stalls)} - overtaken
 
 
 def _without_stalls(result: RunResult) -> Test:
     """Remove the stalls, but keep the kills that ended them, at their recorded times."""
     plan = result.plan
-    begun = {each.unit: each.started or 0 for each in result.record.effects}
-    for fault in (each for each in result.timing.chosen[len(plan.faults) :] if each.family != STALL):
+    begun = {effect.unit: effect.started or 0 for effect in result.record.effects}
+    kills = [fault for fault in result.timing.chosen[len(plan.faults) :] if fault.family != STALL]
+    for fault in kills:
         plan = plan.with_fault(replace(fault, at=begun[fault.unit]))
     if not result.plan.faults and result.plan.stalls and result.plan.stalls.most:  # That run has ended early.
         length = (result.record.healed_at or result.record.ended_at) - result.record.started_at
@@ -198,7 +204,7 @@ def _suspects(result: RunResult) -> list[Effect]:
     assert failure is not None
     if _shows_late(result) and (killed := _killed_in_writes(result, failure)):
         return killed
-    spans = [(each.invoked, each.completed or failure.time) for each in failure.operations]
+    spans = [(op.invoked, op.completed or failure.time) for op in failure.operations]
 
     def weight(stall: Effect) -> tuple[int, int]:
         start, end = stall.started or 0, stall.stopped or failure.time
@@ -207,18 +213,22 @@ def _suspects(result: RunResult) -> list[Effect]:
         is_killed = holds_one and any(kills_during(stall, result.record.effects))
         return holds_one + 2 * (is_overtaken or is_killed), end
 
-    return sorted((each for each in _stalls(result) if (each.started or 0) < failure.time), key=weight, reverse=True)
+    return sorted((stall for stall in _stalls(result) if (stall.started or 0) < failure.time), key=weight, reverse=True)
 
 
 def _killed_in_writes(result: RunResult, failure: Failure) -> list[Effect]:
     """The stalls that began during the write of a missing value, and ended in a kill."""
     findings = failure.source.details.get("findings") if isinstance(failure.source, Verdict) else None
-    values = [each.get("value") for each in findings if isinstance(each, dict)] if isinstance(findings, list) else []
-    operations = (each for each in result.history.operations if each.input in values or each in failure.operations)
-    spans = [(each.invoked, each.completed or each.invoked) for each in operations if each.input is not None]
-    killed = (each for each in _stalls(result) if any(kills_during(each, result.record.effects)))
+    values = (
+        [finding.get("value") for finding in findings if isinstance(finding, dict)]
+        if isinstance(findings, list)
+        else []
+    )
+    operations = (op for op in result.history.operations if op.input in values or op in failure.operations)
+    spans = [(op.invoked, op.completed or op.invoked) for op in operations if op.input is not None]
+    killed = (stall for stall in _stalls(result) if any(kills_during(stall, result.record.effects)))
     late = search_tuning.BEHIND_WRITE
-    return [each for each in killed if any(first <= (each.started or 0) <= last + late for first, last in spans)]
+    return [effect for effect in killed if any(first <= (effect.started or 0) <= last + late for first, last in spans)]
 
 
 def _shows_late(result: RunResult) -> bool:
@@ -231,7 +241,7 @@ def _last_stalls(result: RunResult) -> Iterator[Effect]:
     stalls = _stalls(result)
     yield stalls[-1]
     yield from _suspects(result)
-    yield from (each for each in reversed(stalls) if any(kills_during(each, result.record.effects)))
+    yield from (stall for stall in reversed(stalls) if any(kills_during(stall, result.record.effects)))
     yield from reversed(stalls)
 
 
@@ -245,8 +255,8 @@ def _blaming(result: RunResult, *warnings: str) -> RunResult:
 
 
 def _sites(stalls: Iterable[Effect]) -> list[str]:
-    return list(dict.fromkeys(each.place.site for each in stalls if each.place))
+    return list(dict.fromkeys(stall.place.site for stall in stalls if stall.place))
 
 
 def _stalls(result: RunResult) -> list[Effect]:
-    return [each for each in result.record.effects if each.family == STALL]
+    return [effect for effect in result.record.effects if effect.family == STALL]

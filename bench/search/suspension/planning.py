@@ -29,7 +29,8 @@ def can_stall(test: Test) -> bool:
 
 def stalling(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test:
     """The test with stalls as its only faults, apart from the kills at their ends."""
-    tried, spared = tuple(sorted(table.tried.items())), tuple(sorted(table.failing))
+    tried = tuple(sorted(table.tried.items()))
+    spared = tuple(sorted(table.failing))
     stalls = replace(stalls_for(test.timeout), tried=tried, spared=spared)
     stalls = replace(stalls, endings=_endings(test), after_checkpoints=not ends_with_kills)
     if ends_with_kills and stalls.endings:
@@ -52,4 +53,4 @@ def with_stalls(test: Test, **changes: Any) -> Test:
 
 def _endings(test: Test) -> tuple[Family, ...]:
     aim = first_aim(test)
-    return () if aim is None else tuple(each for each in (aim.at_changes, aim.at_syncs) if each)
+    return () if aim is None else tuple(family for family in (aim.at_changes, aim.at_syncs) if family)

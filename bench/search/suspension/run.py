@@ -18,7 +18,8 @@ from .localization import blame_stalls
 
 class StallRun(SearchRun):
     def judge(self, test: Test) -> None:
-        result, random_test = self._counted(self._run(test)), replace(test, plan=None)
+        result = self._counted(self._run(test))
+        random_test = replace(test, plan=None)
         if not result.plan.faults and has_tested_little(result) and not plan_of(random_test).stalls:
             self._give_up(result)
             result = self._counted(self._run(random_test))
@@ -32,8 +33,8 @@ class StallRun(SearchRun):
             self._investigation.record(self.result)  # Localization may end with a different anomaly.
             with self._blaming():
                 blame_stalls(self._investigation, self._hold)
-        blamed = self.result.plan.blamed
-        self.sites = replace(self.sites, blamed=blamed, unplaced="" if blamed else failure.key)
+        required_sites = self.result.plan.blamed
+        self.sites = replace(self.sites, blamed=required_sites, unplaced="" if required_sites else failure.key)
 
     def _give_up(self, result: RunResult) -> None:
         """Servers with one thread have no stalls, which needs no warning."""

@@ -23,7 +23,8 @@ class ThreadSuspension(SearchStrategy):
         return can_stall(test)
 
     def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen, points = sizes.of_drawn_run(test, state.earlier, state.fixed), state.ledger.stalls
+        chosen = sizes.of_drawn_run(test, state.earlier, state.fixed)
+        points = state.ledger.stalls
         ends_with_kills = state.ledger.has_sites and state.earlier % search_tuning.WITHOUT_KILLS > 0
         test = stalling(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
         return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unplaced)))
