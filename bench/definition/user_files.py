@@ -83,11 +83,16 @@ def hashes(test: Test) -> dict[str, str]:
 
 def short_hash(path: Path) -> str:
     """Return the first digits of a file's SHA-256, or "" if it is not a readable regular file."""
+    return (file_hash(path) or "")[:16]
+
+
+def file_hash(path: str | Path) -> str | None:
+    """Return a file's SHA-256, or None if it is not a readable regular file."""
     with suppress(OSError):
-        if path.is_file():
+        if os.path.isfile(path):
             with open(path, "rb") as file:
-                return hashlib.file_digest(file, "sha256").hexdigest()[:16]
-    return ""
+                return hashlib.file_digest(file, "sha256").hexdigest()
+    return None
 
 
 def file_at(path: str | Path) -> UserFile | None:

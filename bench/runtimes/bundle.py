@@ -131,15 +131,6 @@ def relocated(document: bytes, relocations: Mapping[str, str]) -> bytes:
     return document
 
 
-def file_hash(path: str | Path) -> str | None:
-    """Return the SHA-256 of a file, or None if it cannot be read."""
-    try:
-        with open(path, "rb") as file:
-            return hashlib.file_digest(file, "sha256").hexdigest()
-    except OSError:
-        return None
-
-
 def _is_bundled_by_default(path: Path) -> bool:
     return is_in_project(path) and not is_likely_secret(path)
 

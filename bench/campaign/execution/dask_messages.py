@@ -13,8 +13,8 @@ import msgspec
 from splitbrain.errors import RunDirectoryError
 
 from ...definition.catalogue import is_simulated_compose_file
-from ...definition.user_files import unbundled_data
-from ...runtimes.bundle import Bundle, file_hash, relocated
+from ...definition.user_files import file_hash, unbundled_data
+from ...runtimes.bundle import Bundle, relocated
 from .inventory import Inventory, inventory_of
 from .job import Job
 from .pool import Limits

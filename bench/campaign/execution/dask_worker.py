@@ -25,7 +25,8 @@ from splitbrain.systems.temporary import root
 
 from ...definition.catalogue import without_loading
 from ...definition.paths import staged_path
-from ...runtimes.bundle import Bundle, file_hash
+from ...definition.user_files import file_hash
+from ...runtimes.bundle import Bundle
 from . import inventory
 from .dask_messages import BATCH_SECONDS, TOPIC, Directories, Reply, Setup, packed
 from .job import Job

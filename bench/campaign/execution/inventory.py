@@ -17,10 +17,9 @@ from splitbrain.support.loading import resolve as load
 from splitbrain.systems.database import programs_of
 
 from ...definition.test import Test
-from ...definition.user_files import own_files, programs_on_path
+from ...definition.user_files import file_hash, own_files, programs_on_path
 from ...runner.preparation import resolve
 from ...runtimes.adapters.programs import chosen_programs, find
-from ...runtimes.bundle import file_hash
 from ...runtimes.capabilities import require_platform
 from ...runtimes.provenance import Provenance, differences
 from ...runtimes.registry import runtime_kind_for
