@@ -2,6 +2,8 @@
 
 A run directory names the modules and programs that it tested, and may come from anyone. The run is *foreign* if a rerun
 would need code that is neither in the current project nor installed.
+
+A test's `options` need no check here: before a run starts, it rejects any value that its system does not declare.
 """
 
 import os
