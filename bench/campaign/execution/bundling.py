@@ -17,6 +17,7 @@ from ...runtimes.registry import runtime_kind_for
 from .job import Job
 from .loop import work_off
 from .pool import Limits, Pool
+from .row import ResultRow
 
 PROBE_OPERATIONS: Final = 10
 
@@ -31,7 +32,7 @@ class Bundler:
         self._reported: set[Path] = set()
         probes = dict.fromkeys(_probe(test) for test in self._tests if _runs_project_programs(test))
         with Pool(1, limits) as pool:
-            work_off(probes, pool, lambda row: self._inputs.update(row.inputs or ()), lambda: True)
+            work_off(probes, pool, self._add_probe, lambda: True)
         self.bundle = self._pack()
 
     def extend(self, inputs: Iterable[str]) -> None:
@@ -39,6 +40,15 @@ class Bundler:
         if added := set(inputs) - self._inputs:
             self._inputs |= added
             self.bundle = self._pack()
+
+    def _add_probe(self, row: ResultRow) -> None:
+        """Add the files that a probe read. Servers that served no request may not have read all that they need."""
+        self._inputs.update(row.inputs or ())
+        if row.tested is None or not row.tested.succeeded:
+            self._note(
+                f"the bundle may lack files, because a short simulated run of {row.system} served no request "
+                f"({row.sentence}); add missing files with --include"
+            )
 
     def _pack(self) -> Bundle:
         self._report_omissions()
