@@ -36,7 +36,8 @@ def fix_hashes(arguments: Sequence[str]) -> None:
     if not is_cli or settled or not arguments or arguments[0] not in SIMULATING:
         return
     if sys.gettrace() or is_under_debugger():  # A restart would lose the breakpoints or the coverage data.
-        sys.stderr.write(f"note: under a debugger, set {HASHES}=0: otherwise set order varies, and runs may differ\n")
+        tool = "a debugger" if is_under_debugger() else "a coverage or tracing tool"
+        sys.stderr.write(f"note: under {tool}, set {HASHES}=0: otherwise set order varies, and runs may differ\n")
         return
     environment = {**os.environ, HASHES: "0", BEFORE: os.environ.get(HASHES, "")}
     command = [sys.executable, *sys.orig_argv[1:]]

@@ -68,3 +68,8 @@ def test_coverage_includes_the_lines_after_a_traced_failure(project):
     data = coverage.CoverageData(project / ".coverage")
     data.read()
     assert sorted(data.lines(str(script))) == [1, 2, 3]
+
+
+def test_the_hash_seed_note_does_not_call_coverage_a_debugger(project):
+    done = python(project, "-m", "coverage", "run", *REPLAY, "--help", PYTHONHASHSEED="random", COVERAGE_CORE="ctrace")
+    assert "under a coverage or tracing tool, set PYTHONHASHSEED=0" in done.stderr
