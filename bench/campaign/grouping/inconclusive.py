@@ -26,12 +26,19 @@ def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
         grades = configuration.grades
         runs = f"{pluralize(grades.total(), 'run')} of {_name(tally, kind)}"
         if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
+            if _has_unclear_responses(tally, index):
+                return f"no verdict in {runs}: some responses need a declaration"
             return f"nothing was tested in {runs}"
         if inconclusive[index] > max(1, grades.total() / ONE_IN):
             return f"too many runs are inconclusive ({inconclusive[index]:,} of {runs})"
     if inconclusive.total() > tally.count / ONE_IN:
         return f"too many runs are inconclusive ({inconclusive.total():,} of {tally.count:,})"
     return ""
+
+
+def _has_unclear_responses(tally: Tally, test_index: int) -> bool:
+    buckets = (bucket for bucket in tally.groups.values() if bucket.tests[test_index])
+    return any("unclear-response" in bucket.examples[0].doubts for bucket in buckets)
 
 
 def _name(tally: Tally, kind: ConfigurationKey) -> str:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.failure_groups import causes_of
+from splitbrain.bench.campaign.grouping.inconclusive import objection_to
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.terminal import table, totals
@@ -140,3 +141,9 @@ def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_c
     tally = Tally(before=FailureSignature.of(stored).keys, known=[stored.cause])
     group = tally.add(replace(today, reason_code="no-fault-effect"))
     assert (group.known, group.is_old) == (True, True)
+
+
+def test_unclear_responses_are_named_as_the_reason_for_no_verdict() -> None:
+    tally = Tally()
+    tally.add(replace(row(0, "unknown"), doubts=("unclear-response",)))
+    assert objection_to(tally) == "no verdict in 1 run of raft: some responses need a declaration"
