@@ -72,6 +72,11 @@ def detail(unit: Unit) -> str:
         return NO_TARGET
     if fault.family in REQUESTS:
         return _caught(fault)
+    return _describe_link_fault(unit)
+
+
+def _describe_link_fault(unit: Unit) -> str:
+    fault = unit.fault
     if fault.family == "links.hold":
         share = f", {fault.rate:.0%} of the connections" if fault.rate else ""
         pace = f", released at {fault.bandwidth / 1000:,.1f} kB/s" if fault.bandwidth else ""
@@ -94,7 +99,8 @@ def _caught(fault: Fault) -> str:
     """Describe a request fault: the share and type of the requests or responses that it affects, and its delay."""
     noun = "answer" if fault.shape == "replies" else "request"
     share = f"{fault.rate:.0%} of the {noun}s" if fault.rate else f"one {noun}"
-    kind = f"{' to' * (noun == 'answer')} `{fault.type}`" if fault.type else ""
+    preposition = " to" if fault.shape == "replies" else ""
+    kind = f"{preposition} `{fault.type}`" if fault.type else ""
     return share + kind + (f", by {milliseconds(fault.delay)}" if fault.delay else "")
 
 
@@ -121,12 +127,13 @@ def cut(links: Grudge) -> str:
     components = sides(links)
     if components:
         return " | ".join(" ".join(side) for side in components)
-    senders, receivers = sorted({src for src, _ in links}), sorted({dst for _, dst in links})
+    senders = sorted({src for src, _ in links})
+    receivers = sorted({dst for _, dst in links})
     if len(links) == len(senders) * len(receivers):
         return f"{' '.join(senders)} → {' '.join(receivers)}"
-    both_ways = [f"{src}–{dst}" for src, dst in links if src < dst and (dst, src) in links]
-    one_way = [f"{src} → {dst}" for src, dst in links if (dst, src) not in links]
-    return ", ".join((*both_ways, *one_way))
+    bidirectional = [f"{src}–{dst}" for src, dst in links if src < dst and (dst, src) in links]
+    unidirectional = [f"{src} → {dst}" for src, dst in links if (dst, src) not in links]
+    return ", ".join((*bidirectional, *unidirectional))
 
 
 def sentence(effect: Effect) -> str:

@@ -200,9 +200,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     @property
     def refers_to(self) -> set[int]:
         """The ids of the faults to which its triggers and selectors refer."""
-        triggers = [moment for moment in (self.at, self.until) if isinstance(moment, Trigger)]
+        triggers = [trigger for trigger in (self.at, self.until) if isinstance(trigger, Trigger)]
         selectors = (*self.ends, *(trigger.node for trigger in triggers))
-        units = (*(trigger.follows for trigger in triggers), *(reference_in(each).unit for each in selectors))
+        units = (*(trigger.follows for trigger in triggers), *(reference_in(selector).unit for selector in selectors))
         return {unit for unit in units if unit is not None}
 
 

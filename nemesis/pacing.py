@@ -40,7 +40,8 @@ class FaultPacer:
             self._served += now - self._last
         elif self._ended is not None:
             self._recovery = max(self._recovery, now - self._ended)
-        self._last, self._ended = now, None
+        self._last = now
+        self._ended = None
         if self.waiting and 2 * self._served >= now:
             self.waiting = False
 
@@ -52,4 +53,5 @@ class FaultPacer:
 
     def end(self, now: int) -> None:
         """Record that all faults were ended, so that clients can be served."""
-        self.waiting, self._ended = True, now
+        self.waiting = True
+        self._ended = now

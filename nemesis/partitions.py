@@ -33,7 +33,7 @@ class Shape:
     Attributes:
         servers: The minimum number of servers for which it cuts a link.
         clients: Whether it cuts client links.
-        aimed: Whether it depends on the chosen nodes.
+        targeted: Whether it depends on the chosen nodes.
     """
 
     summary: str

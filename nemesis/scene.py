@@ -78,8 +78,9 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
         for name, choices in _WORDS.items():
             if (value := getattr(self, name)) not in choices:
                 raise UsageError(f"Scene: {name} is {value!r}: choose from {', '.join(choices)}")
-        faults, names = self.message_faults, get_args(MessageFault)
-        if not isinstance(faults, tuple | list) or any(each not in names for each in faults):
+        faults = self.message_faults
+        names = get_args(MessageFault)
+        if not isinstance(faults, tuple | list) or any(fault not in names for fault in faults):
             raise UsageError(f"Scene: message_faults is {faults!r}: expected a list with some of {', '.join(names)}")
         force_setattr(self, "message_faults", tuple(faults))
 

@@ -28,7 +28,7 @@ WITHOUT_SITES: Final = 2
 WORK_OF_START, WORK_OF_SECOND = 25, 4
 """The cost of a server start and of one virtual second, in operations. It fits servers written in C and Go."""
 OVERLAP, LEAST_OVERLAP = 4, 2
-"""A run ignores the latest 1/OVERLAP of the earlier runs, and at least LEAST_OVERLAP. They may still be running."""
+"""A run ignores the latest 1/OVERLAP of the earlier runs, and at least MIN_OVERLAP. They may still be running."""
 FIRST_INDEPENDENT, INDEPENDENT_EVERY = 40, 16
 """From this run on, one in this many needs no earlier results. More could exceed the share of random faults."""
 
@@ -43,8 +43,8 @@ KEYS: Final = 16
 """The number of keys in a churn run. A step writes three, so a key is not reused before an absent server returns."""
 MORE_SERVERS: Final = 5
 SMALL_WALKS, LARGER_WALKS = 5, 3
-"""After SMALL_WALKS churn runs, one in LARGER_WALKS has MORE_SERVERS. Some bugs need two absent servers, but most take
-longer to find in a larger cluster.
+"""After SMALL_CHURN_RUNS churn runs, one in LARGE_CHURN_EVERY has MORE_SERVERS. Some bugs need two absent servers, but
+most take longer to find in a larger cluster.
 """
 
 # Planning a crash-point run (bench/search/crash_points/planning.py, coverage_table.py)
@@ -164,7 +164,7 @@ SPLITS, QUORUM_LOSSES, INTERRUPTED_WRITES = (0, 0.5, 0.9), (0, 0, 0.3), (0, 1)
 MESSAGE_FAULT_SHARES: Final = (0, 0.5, 0.5)
 """The probability of each message fault. Each run picks one."""
 WORKLOADS: Final = ("register", "kv", "kv")
-"""The workloads that runs take in turn. Their number is coprime to `NODE_WALK_EVERY`, so quorum churn gets each."""
+"""The workloads that runs take in turn. Their number is coprime to `NODE_CHURN_EVERY`, so quorum churn gets each."""
 
 # Thread suspension (bench/search/suspension/planning.py, suspension/localization.py)
 
@@ -203,7 +203,7 @@ QUICK_RESTART: Final = 10 * MILLISECOND
 """How long a server stays down. It should be back before the next election begins."""
 PROBE_GAP: Final = 150 * MILLISECOND
 PROBE_GROWTH: Final = 0.15
-"""The time between two probes for a leader: at least PROBE_GAP, or this fraction of the time waited so far."""
+"""The time between two probes for a leader: at least PROBE_GAP_NS, or this fraction of the time waited so far."""
 ECHO: Final = 60 * MILLISECOND
 """The time in which servers respond to the packets that a partition held back. An election begins later."""
 REACTION_TIME: Final = 20 * MILLISECOND
@@ -294,7 +294,7 @@ PLAIN_POINT: Final = 1 / 4
 PHASE: Final = SECOND
 POINTS_OF_PHASE: Final = (1, 1 / 4, 1 / 16)
 LEAST_POINTS: Final = 12
-"""Each phase of this length enables one of these fractions of the points, but at least about LEAST_POINTS."""
+"""Each phase of this length enables one of these fractions of the points, but at least about MIN_POINTS."""
 CYCLE, OPEN_PHASES = 8, 4
 """In each cycle of phases, the last OPEN_PHASES use only open points. The others discover which points are open."""
 BETWEEN_OPEN: Final = 0.37
@@ -307,7 +307,8 @@ COMPARED_VISITS: Final = 64
 FAR_BEHIND, CREDIT_OF_RARE = 2 / 3, 4
 """A point is rare, as in a compaction, if it has less than FAR_BEHIND of the recently visited points' mean tries.
 
-It may suspend one thread more than `TOGETHER`, and exceed the time budget by CREDIT_OF_RARE times the longest stall.
+It may suspend one thread more than `MAX_SUSPENDED_THREADS`, and exceed the time budget by CREDIT_OF_RARE times the
+longest stall.
 """
 BEFORE_END: Final = 2 * MILLISECOND
 """How long before the end of a stall its kill comes. The thread's clock may be one time slice ahead."""

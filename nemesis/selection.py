@@ -121,8 +121,8 @@ def limit(family: Family, tolerance: Tolerance) -> int:
         "pause": _number(tolerance.pause),
         "crash": min(_number(tolerance.crash), kill),
         "disk.loss": min(_number(tolerance.lose), kill),
-        "disk.reorder": kill * (tolerance.reorder or tolerance.torn),
-        "disk.torn": kill * tolerance.torn,
+        "disk.reorder": kill if tolerance.reorder or tolerance.torn else 0,
+        "disk.torn": kill if tolerance.torn else 0,
         "power": _number(tolerance.power),
         "upgrade": 1,
         "deploy": int(tolerance.deploy or kill > 0),
@@ -144,9 +144,9 @@ def _number(share: Share) -> int:
 def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
     """Expand `swarm`, `none` or comma-separated names into fault types and patterns.
 
-    `swarm` is what the model allows, except BY_NAME and DEMANDS, and can be combined with other names. A prefix such as
-    `messages` means all `messages.*` types. Raises UsageError for an unknown name, and for a type beyond the fault
-    model unless `beyond_tolerance` is set.
+    `swarm` is what the model allows, except OPT_IN_FAULTS and DEMANDS, and can be combined with other names. A prefix
+    such as `messages` means all `messages.*` types. Raises UsageError for an unknown name, and for a type beyond the
+    fault model unless `beyond_tolerance` is set.
     """
     if faults == NONE:
         return ()
@@ -154,8 +154,9 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
     parts = [part.strip() for part in faults.split(",")]
     named = {name for part in parts if part != SWARM for name in _meant(part, model, permitted)}
     requested = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
-    for refusal in chain(_impossible(requested, model), _unpromised(requested, model, permitted, beyond_tolerance)):
-        raise UsageError(f"faults: {refusal}")
+    errors = chain(_impossible(requested, model), _unpromised(requested, model, permitted, beyond_tolerance))
+    if error := next(errors, None):
+        raise UsageError(f"faults: {error}")
     swarm = _swarm(model, permitted, beyond_tolerance) if SWARM in parts else ()
     return (*swarm, *(name for name in requested if name not in swarm))
 
@@ -186,7 +187,11 @@ _PROMISES: Mapping[str, str] = {
 
 def _offered(model: FaultModel) -> tuple[str, ...]:
     """Return the fault types and patterns that are available with `beyond_tolerance`."""
-    impossible = ("idle", *(() if model.admin else ("admin",)), *(LOSSY if model.reliable else ()))
+    impossible = ["idle"]
+    if not model.admin:
+        impossible.append("admin")
+    if model.reliable:
+        impossible.extend(LOSSY)
     return tuple(name for name in (*FAMILIES, *PATTERNS) if name not in impossible)
 
 
@@ -210,9 +215,8 @@ def _impossible(requested: Sequence[str], model: FaultModel) -> Iterator[str]:
             f"{', '.join(lossy)}: the system's connections are reliable, like TCP, and never lose or duplicate "
             "messages; use partition, messages.delay or messages.hold"
         )
-    if not (model.application and model.traced) and (
-        unsupported := [name for name in OF_APPLICATIONS if name in requested]
-    ):
+    unsupported = [name for name in OF_APPLICATIONS if name in requested]
+    if unsupported and not (model.application and model.traced):
         yield f"{', '.join(unsupported)}: only supported for applications with --mode simulated"
     if "idle" in requested:
         yield "idle cannot be injected at random: add it to a fault schedule, or use `run --until-failure`"
@@ -230,9 +234,8 @@ def _unpromised(
     requested: Sequence[str], model: FaultModel, within: Sequence[str], beyond_tolerance: bool
 ) -> Iterator[str]:
     """Yield error messages for the requested faults that are beyond the fault model, most helpful first."""
-    if "power" in within and (
-        torn := [name for name in ("disk.reorder", "disk.torn") if name in {*requested} - {*within}]
-    ):
+    torn = [name for name in ("disk.reorder", "disk.torn") if name in requested and name not in within]
+    if torn and "power" in within:
         yield f"{', '.join(torn)} is not in this system's `Tolerance`: use power, which tears simulated writes too"
     for name, promise in _PROMISES.items():
         if name in requested and (beyond_tolerance or name not in within):

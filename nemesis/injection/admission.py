@@ -68,37 +68,46 @@ def _too_many(family: Family, name: str, cluster: ClusterState, model: FaultMode
     """Describe the group limit that stopping this node would exceed, or return ""."""
     group = cluster.groups[name]
     members = {member for member, member_group in cluster.groups.items() if member_group == group}
+    is_whole_cluster = members == {*cluster.groups}
+    group_label = f"the {len(members)} servers" if is_whole_cluster else f"the {len(members)} in group {group}"
     tolerance = model.tolerance(group)
-    kill_limit, pause_limit = limit("kill", tolerance), limit("pause", tolerance)
+
     # Starting servers count as down, because an external program may still be starting at the next fault.
-    starting = cluster.starting - {name}
-    down, paused = members - cluster.up | members & starting, members & cluster.paused
-    group_label = (
-        f"the {len(members)} servers" if members == {*cluster.groups} else f"the {len(members)} in group {group}"
-    )
+    down = (members - cluster.up) | (members & (cluster.starting - {name}))
+    paused = members & cluster.paused
+    unavailable_count = len(down | paused | {name})
+
+    # These types have their own limit, instead of the limits on kills and pauses.
     if family in ("power", "upgrade", "members", "deploy"):
         maximum = limit(family, tolerance)
         if not maximum:
             return f"the system's `Tolerance` has {family}=0: raise that, or use --beyond-tolerance"
-        return f"only {maximum} of {group_label} may be away at once" if len(down | paused | {name}) > maximum else ""
+        return f"only {maximum} of {group_label} may be away at once" if unavailable_count > maximum else ""
+
     if family == "corruption":
         if len(members) < FEWEST_REPLICAS:
             return f"damage needs {FEWEST_REPLICAS} replicas, so that two are left: add some, or use --beyond-tolerance"
         if damaged := sorted(cluster.lost - {name}):
             return f"only one server may be damaged in a run, and that is {damaged[0]}"
+
+    kill_limit, pause_limit = limit("kill", tolerance), limit("pause", tolerance)
     if not (pause_limit if family == "pause" else kill_limit):
         return f"{name} may not be {'paused' if family == 'pause' else 'killed'}"
     if family in KILLS and len(down) >= kill_limit:
         return f"only {kill_limit} of {group_label} may be down at once"
     if family == "pause" and len(paused) >= pause_limit:
         return f"only {pause_limit} of {group_label} may be paused at once"
-    maximum = max(kill_limit, pause_limit)
-    if len(down | paused | {name}) > maximum:
-        return f"only {maximum} of {group_label} may be down or paused at once"
-    # A server that lost its disk counts as crashed, because it may need all the others to recover.
+    combined_limit = max(kill_limit, pause_limit)
+    if unavailable_count > combined_limit:
+        return f"only {combined_limit} of {group_label} may be down or paused at once"
+
+    # Permanent failures and disk faults have an additional limit.
     maximum = limit(family, tolerance)
-    if family == "crash" and len(members & (cluster.crashed | cluster.lost) - {name}) >= maximum:
-        return f"only {maximum} of {group_label} may stop for good or lose a disk"
+    if family == "crash":
+        # A server that lost its disk counts as crashed, because it may need all the others to recover.
+        failed = members & (cluster.crashed | cluster.lost)
+        if len(failed - {name}) >= maximum:
+            return f"only {maximum} of {group_label} may stop for good or lose a disk"
     if family == "disk.loss":
         # With `spare_disk`, the system knows when a disk is restored. Otherwise a loss counts for the whole run.
         lost = members & cluster.lost if cluster.spare_disk is None else down & cluster.lost

@@ -1,4 +1,4 @@
-"""Adds the faults that only a simulated application has to the injector: those of requests, and deployments."""
+"""Extends the injector with the faults of simulated applications: request delays, request losses and deploys."""
 
 from collections.abc import Callable, Collection
 from typing import Final, Protocol
@@ -15,11 +15,11 @@ from .injector import FaultInjector
 from .request_kinds import RequestKinds
 
 LOOK: Final = 100 * MILLISECOND
-"""The time between two looks at a server that shuts down."""
+"""How often a deploy checks whether its server has finished shutting down."""
 
 
 class Requests(Protocol):
-    """The lever for single requests. A link leads from the caller to the server that it calls."""
+    """The primitives for faults on single requests. A link is a (caller, called server) pair."""
 
     kinds: RequestKinds
 
@@ -28,7 +28,7 @@ class Requests(Protocol):
 
 
 class ApplicationInjector(FaultInjector):
-    """The world sets `requests` and `is_shutting_down` before the first fault."""
+    """The runtime must set `requests` and `is_shutting_down` before the first fault."""
 
     requests: Requests
     is_shutting_down: Callable[[str], bool]
@@ -44,16 +44,16 @@ class ApplicationInjector(FaultInjector):
         super().begin(unit)
 
     def caught(self, unit: int, server: str) -> None:
-        """A fault has caught a request of this server. Begin the faults that wait for that."""
-        for one in tuple(self.armed):
-            if one.trigger.moment == "caught" and one.trigger.follows == unit:
-                self._fire_trigger(one, server)
+        """Fire the `caught` triggers that follow fault `unit`, which has just intercepted a request from `server`."""
+        for armed in tuple(self.armed):
+            if armed.trigger.moment == "caught" and armed.trigger.follows == unit:
+                self._fire_trigger(armed, server)
 
     def be_quiet(self, time: int) -> None:
-        """End all faults, and let none hit anything for so long (nanoseconds)."""
+        """End all faults. Faults that start during the quiet period get no targets."""
         self._quiet_until = max(self._quiet_until, self._time.now + time)
-        for number in list(self._active):
-            self.undo(number)
+        for unit_id in list(self._active):
+            self.undo(unit_id)
 
     def add_past(self, unit: Unit) -> None:
         """Record a fault that was over before the history began."""
@@ -69,13 +69,13 @@ class ApplicationInjector(FaultInjector):
         else:
             super()._apply(unit, effect)
 
-    def _end(self, number: int) -> bool:
-        """A deployment always grants the whole grace period, so that a shorter one does not turn it into a kill."""
-        unit = self._active.get(number)
+    def _end(self, unit_id: int) -> bool:
+        """End a fault. A deploy first waits for the shutdown, so that a short one does not become a kill."""
+        unit = self._active.get(unit_id)
         if unit is not None and unit.fault.family == "deploy" and any(map(self.is_shutting_down, unit.nodes)):
-            self._time.call(LOOK, self.undo, number)
+            self._time.call(LOOK, self.undo, unit_id)
             return False
         if unit is not None and unit.fault.family in REQUESTS:
-            self.requests.end(number)
-            self._active[number] = replace(unit, grudge=())  # No link has to be mended.
-        return super()._end(number)
+            self.requests.end(unit_id)
+            self._active[unit_id] = replace(unit, grudge=())  # Leave the base class no links to restore.
+        return super()._end(unit_id)

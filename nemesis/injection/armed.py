@@ -4,7 +4,7 @@ from ..fault import Fault, Trigger
 
 
 class ArmedFault:
-    """A fault that waits for a trigger to start it, or with `ends` to end it. `seen` counts the matching events."""
+    """A fault that waits for a trigger to start it or, if `ends` is true, to end it."""
 
     def __init__(self, fault: Fault, trigger: Trigger, ends: bool) -> None:
         self.fault = fault

@@ -64,7 +64,9 @@ class CrashPointSelector:
 
     def see(self, servers: Mapping[str, ServerState], groups: Mapping[str, str]) -> None:
         """Register the servers. The runtime keeps their states up to date."""
-        self.servers, self._groups, self._model = servers, groups, self._model.among(groups)
+        self.servers = servers
+        self._groups = groups
+        self._model = self._model.among(groups)
 
     def choose(self, server: str, site: str, now: int) -> Fault | None:
         """Record that the server has reached a site. Return the fault to inject there, if any."""
@@ -75,7 +77,8 @@ class CrashPointSelector:
         if family is None or self.is_held or not self._may_stop(server, now) or not self._wants(server, site):
             return None
         self._tried[site] += 1
-        self._chosen_at, self.interrupted = now, repeated_step(site)
+        self._chosen_at = now
+        self.interrupted = repeated_step(site)
         self.faults.append(self._fault(family, server, site))
         return self.faults[-1]
 
@@ -90,8 +93,8 @@ class CrashPointSelector:
         """Allow only one stopped server at a time. It may be stopped once more while it recovers."""
         if self.is_done or now < self._chosen_at + TO_BEGIN or (self.is_stalled and server != self.last_server):
             return False
-        others = (each for name, each in self.servers.items() if name != server)
-        return self.servers[server].tries <= 1 and all(each.up and not each.tries for each in others)
+        others = (state for name, state in self.servers.items() if name != server)
+        return self.servers[server].tries <= 1 and all(state.up and not state.tries for state in others)
 
     def _wants(self, server: str, site: str) -> bool:
         only = self._aim.only
@@ -101,7 +104,8 @@ class CrashPointSelector:
         if only:
             return site in only
         tries = self._tried[site]
-        if site in self._aim.spared or tries + max(rank(site), self.servers[server].tries) >= self.level:
+        site_level = tries + max(rank(site), self.servers[server].tries)
+        if site in self._aim.spared or site_level >= self.level:
             return False
         return not tries or self._random.random() < FURTHER_TRY
 

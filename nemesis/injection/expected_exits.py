@@ -21,27 +21,30 @@ def exceeds(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
     """Return whether a fault that is about to start exceeds the model in its type, size or number of servers."""
     family = unit.fault.family
     if family in STOPS:
-        return bool(admit(family, unit.nodes, cluster, model)[1])
-    hit = unit.nodes or [name for link in unit.grudge for name in link if name in cluster.groups]
-    tolerances = [model.tolerance(cluster.groups[name]) for name in hit]
+        _, rejection = admit(family, unit.nodes, cluster, model)
+        return bool(rejection)
+    targets = unit.nodes or [name for link in unit.grudge for name in link if name in cluster.groups]
+    tolerances = [model.tolerance(cluster.groups[name]) for name in targets]
     if family in CLOCKS:
-        bounds = (each.drift * PER_BILLION if family == "clock.drift" else each.jump for each in tolerances)
+        bounds = (
+            tolerance.drift * PER_BILLION if family == "clock.drift" else tolerance.jump for tolerance in tolerances
+        )
         return any(abs(amount) > bound for amount, bound in zip(unit.amounts, bounds, strict=True))
-    return not all(tolerates(each, family, model) for each in tolerances)
+    return not all(tolerates(tolerance, family, model) for tolerance in tolerances)
 
 
 def excuse_of(server: str, effects: Sequence[Effect], unpromised: Container[int], now: int) -> str:
     """Return the type of the fault that explains the server's exit, or "".
 
-    `unpromised` has the ids of the faults beyond the model. A time skip counts only if the run had no other fault,
+    `untolerated_ids` are the faults beyond the model. A time skip counts only if the run had no other fault,
     because only then is it certain to be the cause.
     """
-    others = [each for each in effects if each.family != "idle"]
+    others = [effect for effect in effects if effect.family != "idle"]
     if not others:
-        return "idle" if any(now < (each.started or 0) + NOTICE for each in effects) else ""
-    kills = (each for each in others if each.family in KILLS and server in each.targets)
-    last_kill = max((each.started or 0 for each in kills), default=0)
-    return next((each.family for each in others if each.unit in unpromised and _outlasts(each, last_kill)), "")
+        return "idle" if any(now < (effect.started or 0) + NOTICE for effect in effects) else ""
+    kills = (effect for effect in others if effect.family in KILLS and server in effect.targets)
+    last_kill = max((effect.started or 0 for effect in kills), default=0)
+    return next((effect.family for effect in others if effect.unit in unpromised and _outlasts(effect, last_kill)), "")
 
 
 def _outlasts(effect: Effect, kill: int) -> bool:

@@ -173,29 +173,39 @@ class Sites:
 
     def point(self, step: FileStep, time: int) -> Point:
         """Return the point before the server's next step. `time` is on the server's clock, in nanoseconds."""
-        (last, last_time), self._last = self._last, (step, time)
-        continues = step.call == last.call == "write" and step.path == last.path and time - last_time < AT_ONCE
-        self._part = self._part + 1 if continues else 1
+        last, last_time = self._last
+        self._last = step, time
+        continues_record = step.call == last.call == "write" and step.path == last.path and time - last_time < AT_ONCE
+        self._part = self._part + 1 if continues_record else 1
+
         if step.call == "sync":
             return self._before_sync(step)
         call = self._kind_of_write(step, time) if step.call == "write" else step.call
-        if call == "write":
-            rare, self._unfollowed = self._unfollowed, None
-            if rare is not None:
-                return _after(rare, ORDINARY, step)
-            if 1 < self._part <= MOST_PARTS:
-                return Point(f"write {step.files} (part {self._part})", step, last)
-            return Point(f"write {step.files}", step)
+        if call != "write":
+            return self._before_rare_step(call, step, time)
+
+        if (rare := self._unfollowed) is not None:
+            self._unfollowed = None
+            return _after(rare, ORDINARY, step)
+        if 1 < self._part <= MOST_PARTS:
+            return Point(f"write {step.files} (part {self._part})", step, last)
+        return Point(f"write {step.files}", step)
+
+    def _before_rare_step(self, call: str, step: FileStep, time: int) -> Point:
         rare = self._unfollowed = _Rare(time, f"{call} {step.files}", step)
         if call == "rewrite":  # A timer may cause it at any time, so it is never another rare step's predecessor.
             return _after(None, rare.name, step)
+
         if call in DESTROYING:
-            self._destruction, self._syncs = rare, 0
+            self._destruction = rare
+            self._syncs = 0
         if step.call not in ("write", "extend"):
-            self._writes[step.new_path or step.path] = 0 if call == "truncate" else FIRST_WRITES, time
-        before = self._rare_step_before(rare)
+            write_count = 0 if call == "truncate" else FIRST_WRITES
+            self._writes[step.new_path or step.path] = write_count, time
+
+        predecessor = self._rare_step_before(rare)
         self._recent.append(rare)
-        return _after(before, rare.name, step)
+        return _after(predecessor, rare.name, step)
 
     def _kind_of_write(self, step: FileStep, time: int) -> str:
         """Classify a write: `write1` and `write2` start an empty file, and `rewrite` follows a long pause."""
@@ -207,9 +217,9 @@ class Sites:
 
     def _rare_step_before(self, rare: _Rare) -> _Rare | None:
         """Find a step's predecessor. Skip distant directories, where unrelated operations may run concurrently."""
-        for each in reversed(self._recent):
-            if rare.time - each.time < TOGETHER and _are_near(each.step.path, rare.step.path):
-                return each
+        for earlier in reversed(self._recent):
+            if rare.time - earlier.time < TOGETHER and _are_near(earlier.step.path, rare.step.path):
+                return earlier
         return None
 
     def _before_sync(self, step: FileStep) -> Point:

@@ -46,7 +46,7 @@ class FaultInjector:
     saves the simulator one call per message.
 
     A killed server counts as unavailable until it serves requests, not merely until it runs. It may be killed once more
-    during startup, and is then spared so that it can recover. Handwritten faults (`by_hand`) hit it regardless.
+    during startup, and is then spared so that it can recover. Handwritten faults hit it regardless.
     """
 
     def __init__(
@@ -101,7 +101,7 @@ class FaultInjector:
     ) -> None:
         """Resolve the fault's targets and start it.
 
-        `trigger` is the node at which its trigger fired, in the write sequence `writes` or at the location `place`.
+        `trigger` is the node at which its trigger fired, in the write sequence `writes` or at `location`.
         """
         with self._time.standstill():
             random = stream(self._seed, "nemesis", str(fault.unit))
@@ -187,7 +187,7 @@ class FaultInjector:
         self._lifecycle.mark_serving(name)
 
     def excuse(self, name: str) -> str:
-        """Return the family of a fault that permits the server to exit, or "" (see `excuse_of`)."""
+        """Return the family of a fault that permits the server to exit, or "" (see expected_exits.py)."""
         if self.is_damaged(name):
             return "corruption"
         tolerance = self._model.tolerance(self._groups.get(name, ""))

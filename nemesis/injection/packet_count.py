@@ -17,11 +17,14 @@ class _Reaction(NamedTuple):
 
 
 class PacketCount:
-    """The runtime sets `servers`, and calls `hear` for each packet between two of them. Times are nanoseconds."""
+    """Counts packets until a target is reached. Times are nanoseconds.
+
+    The runtime sets `servers`, and calls `record_delivery` for each packet between two of them.
+    """
 
     def __init__(self, *, needs_sends: bool = False) -> None:
         self.needs_sends = needs_sends
-        """Whether a runtime for external programs must call `hear_send`, which slows down each packet."""
+        """Whether a runtime for external programs must call `record_send`, which slows down each packet."""
         self.servers: Mapping[str, ServerState] = {}
         self.packets: list[tuple[str, str]] = []
         """The sender and receiver of each packet counted since `begin`."""
@@ -45,12 +48,16 @@ class PacketCount:
         return self.packets[0][0] if self.packets else ""
 
     def begin(self, wanted: int, among: Collection[str], now: int, ending: Ending = "packets") -> None:
-        """Start a count that completes after `wanted` packets between the servers in `among`.
+        """Start a count that completes after `target` packets between the servers in `among`.
 
         Packets sent earlier do not count: a partition's backlog arrives all at once, and would complete any count.
         """
-        self.packets, self._wanted, self._among, self._since = [], wanted, among, now
-        self._ending, self.first_speaker = ending, ""
+        self._wanted = wanted
+        self._among = among
+        self._since = now
+        self._ending = ending
+        self.packets = []
+        self.first_speaker = ""
         self._reactions.clear()
 
     def hear(self, src: str, dst: str, sent: int, receivers: Collection[str] = ()) -> bool:
@@ -65,7 +72,7 @@ class PacketCount:
         return self.is_complete
 
     def hear_send(self, src: str, dst: str, sent: int) -> bool:
-        """A server or a client sends a packet. Returns whether that completes the count.
+        """Record that a server or a client sends a packet. Return whether it completes the count.
 
         An external program has no visible handlers. So its packets are attributed to the last packet from a peer,
         unless too much time has passed or a client has sent it a request since.
@@ -86,5 +93,6 @@ class PacketCount:
         return self.replies[index % len(self.replies)] if self.replies else ""
 
     def _counts(self, receivers: Collection[str]) -> bool:
+        """Return whether a packet counts, given the nodes to which its receiver sends in reaction."""
         responds = any(name not in self.servers for name in receivers)
         return self._ending == "packets" or responds or (self._ending == "broadcast" and len(receivers) > 1)

@@ -32,10 +32,12 @@ class Points:
         return tuple(sorted(self._operations))
 
     def begin(self, aimer: CrashPointSelector | None) -> None:
-        self._aimer, self._is_counting = aimer, True
+        self._aimer = aimer
+        self._is_counting = True
 
     def end(self) -> None:
-        self._aimer, self._is_counting = None, False
+        self._aimer = None
+        self._is_counting = False
         self.due.clear()
 
     def count(self, node: str, moment: TriggerEvent, type_: str) -> None:

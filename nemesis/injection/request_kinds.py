@@ -69,10 +69,10 @@ class RequestKinds:
 
     def see(self, request: InFlightMessage, link: tuple[str, str]) -> None:
         """Record a sent request."""
-        kind, overwrites = self._kinds.setdefault(request.kind, _Kind(request)), request.overwrites
+        kind = self._kinds.setdefault(request.kind, _Kind(request))
         kind.count += 1
         kind.links.add(link)
-        if overwrites:
+        if overwrites := request.overwrites:
             kind.rewrites |= overwrites in kind.overwritten
             kind.overwritten.add(overwrites)
 

@@ -28,7 +28,7 @@ class SuspensionPoint:
     is_standard: bool = False
     """Whether the function belongs to the standard library."""
     in_source: Callable[[], str]
-    """Returns `place` with source names and line numbers. Like `function`, it is slow."""
+    """Returns `description` with source names and line numbers. Like `function`, it is slow."""
     function: Callable[[], str]
     """Returns the name of the function or system call."""
 
@@ -49,7 +49,7 @@ class SuspensionDecision(NamedTuple):
     """The decision for a thread at a point (`StallAnswer` in the tracer). Times are nanoseconds on the server's clock.
 
     Attributes:
-        stands: How long the thread is suspended. With 0 it continues.
+        duration: How long the thread is suspended. With 0 it continues.
         rests_until: The tracer does not report this point again before this time.
         unit: The fault's id.
         watches: Whether all points are reported again at once, to show what the other threads do meanwhile.
@@ -64,11 +64,15 @@ class SuspensionDecision(NamedTuple):
 def meanwhile(standing: SuspensionPoint, passed: Iterable[SuspensionPoint]) -> str:
     """Describe what other threads did, as in: ran `store`. Prefer symbols that start like the suspended one."""
 
-    def distance(point: SuspensionPoint) -> tuple[int, ...]:
-        shared = len(commonprefix([point.symbol, standing.symbol]))  # noqa: RUF071
-        return not point.symbol, point.is_plain, point.is_standard, -shared
+    def category(point: SuspensionPoint) -> tuple[bool, bool, bool]:
+        return not point.symbol, point.is_plain, point.is_standard
 
-    nearest = sorted(passed, key=distance)[:LOOKED_UP]
-    in_code = [each for each in nearest if each.symbol and distance(each)[:3] == distance(nearest[0])[:3]]
-    names = [f"`{name}`" for name in dict.fromkeys(each.function() for each in in_code or nearest)][:NAMED]
-    return f"{'ran' if in_code else 'called'} {listed(names)}" if names else ""
+    def shared_prefix_length(point: SuspensionPoint) -> int:
+        return len(commonprefix([point.symbol, standing.symbol]))  # noqa: RUF071
+
+    nearest = sorted(passed, key=lambda point: (category(point), -shared_prefix_length(point)))[:LOOKED_UP]
+    in_code = [point for point in nearest if point.symbol and category(point) == category(nearest[0])]
+    functions = dict.fromkeys(point.function() for point in in_code or nearest)
+    names = [f"`{name}`" for name in functions][:NAMED]
+    verb = "ran" if in_code else "called"
+    return f"{verb} {listed(names)}" if names else ""

@@ -35,7 +35,8 @@ class StallDraws:
     """Samples stalls. Each visit is seeded by its server, site and number, so other visits do not shift its stream."""
 
     def __init__(self, rules: Stalls, seed: int) -> None:
-        self._rules, self._seed = rules, seed
+        self._rules = rules
+        self._seed = seed
         self._tries = Counter(dict(rules.tried))
         """The number of stalls at each site, including earlier runs."""
         self._latest: deque[tuple[str, float]] = deque(maxlen=search_tuning.COMPARED_VISITS)
@@ -50,7 +51,7 @@ class StallDraws:
         """The end of the last stall, and the time by which the stalls so far fit within `Stalls.share`."""
 
     def draw(self, server: str, point: SuspensionPoint, now: int, *, may_stand: bool, standing: int = 0) -> Draw:
-        """Sample the stall and the next rest for a visit, in nanoseconds. `standing` counts the suspended threads."""
+        """Sample the stall and the next rest for a visit, in nanoseconds."""
         rules, site = self._rules, point.site
         if site in rules.spared or (rules.only and site not in rules.only):
             return Draw(0, NEVER)
@@ -58,12 +59,15 @@ class StallDraws:
         random = stream(self._seed, "stall", server, site, str(self._visits[server, site]))
         is_first = self._visits[server, site] == 1
         chance, is_behind = self._chance(point, is_first=is_first)
+
         is_open_phase = self._is_open_phase(now)
         if is_open_phase:
             length = rules.longest if site in self._open and now >= self._next_open else 0
         else:
             length = self._length(random, now, is_behind=is_behind) if self._is_in_turn(site, now) else 0
-        has_room = standing < search_tuning.TOGETHER + is_behind and length >= rules.shortest
+
+        max_suspended = search_tuning.TOGETHER + (1 if is_behind else 0)
+        has_room = standing < max_suspended and length >= rules.shortest
         duration = length if may_stand and has_room and random.random() < chance else 0
         if duration:
             self._tries[site] += 1
@@ -86,11 +90,10 @@ class StallDraws:
         return length
 
     def _is_open_phase(self, now: int) -> bool:
-        is_possible = self._rules.after_checkpoints and self._open and not self._rules.only
-        return (
-            bool(is_possible)
-            and now // search_tuning.PHASE % search_tuning.CYCLE >= search_tuning.CYCLE - search_tuning.OPEN_PHASES
-        )
+        if not self._rules.after_checkpoints or not self._open or self._rules.only:
+            return False
+        phase_in_cycle = now // search_tuning.PHASE % search_tuning.CYCLE
+        return phase_in_cycle >= search_tuning.CYCLE - search_tuning.OPEN_PHASES
 
     def _chance(self, point: SuspensionPoint, *, is_first: bool) -> tuple[float, bool]:
         """Return the probability of a stall, and whether the site has had far fewer tries than the average.
@@ -105,7 +108,9 @@ class StallDraws:
         level = self._tries[point.site] / weight
         self._latest.append((point.site, weight))
         average = sum(self._tries[site] / its_weight for site, its_weight in self._latest) / len(self._latest)
-        return weight * 0.5 ** max(0, level - average), level + 1 < average * search_tuning.FAR_BEHIND
+        chance = weight * 0.5 ** max(0, level - average)
+        is_behind = level + 1 < average * search_tuning.FAR_BEHIND
+        return chance, is_behind
 
     def _is_in_turn(self, site: str, now: int) -> bool:
         """Return whether the site is eligible in the current phase."""

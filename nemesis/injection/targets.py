@@ -142,9 +142,9 @@ def _disturb_clocks(fault: Fault, cluster: ClusterState, model: FaultModel | Non
         return min(requested, tolerance.drift * PER_BILLION if is_drift else tolerance.jump)
 
     eligible = [name for name in sorted(cluster.groups) if name not in skewed and bound(name) > 0]
-    chosen = [name for name in _select(fault.on, eligible, cluster, random) if name in eligible] if eligible else []
+    chosen = _select_eligible(fault.on, eligible, cluster, random)
     signs = DIRECTIONS[fault.shape]
-    amounts = {name: random.choice(signs) * int(random.uniform(0.5, 1) * bound(name)) for name in sorted(chosen)}
+    amounts = {name: random.choice(signs) * int(random.uniform(0.5, 1) * bound(name)) for name in chosen}
     downgraded = "" if amounts else "every clock that may go wrong is wrong already"
     return Unit(
         fault=fault,
@@ -159,15 +159,11 @@ def _hamper(fault: Fault, cluster: ClusterState, model: FaultModel | None, rando
     """Select live servers that tolerate this resource fault and do not have it yet."""
     affected = cluster.hampered.get(fault.family, frozenset())
 
-    def bears(name: str) -> bool:
+    def is_tolerated(name: str) -> bool:
         return model is None or tolerates(model.tolerance(cluster.groups[name]), fault.family, model)
 
-    eligible = [name for name in sorted(cluster.up) if name not in affected and bears(name)]
-    nodes = (
-        tuple(sorted(name for name in _select(fault.on, eligible, cluster, random) if name in eligible))
-        if eligible
-        else ()
-    )
+    eligible = [name for name in sorted(cluster.up) if name not in affected and is_tolerated(name)]
+    nodes = _select_eligible(fault.on, eligible, cluster, random)
     downgraded = "" if nodes else "no server is left to hit"
     return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=downgraded)
 
@@ -189,7 +185,8 @@ def _disturb(fault: Fault, cluster: ClusterState, model: FaultModel | None, rand
     candidates = [cluster.trigger] if targets_client and cluster.trigger else sorted(cluster.up) or list(servers)
     chosen = _select(fault.ends[0], candidates, cluster, random)
     nodes = Nodes(servers, clients, tuple(sorted(name for name in chosen if name in (*servers, *clients))))
-    if len(fault.ends) > 1:
+
+    if len(fault.ends) > 1:  # `A > B`
         receivers = _select(fault.ends[1], servers, cluster, random)
         pairs = ((src, dst) for src in nodes.chosen for dst in sorted(receivers) if dst in (*servers, *clients))
         grudge = tuple((src, dst) for src, dst in pairs if src != dst and (src in servers or dst in servers))
@@ -197,6 +194,7 @@ def _disturb(fault: Fault, cluster: ClusterState, model: FaultModel | None, rand
         grudge = SHAPES[fault.shape].draw(nodes, random)
     else:
         grudge = _links_of(nodes, "" if fault.family in REQUESTS else fault.shape)
+
     protected = {name for name, group in cluster.groups.items() if model is not None and not model.tolerance(group).cut}
     spared = [name for name in sorted(protected) if any(name in link for link in grudge)]
     allowed = tuple(filter(protected.isdisjoint, grudge)) if spared else grudge
@@ -217,9 +215,11 @@ MESSAGES: Mapping[str, Callable[[bool, bool], bool]] = {
 def _links_of(nodes: Nodes, shape: str) -> tuple[tuple[str, str], ...]:
     """Return every link (src, dst) from or to a chosen node that carries messages of this shape."""
     all_nodes = sorted((*nodes.servers, *nodes.clients))
-    matches, chosen, clients = MESSAGES[shape], set(nodes.chosen), set(nodes.clients)
+    matches = MESSAGES[shape]
+    chosen = set(nodes.chosen)
+    clients = set(nodes.clients)
     links = (link for link in permutations(all_nodes, 2) if not chosen.isdisjoint(link))
-    return tuple(link for link in links if matches(link[0] in clients, link[1] in clients))
+    return tuple((src, dst) for src, dst in links if matches(src in clients, dst in clients))
 
 
 def _stoppable(family: Family, cluster: ClusterState, model: FaultModel | None) -> list[str]:
@@ -232,6 +232,13 @@ def _stoppable(family: Family, cluster: ClusterState, model: FaultModel | None) 
     return [name for name in running if limit(family, model.tolerance(cluster.groups[name]))] or running
 
 
+def _select_eligible(on: str, eligible: Sequence[str], cluster: ClusterState, random: Random) -> tuple[str, ...]:
+    """Like `_select`, but sort the nodes, and drop ineligible ones even if the selector names them."""
+    if not eligible:
+        return ()
+    return tuple(sorted(name for name in _select(on, eligible, cluster, random) if name in eligible))
+
+
 def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: Random) -> list[str]:
     """Return the nodes that a selector chooses. Their order is random, unless the selector lists them by name."""
     half = len(candidates) // 2
@@ -239,26 +246,26 @@ def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: R
     if on in size:
         return random.sample(candidates, min(size[on], len(candidates)))
     if on == "trigger":
-        return [each for each in candidates if each == cluster.trigger] or _select("one", candidates, cluster, random)
+        return [name for name in candidates if name == cluster.trigger] or _select("one", candidates, cluster, random)
     reference = reference_in(on)
     if on == "primaries":
-        matches = [each for each in candidates if cluster.roles.get(each) in PRIMARY_ROLES]
+        matches = [name for name in candidates if cluster.roles.get(name) in PRIMARY_ROLES]
     elif reference.kind == "role":
-        matches = [each for each in candidates if cluster.roles.get(each) == reference.name]
+        matches = [name for name in candidates if cluster.roles.get(name) == reference.name]
     elif reference.unit is not None:
         hit = cluster.hit.get(reference.unit, ())
-        matches = [each for each in candidates if (each in hit) != (reference.kind == "others")]
-        if reference.kind == "rest":
+        matches = [name for name in candidates if (name in hit) != (reference.kind == "others")]
+        if reference.kind == "rest":  # All of that fault's targets but one, preferably a follower.
             shuffled = random.sample(matches, len(matches))
-            return sorted(shuffled, key=lambda each: cluster.roles.get(each) in PRIMARY_ROLES)[1:]
+            return sorted(shuffled, key=lambda name: cluster.roles.get(name) in PRIMARY_ROLES)[1:]
     elif on in BY_SUCCESSION and on not in cluster.groups:
-        matches = [each for each in candidates if each in _by_succession(on, cluster)]
+        matches = [name for name in candidates if name in _by_succession(on, cluster)]
         matches = random.sample(matches, 1) if matches and on == "follower" else matches
     elif on == "group":
-        group = random.choice(sorted({cluster.groups[each] for each in candidates if each in cluster.groups}) or [""])
-        matches = [each for each in candidates if cluster.groups.get(each) == group]
+        group = random.choice(sorted({cluster.groups[name] for name in candidates if name in cluster.groups}) or [""])
+        matches = [name for name in candidates if cluster.groups.get(name) == group]
     else:
-        return [each.strip() for each in on.split(",")]
+        return [name.strip() for name in on.split(",")]
     return random.sample(matches, len(matches)) or _select("one", candidates, cluster, random)
 
 

@@ -32,8 +32,8 @@ if TYPE_CHECKING:
 
 def planned_sites(plan: Plan) -> set[str]:
     """Return the stall points that trigger the plan's faults."""
-    triggers = (each.at for each in plan.faults if isinstance(each.at, Trigger))
-    return {each.type for each in triggers if each.moment == "point" and kind_of(each.type) == STALL}
+    triggers = (fault.at for fault in plan.faults if isinstance(fault.at, Trigger))
+    return {trigger.type for trigger in triggers if trigger.moment == "point" and kind_of(trigger.type) == STALL}
 
 
 @dataclass
@@ -63,10 +63,13 @@ class ThreadSuspender:
         self.has_seen_points = False
         self.done_at: int | None = None
         """The end of the last stall, once `Stalls.most` has been reached."""
-        self._rules, self._planned = plan.stalls, planned_sites(plan)
-        self._model, self._groups, self._seed = model and model.among(groups), groups, seed
+        self._rules = plan.stalls
+        self._planned = planned_sites(plan)
+        self._model = model and model.among(groups)
+        self._groups = groups
+        self._seed = seed
         self._draws = plan.stalls and StallDraws(plan.stalls, seed)
-        self._first_unit = 1 + max((each.unit for each in plan.faults), default=-1)
+        self._first_unit = 1 + max((fault.unit for fault in plan.faults), default=-1)
         self._units = count(self._first_unit)
         self._drawn = 0
         self._due: dict[tuple[str, str], int] = {}
@@ -78,29 +81,35 @@ class ThreadSuspender:
         """Whether to describe stalls with source lines and with the activity of the other threads."""
 
     def join(self, injector: "FaultInjector", levers: FaultPrimitives) -> None:
-        self._injector, self._time, self._servers = injector, levers.time, levers.servers.seen
+        self._injector = injector
+        self._time = levers.time
+        self._servers = levers.servers.seen
         assert levers.simulator is not None
         self._simulator = levers.simulator
         self._simulator.ask_at_stall_points(self.visit)
 
     def heal(self) -> None:
         """Stop suspending threads."""
-        self._draws, self._planned = None, set()
+        self._draws = None
+        self._planned = set()
         self._due.clear()
 
     def visit(self, server: str, point: SuspensionPoint, clock: int) -> SuspensionDecision:
         """Decide on a thread that has reached a point. `clock` is the server's time at the start of its time slice."""
         self.has_seen_points = True
-        for each in self._overtaken_at(server):
-            each.passed[point] = None
+        for stall in self._overtaken_at(server):
+            stall.passed[point] = None
         if point.site in self._planned:
-            rests_until, may_fire = clock + 1, self._may_stop(server, "pause")
+            rests_until = clock + 1
+            may_fire = self._may_stop(server, "pause")
         else:
             may_fire = self._draw(server, point, clock)
             rests_until = self._due.get((server, point.site), NEVER)
         if not (may_fire and self._injector.at_point(server, point)):
             return SuspensionDecision(rests_until=rests_until)
-        fault = self._injector.points.due[server][0].fault
+
+        armed, _ = self._injector.points.due[server]
+        fault = armed.fault
         if fault.family != STALL:
             return SuspensionDecision(search_tuning.TO_BEGIN, rests_until, fault.unit)
         self._standing[fault.unit] = _Standing(server, point, self._time.now + fault.lasts - search_tuning.BEFORE_END)
@@ -111,12 +120,12 @@ class ThreadSuspender:
         call, _, file = point.operation.partition(" ")
         if call == "sync":
             self._syncs[server] += 1
-            for each in self._overtaken_at(server):
-                each.synced[file] = None
-                each.syncs += 1
+            for stall in self._overtaken_at(server):
+                stall.synced[file] = None
+                stall.syncs += 1
         elif call in DESTROYING and self._syncs.pop(server, 0) >= search_tuning.SYNCS_OF_CHECKPOINT:
-            for each in self._overtaken_at(server):
-                each.has_seen_checkpoint = True
+            for stall in self._overtaken_at(server):
+                stall.has_seen_checkpoint = True
 
     def began(self, fault: Fault) -> None:
         """Handle the start of a fault.
@@ -125,20 +134,21 @@ class ThreadSuspender:
         kill, so schedule that decision.
         """
         if fault.family != STALL:
-            for unit, each in list(self._standing.items()):
-                is_killed = not self._servers[each.server].up
-                if unit in self._injector.effects and (is_killed or not self._is_tolerated(each.server, "pause")):
+            for unit, stall in list(self._standing.items()):
+                is_killed = not self._servers[stall.server].up
+                if unit in self._injector.effects and (is_killed or not self._is_tolerated(stall.server, "pause")):
                     self._injector.undo(unit)
                 elif is_killed:  # It was killed in the time slice at whose end the stall would have begun.
                     del self._standing[unit]
-                    self._injector.points.due.pop(each.server, None)
+                    self._injector.points.due.pop(stall.server, None)
         elif self._rules and self._rules.endings and fault.unit >= self._first_unit:
             wait = max(0, fault.lasts - search_tuning.BEFORE_END)
             self._time.call(wait, self._decide_on_kill, fault.unit, wait)
 
     def ended(self, unit: int) -> None:
         """Handle the end of a fault. For a stall, resume the thread and describe the location in its effect."""
-        stall, effect = self._standing.pop(unit, None), self._injector.effects[unit]
+        stall = self._standing.pop(unit, None)
+        effect = self._injector.effects[unit]
         if stall is None:
             return
         self._simulator.end_stall(stall.server, unit)
@@ -146,7 +156,7 @@ class ThreadSuspender:
             self._draws.learn_open(stall.point.site)
         if effect.place is None or not self._explains:
             return
-        files = listed("the directory" if each == "." else f"`{each}`" for each in stall.synced)
+        files = listed("the directory" if path == "." else f"`{path}`" for path in stall.synced)
         activity = ", and ".join(filter(None, (meanwhile(stall.point, stall.passed), files and f"synced {files}")))
         others = "other threads" if " and " in activity else "another thread"
         description = stall.point.in_source() + (activity and f"; meanwhile {others} {activity}")
@@ -154,7 +164,8 @@ class ThreadSuspender:
 
     def _draw(self, server: str, point: SuspensionPoint, clock: int) -> bool:
         """Randomly decide whether to stall at this visit. If so, arm a fault and return True."""
-        due, now = self._due.get((server, point.site), 0), self._time.now
+        due = self._due.get((server, point.site), 0)
+        now = self._time.now
         if not (self._rules and self._draws) or clock < due:
             return False
         has_room = self._drawn != self._rules.most
@@ -191,25 +202,26 @@ class ThreadSuspender:
     def _kill(self, standing: _Standing, unit: int, wait: int) -> None:
         assert self._rules is not None
         others = self._standing_at(standing.server)
-        is_too_early = self._rules.after_checkpoints and any(each.has_seen_checkpoint for each in others)
+        is_too_early = self._rules.after_checkpoints and any(other.has_seen_checkpoint for other in others)
         if standing.is_doomed or is_too_early or self._draws is None:
             return
         family = stream(self._seed, "stall", "ending", str(unit)).choice(self._rules.endings)
         if self._may_stop(standing.server, family) and not self._is_away(standing.server):
-            at, delay = Trigger(moment="start", follows=unit, wait=wait), search_tuning.AT_ONCE * (family == "power")
+            at = Trigger(moment="start", follows=unit, wait=wait)
+            delay = search_tuning.AT_ONCE if family == "power" else 0
             kill = Fault(
                 unit=next(self._units), family=family, on=standing.server, at=at, lasts=search_tuning.DOWN, delay=delay
             )
-            for each in others:  # One kill ends them all.
-                each.is_doomed = True
+            for other in others:  # One kill ends them all.
+                other.is_doomed = True
             self._injector.inject(kill)
 
     def _standing_at(self, server: str) -> list[_Standing]:
-        return [each for each in self._standing.values() if each.server == server]
+        return [stall for stall in self._standing.values() if stall.server == server]
 
     def _overtaken_at(self, server: str) -> list[_Standing]:
         """Return the server's stalls that are certainly still active, so that any step now is another thread's."""
-        return [each for each in self._standing_at(server) if self._time.now < each.until]
+        return [stall for stall in self._standing_at(server) if self._time.now < stall.until]
 
     def _may_stop(self, server: str, family: Family) -> bool:
         return server not in self._injector.points.due and self._is_tolerated(server, family)

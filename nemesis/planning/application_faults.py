@@ -28,7 +28,7 @@ from .parameters import Parameters
 STYLES: Final = ("other", "mishaps", "races", "mishaps", "races")
 """Seeds rotate through the styles, because a search can afford few runs. `other` uses long or dense faults."""
 DELAYS, LOSSES, KILLS = 24, 8, 3
-"""The number of each of these faults in a run of length `USUAL`."""
+"""The number of each of these faults in a run of length `USUAL_RUN_NS`."""
 USUAL: Final = 30 * SECOND
 SHORT: Final = (700 * MILLISECOND, 2 * SECOND)
 LONG: Final = (2 * SECOND, 20 * SECOND)
@@ -92,12 +92,15 @@ class _Day:
     def __init__(self, test: Parameters, names: Collection[str], first: int) -> None:
         self.faults: list[Fault] = []
         self.random: Random = stream(test.seed, "nemesis", "everyday faults")
-        self._test, self._names, self._first = test, names, first
+        self._test = test
+        self._names = names
+        self._first = first
         self._length = test.expected
 
     def add_stragglers(self) -> None:
         """Add stragglers, and make the other faults start before them, so that clients are free."""
-        end, self._length = self._length, max(self._length // 2, self._length - STRAGGLERS[0])
+        end = self._length
+        self._length = max(self._length // 2, self._length - STRAGGLERS[0])
         if "requests.delay" not in self._names:
             return
         for lead in STRAGGLERS:
@@ -125,8 +128,8 @@ class _Day:
     def add_kills(self) -> None:
         servers = [name for group in self._groups("kill") for name in group]
         for at in self._times("kill", KILLS):
-            moment = self._at_answer(",".join(servers), at, "caught")
-            self._add("kill", moment, self._draw(DOWN), on="one" if moment == at else "trigger")
+            start = self._at_answer(",".join(servers), at, "caught")
+            self._add("kill", start, self._draw(DOWN), on="one" if start == at else "trigger")
         for at in self._times("kill", 1):  # A database awaits no responses, so it needs a timed kill.
             self._add("kill", at, self._draw(DOWN), on="one")
 
@@ -138,8 +141,8 @@ class _Day:
         for at in self._times("deploy", 1):
             [[first, *others]] = self.random.choices(groups, [2**index for index in range(len(groups))])
             early = at // (1 + len(others))  # so that the run has time for the other replicas
-            moment = early if self._test.suite else self._at_answer(f"{first} > all", early, "stop")
-            unit = self._add("deploy", moment, DOWN[0], on=first)
+            start = early if self._test.suite else self._at_answer(f"{first} > all", early, "stop")
+            unit = self._add("deploy", start, DOWN[0], on=first)
             for name in others:
                 unit = self._add("deploy", Trigger(moment="stop", follows=unit, wait=NEXT_REPLICA), DOWN[0], on=name)
 
@@ -152,7 +155,7 @@ class _Day:
         """Add a long fault and return the new end time. It comes last, so that no restart revives a stuck worker."""
         if (plan := long_faults(self._test)) is None:
             return self._test.time
-        fault = max(plan.faults, key=lambda each: each.lasts)
+        fault = max(plan.faults, key=lambda fault: fault.lasts)
         at = self._test.time + WINDOW
         self._add(fault.family, at, fault.lasts, on=fault.on, shape=fault.shape)
         return at + fault.lasts + CALM[0]
@@ -175,7 +178,8 @@ class _Day:
 
     def _groups(self, family: Family) -> list[list[str]]:
         """Return the servers of each group that tolerates this fault type, in startup order."""
-        groups, model = self._test.groups, self._test.model.among(self._test.groups)
+        groups = self._test.groups
+        model = self._test.model.among(self._test.groups)
         allowed = [group for group in dict.fromkeys(groups.values()) if limit(family, model.tolerance(group))]
         return [[name for name in groups if groups[name] == group] for group in allowed]
 

@@ -101,41 +101,41 @@ def combined(outages: Sequence[Fault], names: Collection[str], target: Target, r
     """Return the outages, some of them chained, followed by the faults inside them."""
     if not outages:
         return ()
-    draw = _Draw(target, names, random)
-    chain = _chained(outages, draw)
+    context = _Draw(target, names, random)
+    chain = _chained(outages, context)
     generators = (_short_faults, _wrong_clocks, _kills_at_syncs, _rare_kills)
-    inside = [fault for outage in chain for generate in generators for fault in generate(outage, draw)]
-    inside += _power_failure(chain[-1], draw)
+    inside = [fault for outage in chain for generate in generators for fault in generate(outage, context)]
+    inside += _power_failure(chain[-1], context)
     if len(chain) > 2:
-        inside += _crash(chain[-1], draw)
+        inside += _crash(chain[-1], context)
     return (*chain, *(replace(fault, unit=unit) for unit, fault in enumerate(inside, chain[-1].unit + 1)))
 
 
-def _chained(outages: Sequence[Fault], draw: _Draw) -> list[Fault]:
+def _chained(outages: Sequence[Fault], context: _Draw) -> list[Fault]:
     """Return the outages, with some changed to start at the `return` of the previous one."""
-    random, model = draw.random, draw.target.model
+    random, model = context.random, context.target.model
     chain = [outages[0]]
     for before, outage in pairwise(outages):
         # An external program counts as down until it serves again, so no other server could be stopped at once.
         if random.random() >= CHAINED or (model.foreign and before.family != "partition"):
             chain.append(outage)
             continue
-        wait = 0 if random.random() < AT_ONCE else draw.time(WAIT["return"])
+        wait = 0 if random.random() < AT_ONCE else context.time(WAIT["return"])
         # The remaining servers may be unable to take over yet, and waiting for external programs is expensive.
-        lasts = min(outage.lasts, 2 * draw.target.scale) if model.foreign else outage.lasts
+        lasts = min(outage.lasts, 2 * context.target.scale) if model.foreign else outage.lasts
         chain.append(replace(outage, at=Trigger(moment="return", follows=before.unit, wait=wait), lasts=lasts))
     return chain
 
 
-def _short_faults(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+def _short_faults(outage: Fault, context: _Draw) -> Iterator[Fault]:
     """Generate restarts, pauses and partitions that an outage's events trigger."""
-    random, model = draw.random, draw.target.model
-    has_failover = outage.linger and outage.lasts > draw.target.scale and not model.foreign
-    aims = {aim: weight for aim, weight in AIMS.items() if has_failover or aim[0] != "failover"}
+    random, model = context.random, context.target.model
+    has_failover = outage.linger and outage.lasts > context.target.scale and not model.foreign
+    weights = {(event, on): weight for (event, on), weight in AIMS.items() if has_failover or event != "failover"}
     for _ in range(weighted(FEW_SHORT_FAULTS if model.foreign else SHORT_FAULTS, random)):
-        moment, selector = weighted(aims, random)
+        moment, selector = weighted(weights, random)
         families = {
-            family: weight for family, weight in FAMILY_WEIGHTS.items() if _can_hit(family, selector, outage, draw)
+            family: weight for family, weight in FAMILY_WEIGHTS.items() if _can_hit(family, selector, outage, context)
         }
         if not families:
             continue
@@ -143,35 +143,35 @@ def _short_faults(outage: Fault, draw: _Draw) -> Iterator[Fault]:
         yield Fault(
             unit=0,
             family=family,
-            at=draw.at(moment, outage),
-            lasts=draw.time(ABSENCE if family in ("pause", "partition") else RESTART),
+            at=context.at(moment, outage),
+            lasts=context.time(ABSENCE if family in ("pause", "partition") else RESTART),
             on=f"{selector}:{outage.unit}" if selector in ("unit", "others") else selector,
             shape=random.choice(SHAPES) if family == "partition" else "",
         )
 
 
-def _can_hit(family: Family, selector: str, outage: Fault, draw: _Draw) -> bool:
+def _can_hit(family: Family, selector: str, outage: Fault, context: _Draw) -> bool:
     """Return whether the run uses this fault type, and it could have an effect during the outage."""
-    if family not in draw.names:
+    if family not in context.names:
         return False
     if family == "partition":
         return selector in ("follower", "leader")
     stopped = 0 if outage.family == "partition" else 1
-    return any(limit(family, tolerance) > stopped for tolerance in draw.target.model.groups.values())
+    return any(limit(family, tolerance) > stopped for tolerance in context.target.model.groups.values())
 
 
-def _wrong_clocks(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+def _wrong_clocks(outage: Fault, context: _Draw) -> Iterator[Fault]:
     """Generate clock skew that lasts until the outage ends. This tests whether a lease expires in time."""
-    random, model = draw.random, draw.target.model
+    random, model = context.random, context.target.model
     drift = max((tolerance.drift for tolerance in model.groups.values()), default=0)
     start = Trigger(moment="outage", follows=outage.unit)
     for family, share in WRONG_CLOCKS.items():
         amount = drift if family == "clock.drift" else clock_step(model, random)
-        if family in draw.names and amount and random.random() < share:
+        if family in context.names and amount and random.random() < share:
             yield Fault(
                 unit=0,
                 family=family,
-                at=start if family == "clock.drift" else draw.at("outage", outage),
+                at=start if family == "clock.drift" else context.at("outage", outage),
                 lasts=outage.lasts,
                 until=Trigger(moment="stop", follows=outage.unit),
                 rate=amount if family == "clock.drift" else 0,
@@ -179,33 +179,33 @@ def _wrong_clocks(outage: Fault, draw: _Draw) -> Iterator[Fault]:
             )
 
 
-def _kills_at_syncs(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+def _kills_at_syncs(outage: Fault, context: _Draw) -> Iterator[Fault]:
     """Sometimes generate a disk fault during a sync. Without a pending write, it would be an ordinary kill."""
-    damage = [family for family in DAMAGE if family in draw.names]
-    if damage and not draw.target.model.foreign and draw.random.random() < AT_SYNCS:
-        at = Trigger(moment="sync_start", n=int(log_uniform(draw.random, 1, MOST_SYNCS)), follows=outage.unit)
-        yield Fault(unit=0, family=damage[0], at=at, lasts=draw.time(RESTART), on="trigger")
+    damage = [family for family in DAMAGE if family in context.names]
+    if damage and not context.target.model.foreign and context.random.random() < AT_SYNCS:
+        at = Trigger(moment="sync_start", n=int(log_uniform(context.random, 1, MOST_SYNCS)), follows=outage.unit)
+        yield Fault(unit=0, family=damage[0], at=at, lasts=context.time(RESTART), on="trigger")
 
 
-def _rare_kills(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+def _rare_kills(outage: Fault, context: _Draw) -> Iterator[Fault]:
     """Sometimes generate a kill between the writes of a rarely run handler, such as the one for votes."""
-    if "between-writes" in draw.names and draw.random.random() < RARE_KILLS:
-        yield Fault(unit=0, family="kill", at=_rare_handler(outage, draw), lasts=draw.time(RESTART), on="trigger")
+    if "between-writes" in context.names and context.random.random() < RARE_KILLS:
+        yield Fault(unit=0, family="kill", at=_rare_handler(outage, context), lasts=context.time(RESTART), on="trigger")
 
 
-def _power_failure(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+def _power_failure(outage: Fault, context: _Draw) -> Iterator[Fault]:
     """Sometimes restart all servers right after a rare handler, such as a compaction, before writes mask its bug."""
-    if "between-writes" in draw.names and draw.random.random() < POWER_FAILURE:
-        at = replace(_rare_handler(outage, draw), wait=draw.time(AFTER_HANDLER))
-        yield Fault(unit=0, family="kill", at=at, lasts=draw.time(RESTART), on="all")
+    if "between-writes" in context.names and context.random.random() < POWER_FAILURE:
+        at = replace(_rare_handler(outage, context), wait=context.time(AFTER_HANDLER))
+        yield Fault(unit=0, family="kill", at=at, lasts=context.time(RESTART), on="all")
 
 
-def _rare_handler(outage: Fault, draw: _Draw) -> Trigger:
-    return Trigger(moment="writes", n=len(draw.target.servers), follows=outage.unit)
+def _rare_handler(outage: Fault, context: _Draw) -> Trigger:
+    return Trigger(moment="writes", n=len(context.target.servers), follows=outage.unit)
 
 
-def _crash(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+def _crash(outage: Fault, context: _Draw) -> Iterator[Fault]:
     """Sometimes fail a follower permanently. The other servers must recover from the outage without it."""
-    if "crash" in draw.names and draw.random.random() < CRASH:
+    if "crash" in context.names and context.random.random() < CRASH:
         at = Trigger(moment="outage", follows=outage.unit)
         yield Fault(unit=0, family="crash", at=at, lasts=outage.lasts, on="follower")

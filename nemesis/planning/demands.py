@@ -69,7 +69,7 @@ def demands(
     return tuple(faults)
 
 
-def _between_writes(draw: Draw) -> list[Fault]:
+def _between_writes(context: Draw) -> list[Fault]:
     """Generate kills in handlers that write several times: two in any such handler, and the rest in rare ones.
 
     The first kill is armed from the start, which begins the counting of handlers. By the time the later kills are
@@ -78,58 +78,60 @@ def _between_writes(draw: Draw) -> list[Fault]:
     Clients rarely observe the state of a follower or a disk. After a kill in a rare handler, all servers therefore
     restart once more when fault injection has ended, and clients send more requests.
     """
-    random = draw.random
-    down = log_uniform(random, *DOWN) * draw.model.tempo
+    random = context.random
+    down = log_uniform(random, *DOWN) * context.model.tempo
     faults: list[Fault] = []
 
     def kill(at: Trigger, on: str) -> int:
         lasts = int(down * random.uniform(0.5, 1.5))
-        faults.append(Fault(unit=draw.first + len(faults), family="kill", at=at, lasts=lasts, on=on))
+        faults.append(Fault(unit=context.first + len(faults), family="kill", at=at, lasts=lasts, on=on))
         return faults[-1].unit
 
-    for after in (0, int(draw.duration * random.uniform(0.3, 1))):
+    for after in (0, int(context.duration * random.uniform(0.3, 1))):
         kill(Trigger(moment="writes", n=COMMON, after=after), "trigger")
-    followers = draw.servers > 1 and random.random() < FOLLOWERS
+    followers = context.servers > 1 and random.random() < FOLLOWERS
     rare = Trigger(
         moment="writes",
-        n=random.randint(*RARE) * draw.servers,
-        after=int(draw.duration * random.uniform(0.1, 0.5)),
+        n=random.randint(*RARE) * context.servers,
+        after=int(context.duration * random.uniform(0.1, 0.5)),
         node="followers" if followers else "",
     )
-    first, *_ = (kill(rare, "trigger") for _ in range(RARE_KILLS))
-    kill(Trigger(moment="served", follows=first), "all")
+    rare_kill_ids = [kill(rare, "trigger") for _ in range(RARE_KILLS)]
+    kill(Trigger(moment="served", follows=rare_kill_ids[0]), "all")
     return faults
 
 
-def _old_messages(draw: Draw) -> list[Fault]:
+def _old_messages(context: Draw) -> list[Fault]:
     """Generate one fault that starts at time 0, because it can redeliver only messages seen while it is active."""
-    rate = round(log_uniform(draw.random, *OLD_RATE), 4)
-    return [Fault(unit=draw.first, family="old-messages", at=0, lasts=draw.duration + draw.overtime, rate=rate)]
+    rate = round(log_uniform(context.random, *OLD_RATE), 4)
+    return [
+        Fault(unit=context.first, family="old-messages", at=0, lasts=context.duration + context.overtime, rate=rate)
+    ]
 
 
-def _patient_clients(draw: Draw) -> list[Fault]:
+def _patient_clients(context: Draw) -> list[Fault]:
     """Disable client timeouts. If responses are not guaranteed, wait only long enough for an old leader to return."""
-    timeout = 0 if promises_answers(draw.model) else 2 * (draw.model.failover or PATIENCE)
-    lasts = 2 * draw.duration + draw.overtime
-    return [Fault(unit=draw.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
+    timeout = 0 if promises_answers(context.model) else 2 * (context.model.failover or PATIENCE)
+    lasts = 2 * context.duration + context.overtime
+    return [Fault(unit=context.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
 
 
-def _away(draw: Draw) -> list[Fault]:
+def _away(context: Draw) -> list[Fault]:
     """Generate the availability check: stop the leaders, and then other servers, so that each is needed once."""
-    model = draw.model
+    model = context.model
     if model.liveness is None:
         return []
-    paused = any(each.away and limit("pause", each) for each in model.groups.values())
+    may_pause = any(tolerance.away and limit("pause", tolerance) for tolerance in model.groups.values())
     return [
         Fault(
-            unit=draw.first + turn,
-            family="pause" if paused else "kill",
+            unit=context.first + turn,
+            family="pause" if may_pause else "kill",
             at=Trigger(moment="served", wait=model.repair),
             lasts=2 * model.liveness,
             on=on,
             until=Trigger(moment="served"),
         )
-        for turn, on in enumerate(("all", f"others:{draw.first}"))
+        for turn, on in enumerate(("all", f"others:{context.first}"))
     ]
 
 

@@ -40,7 +40,7 @@ class _Timing:
 
 
 def late_answers(stage: PatternContext) -> list[Fault]:
-    """Repeat the pattern until `stage.end`. Each episode starts after the previous one has ended."""
+    """Repeat the pattern until `context.end`. Each episode starts after the previous one has ended."""
     timing = _Timing(*(int(log_uniform(stage.random, *bounds)) for bounds in (STEP, TIMEOUT, PAUSE, PACE)))
     faults: list[Fault] = []
     for earliest in range(GAP, max(stage.end, GAP + 1), 2 * GAP):
@@ -52,9 +52,12 @@ def late_answers(stage: PatternContext) -> list[Fault]:
 
 def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Trigger, earliest: int) -> list[Fault]:
     """Generate the faults of one episode. The last fault in the list ends last."""
-    step, followers = timing.step, len(context.groups) - 1
+    step = timing.step
+    followers = len(context.groups) - 1
     longest = timing.pause + (followers + 4) * step
-    leader, others, pause = f"unit:{first}", f"others:{first}", first + 1
+    leader = f"unit:{first}"
+    others = f"others:{first}"
+    pause = first + 1
     faults: list[Fault] = []
 
     def add(family: Family, on: str, at: int | Trigger, lasts: int = longest, **fields: Any) -> None:
@@ -70,10 +73,14 @@ def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Tri
         return Trigger(moment="stop", follows=pause, wait=scaled(steps * step))
 
     response_hold = pause + 2
+
+    # Queue up the leader's requests. Then pause it until it is replaced.
     add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=response_hold))
     replaced = Trigger(moment="role", node="primaries", wait=scaled(4 * timing.timeout))
     add("pause", leader, after("stop", first, step // 2), timing.pause, until=replaced)
     add("clients.timeout", "all", after("start", pause), delay=scaled(timing.timeout), until=resumed(0))
+
+    # Hold the responses. Once the leader resumes, release them one server at a time, the new leader's last.
     add("links.hold", f"{others} > {leader}", after("start", first, step), bandwidth=timing.pace, until=resumed(0.5))
     for turn in range(1, followers):
         senders = f"rest:{faults[-1].unit}"
@@ -84,5 +91,7 @@ def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Tri
             bandwidth=timing.pace,
             until=resumed(turn + 0.5),
         )
+
+    # Hold the old leader's new messages until then.
     add("links.hold", f"{leader} > {others}", after("start", pause), until=resumed(followers + 0.5))
     return faults

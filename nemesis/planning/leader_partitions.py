@@ -63,7 +63,7 @@ def _can_redeliver(test: Parameters) -> bool:
 
 def _partitions(test: Parameters, names: set[str], random: Random) -> list[Fault]:
     failover = test.model.failover or QUICK
-    shape = random.choice([each for each in SHAPES if each != "with-one" or test.servers > 4])
+    shape = random.choice([name for name in SHAPES if name != "with-one" or test.servers > 4])
     faults: list[Fault] = []
     at = int(failover * random.uniform(*LASTS))
     if {"admin", "crash"} <= names and random.random() < WITH_CRASH:

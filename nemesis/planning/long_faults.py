@@ -44,7 +44,8 @@ def long_faults(test: Parameters) -> Plan | None:
     victims = {group: 1 if index else FIRST_GROUP for index, group in enumerate(allowed) if allowed[group]}
     if random.random() >= (SHARE if test.version >= 5 else FORMER_SHARE) or not victims:
         return None
-    victim, end = weighted(victims, random), LONGEST if test.open_ended else test.time
+    victim = weighted(victims, random)
+    end = LONGEST if test.open_ended else test.time
     faults: list[Fault] = []
     now = int(log_uniform(random, *CALM))
     for unit in range(weighted(COUNTS, random)):
@@ -53,7 +54,8 @@ def long_faults(test: Parameters) -> Plan | None:
         if lasts < LASTS[0]:
             break
         family = weighted(allowed[victim], random)
-        on, shape = _targets(test, victim, family, random), "isolate" if family == "partition" else ""
+        on = _targets(test, victim, family, random)
+        shape = "isolate" if family == "partition" else ""
         faults.append(Fault(unit=unit, family=family, at=now, lasts=lasts, on=on, shape=shape))
         now += lasts + calm
     return Plan(tuple(faults), Outline(now if test.open_ended else end)) if faults else None
@@ -62,7 +64,7 @@ def long_faults(test: Parameters) -> Plan | None:
 def _families(test: Parameters, group: str, names: Collection[str]) -> dict[Family, int]:
     """Return the weighted fault types that the group tolerates. A partition needs a second group that may be cut."""
     model = test.model.among(test.groups)
-    cuttable = {each for each in test.groups.values() if model.tolerance(each).cut}
+    cuttable = {name for name in test.groups.values() if model.tolerance(name).cut}
 
     def is_allowed(family: Family) -> bool:
         return cuttable > {group} if family == "partition" else limit(family, model.tolerance(group)) > 0

@@ -91,14 +91,20 @@ def outages(
     families = _families(names, target)
     if not families:
         return ()
+
+    # For external programs, the `leaders` pattern is a series of outages that rotate through the fault types.
     if model.foreign and "leaders" in names and not swarm:
-        turns, gap = [*families], int(2 * SECOND * model.tempo)
+        turns = [*families]
+        gap = int(2 * SECOND * model.tempo)
         times = range(MILLISECOND, max(duration, len(turns) * gap), gap)
         return tuple(
             _outage(first + turn, turns[turn % len(turns)], at, target, random) for turn, at in enumerate(times)
         )
-    if model.failover is not None and model.failover <= (0 if model.foreign else QUICK):
+
+    needs_no_outage = model.failover is not None and model.failover <= (0 if model.foreign else QUICK)
+    if needs_no_outage:
         return ()
+
     if model.foreign and target.roles:
         stops = [family for family in families if family != "partition"]
         left_out = random.choice(stops) if swarm and len(stops) > 1 else None
@@ -116,9 +122,13 @@ def slow_outages(names: Collection[str], target: Target, count: int, first: int,
 
     If the system has failover, the first targets the leader. Later ones may target a follower, or cut only some links.
     """
-    families, model = _families(names, target), target.model
+    families = _families(names, target)
+    model = target.model
+    if not families:
+        return ()
+
     faults = []
-    for unit in range(first, first + count if families else first):
+    for unit in range(first, first + count):
         outage = _outage(unit, weighted(families, random), MILLISECOND, target, random)
         linger = max(outage.linger, int(target.scale * log_uniform(random, *SLOW_LINGER)))
         if model.failover and (unit == first or random.random() < OF_LEADERS):
@@ -127,7 +137,8 @@ def slow_outages(names: Collection[str], target: Target, count: int, first: int,
         # There may be no failover, so this outage lasts only until the timers have expired.
         timed = replace(outage, lasts=int(target.scale * random.uniform(*TIMED)), linger=linger, timeout=0)
         on, shape = weighted(PARTIAL, random) if outage.family == "partition" else ("follower", "")
-        on = on if on != "previous" else f"unit:{unit - 1}" if faults else "one"
+        if on == "previous":
+            on = f"unit:{unit - 1}" if faults else "one"
         faults.append(replace(timed, on=on, shape=shape, linger=0 if on == "follower" else linger))
     return tuple(faults)
 
@@ -143,7 +154,8 @@ def _outage(unit: int, family: Family, at: int, target: Target, random: Random) 
     real_time = model.foreign or model.interval
     shape = "isolate" if real_time else weighted(SHAPE_WEIGHTS, random)
     linger = int(random.uniform(*LINGER) * (MOST_TEMPO if model.interval else min(model.tempo, MOST_TEMPO)))
-    lasts, on = bound(model), "leader"
+    lasts = bound(model)
+    on = "leader"
     if not target.roles:
         # Many programs begin with their first server as the leader, or with their last.
         on = weighted({target.servers[0]: 2, "primaries": 3, target.servers[-1]: 1}, random)
@@ -151,7 +163,7 @@ def _outage(unit: int, family: Family, at: int, target: Target, random: Random) 
             lasts = int(log_uniform(random, SHORTEST, lasts))
         if not real_time and random.random() >= WATCHED:
             linger = 0
-    patient = not real_time and random.random() < 1 / 3
+    extends_timeout = not real_time and random.random() < 1 / 3
     return Fault(
         unit=unit,
         family=family,
@@ -161,5 +173,5 @@ def _outage(unit: int, family: Family, at: int, target: Target, random: Random) 
         shape=shape if family == "partition" else "",
         outage=True,
         linger=linger,
-        timeout=int(log_uniform(random, lasts / 16, lasts / 4)) if patient else 0,
+        timeout=int(log_uniform(random, lasts / 16, lasts / 4)) if extends_timeout else 0,
     )

@@ -43,7 +43,8 @@ def outline_of(test: Parameters) -> Outline:
     if test.version < 3 or test.schedule or test.has_requests or test.faults == NONE:
         return Outline(test.time)
     random = stream(test.seed, "nemesis", "outline")
-    model, scale = test.model, _time_scale(test)
+    model = test.model
+    scale = _time_scale(test)
     reads_first = random.random() < READS_FIRST
     default = Outline(test.time, scale, for_schedule=0, reads_first=reads_first, backs_off=model.sockets)
     if model.foreign or model.interval or model.failover is None or scale <= QUICK:
@@ -56,7 +57,8 @@ def outline_of(test: Parameters) -> Outline:
         count = max(1, test.operations // PER_SCENARIO)
         return replace(default, outages=count, scenarios=count, reads_first=True)
     if style == "outages":
-        count, share = random.randint(*OUTAGES), LITTLE if is_swarm(test.faults) else NAMED
+        count = random.randint(*OUTAGES)
+        share = LITTLE if is_swarm(test.faults) else NAMED
         several = replace(default, time=test.time + count * scale, outages=count, for_schedule=share)
         stops_writing = random.random() < STOPS_WRITING
         return replace(several, reads_first=True, writes_until=count - 2) if stops_writing else several

@@ -57,7 +57,8 @@ class PatternContext:
 
 def moving(stage: PatternContext) -> list[Fault]:
     """Generate a rolling partition without gaps: halves, thirds, or two sides between which servers move."""
-    random, servers = stage.random, sorted(stage.groups)
+    random = stage.random
+    servers = sorted(stage.groups)
     kind = random.choice(["random-halves", "thirds", "sides", "switch"])
     random.shuffle(servers)
     side = set(servers[: max(1, len(servers) // 2)])
@@ -91,7 +92,8 @@ def leaders(stage: PatternContext) -> list[Fault]:
     max_wait = int(log_uniform(random, 1, 100) * MILLISECOND)
     faults: list[Fault] = []
     last: int | None = None
-    for unit in range(stage.first, stage.first + int(log_uniform(random, 3, MOST_HITS + 1))):
+    count = int(log_uniform(random, 3, MOST_HITS + 1))
+    for unit in range(stage.first, stage.first + count):
         family, shape = random.choice(fault_types)
         moment = random.choice(SURE if last is None else (*SURE, *RARE))
         faults.append(
@@ -139,10 +141,8 @@ def late(stage: PatternContext) -> list[Fault]:
     random = stage.random
     fault_types = _hits(stage)
     rate = round(log_uniform(random, 0.01, 0.5), 4)
-    hold_shape, hold_selector = (
-        random.choice(["requests", "servers", ""]),
-        random.choice(["all", "all", "primaries", "one"]),
-    )
+    hold_shape = random.choice(["requests", "servers", ""])
+    hold_selector = random.choice(["all", "all", "primaries", "one"])
     mean_duration, mean_wait = log_uniform(random, *AWAY), log_uniform(random, *SOON)
     faults: list[Fault] = []
     at = stage.start

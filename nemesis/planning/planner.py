@@ -54,7 +54,7 @@ def _of_application(test: Parameters) -> Plan:
         # Without a leader, `late-answers` would only block all work and make clients time out.
         return _usual(replace(test, model=replace(test.model, holds=test.tells_roles)))
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
-    others = [each for each in test.faults.split(",") if each.strip() not in ("requests", *OF_APPLICATIONS)]
+    others = [name for name in test.faults.split(",") if name.strip() not in ("requests", *OF_APPLICATIONS)]
     plan = _usual(replace(test, faults=",".join(others) or NONE))
     everyday = named_faults(test, allowed(model) if is_swarm(test.faults) else names, _next_unit(plan.faults))
     return structs.replace(plan, faults=plan.faults + everyday)

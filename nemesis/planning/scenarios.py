@@ -114,7 +114,7 @@ class _Plan:
         return max(MILLISECOND, int(self.target.scale * log_uniform(self.random, *parts)))
 
     def length(self, parts: tuple[float, float]) -> int:
-        """Like `time`, but always longer than `DENSE`."""
+        """Like `time`, but always longer than `MAX_DENSE_NS`."""
         return max(DENSE + MILLISECOND, self.time(parts))
 
     def late_in(self, outage: Fault) -> Trigger:
@@ -137,8 +137,8 @@ class _Plan:
         traffic: Traffic = "write",
         **fields: Any,
     ) -> Fault:
-        """Add an outage of a type sampled from `ways`. It starts when `after` ends, or else once clients are served."""
-        allowed = {way: weight for way, weight in ways.items() if way[0] in self.names}
+        """Add an outage of a type sampled from `weights`. It starts when `after` ends, or once clients are served."""
+        allowed = {(family, shape): weight for (family, shape), weight in ways.items() if family in self.names}
         family, shape = weighted(allowed, self.random)
         at = MILLISECOND if after is None else _at("return", after)
         # A new write would overwrite the one from the previous outage.
@@ -155,7 +155,8 @@ class _Plan:
         return max(limit("kill", tolerance) for tolerance in groups) if "kill" in self.names else 0
 
     def may_kill_during(self, outage: Fault) -> bool:
-        return self.most_down > (outage.family != "partition")
+        already_down = 0 if outage.family == "partition" else 1
+        return self.most_down > already_down
 
     @property
     def worst_kill(self) -> Family:
@@ -215,9 +216,11 @@ def _laggard(plan: _Plan) -> None:
 
 def _interruption(plan: _Plan) -> None:
     """Interrupt a repair or election just as the outage that caused it ends. Some server must still complete it."""
-    ways = NOTICED_AT_ONCE if plan.most_down > 1 else ISOLATED
+    weights = NOTICED_AT_ONCE if plan.most_down > 1 else ISOLATED
     until = Trigger(moment="start", follows=plan.next_unit + 1)
-    outage = plan.outage(ways, "leader", plan.length(TIMERS), traffic="rest", until=until)  # A write would cause syncs.
+    outage = plan.outage(
+        weights, "leader", plan.length(TIMERS), traffic="rest", until=until
+    )  # A write would cause syncs.
     at = Trigger(moment="sync_start", n=plan.random.randint(*IN_REACTION), follows=outage.unit)
     plan.kill("trigger", at, plan.worst_kill)
 
@@ -233,7 +236,8 @@ def _storm(plan: _Plan) -> None:
     if not plan.may_kill_during(outage):
         return
     hits_one = plan.chance(2 / 3)
-    before, node = outage, "primaries" if hits_one and plan.target.roles else ""
+    before = outage
+    node = "primaries" if hits_one and plan.target.roles else ""
     for _ in range(KILLS_IN_STORM):
         moment: TriggerEvent = "sync_start" if plan.chance(2 / 3) else "after_send"
         at = Trigger(moment=moment, n=plan.random.randint(*IN_STORM), follows=before.unit, node=node)
@@ -280,7 +284,9 @@ def _restart(plan: _Plan, on: str, at: Trigger) -> Fault:
     """Restart several servers, in sequence and at random if they may not be down together. Return the last kill."""
     servers = len(plan.target.servers)
     kill = plan.kill(on, at)
-    for _ in range(0 if plan.most_down >= servers - 1 else servers - 1):
+    if plan.most_down >= servers - 1:
+        return kill
+    for _ in range(servers - 1):
         kill = plan.kill(on, Trigger(moment="stop", follows=kill.unit, wait=plan.time(AT_ONCE)))
     return kill
 
@@ -297,7 +303,8 @@ def _clocks_apart(plan: _Plan, outage: Fault) -> None:
     for family, amount in amounts.items():
         if family in plan.names and plan.chance(1 / 2):
             for selector, shape in (("unit", "behind"), ("others", "ahead")):
-                on, at = f"{selector}:{outage.unit}", _at("outage", outage, plan.time(AT_ONCE))
+                on = f"{selector}:{outage.unit}"
+                at = _at("outage", outage, plan.time(AT_ONCE))
                 plan.add(family=family, on=on, shape=shape, at=at, lasts=outage.lasts, until=until, **amount)
 
 

@@ -36,7 +36,8 @@ LONGER = 3
 OVERTIME = 1.25
 """A short run has faults for this multiple of its expected time. Most take even longer, and then serve clients."""
 EARLY, DRAWS = 0.6, 20
-"""Each requested fault type should start within this fraction of the first schedule. `DRAWS` limits the attempts."""
+"""Each requested fault type should start within this fraction of the first schedule. The planner retries until it does.
+"""
 
 GAP = (30 * MILLISECOND, 500 * MILLISECOND)
 """The fault-free time between episodes. Schedules sample this and the following ranges log-uniformly."""
@@ -52,7 +53,7 @@ JITTER = (0.01, 1.0)
 BANDWIDTH = (2_000, 1_000_000)
 """In bytes per second. The limits are low, because runs use little bandwidth."""
 FAR_JUMPS, FURTHEST = 2 / 3, 1 / 2
-"""The share of runs in which clocks jump by more than DELAY, and the share of these with the maximum jump."""
+"""The share of runs in which clocks jump by more than DELAY_RANGE_NS, and the share of these with the maximum jump."""
 
 TRIGGERED = 1 / 3
 """The share of faults that wait for an event: these hit short windows, as during a sync, far sooner than timed ones."""
@@ -66,7 +67,7 @@ MOMENTS: Mapping[TriggerEvent, tuple[int, int]] = {
 }
 """For each trigger event, its weight and the maximum `Trigger.n`."""
 AT_CLIENTS: Sequence[TriggerEvent] = ("invoke", "complete")
-"""The only events in `MOMENTS` that can be observed for external programs."""
+"""The only events in `TRIGGER_EVENTS` that can be observed for external programs."""
 SYNCS: Mapping[TriggerEvent, tuple[int, int]] = {"sync_start": (1, 10), "sync_done": (1, 10)}
 """Additional trigger events for kills, which lose unsynced writes."""
 AT_DISK = 1 / 3
@@ -93,9 +94,9 @@ with weight 0 are left to patterns.
 """
 
 FURTHER = 1 / 5
-"""The share of `swarm` schedules that include each pattern, and each fault type outside `CLASSIC`."""
+"""The share of `swarm` schedules that include each pattern, and each fault type outside `BASIC_FAULTS`."""
 SHARES = {"admin": 1 / 2}
-"""Overrides of `FURTHER`."""
+"""Overrides of `EXTRA_SHARE`."""
 ALONE = 1 / 2
 """Of the schedules with the `leaders` pattern, the share that have no other faults."""
 LATE_ANSWERS = 2 / 5
@@ -180,24 +181,29 @@ def plan(
         return ()
     if not is_swarm(faults) and "late-answers" in names and len(groups) < 2:
         raise UsageError("faults: late-answers needs a leader and other servers: use --servers 3 or more")
+
+    # Plan at tempo 1, and stretch the result at the end.
     expected = int(duration / model.tempo)
-    schedules = 1 if model.interval else max(1, round(expected / SECTION))
-    if schedules == 1 and not model.interval:
+    schedule_count = 1 if model.interval else max(1, round(expected / SECTION))
+    if schedule_count == 1 and not model.interval:
         expected = int(OVERTIME * expected)
-    section = expected // schedules
+    section = expected // schedule_count
     run = Run(model, groups, messages, int(section * (1 - model.rest)), beyond_tolerance, version)
+
     planned: list[Fault] = []
-    start, end = 0, expected if schedules == 1 else int(LONGER * expected)
+    start = 0
+    end = expected if schedule_count == 1 else int(LONGER * expected)
     while start < end:
         run = changed(run, first=_next_unit(planned, 0))
         if is_swarm(faults) or version == 1 or start:
-            drawn = _schedule(run, names, is_swarm(faults), random)
+            section_faults = _schedule(run, names, is_swarm(faults), random)
         else:
-            drawn = _with_each_family(run, names, random)
-        planned += [_between(start, start + run.duration, fault) for fault in drawn]
+            section_faults = _with_each_family(run, names, random)
+        planned += [_between(start, start + run.duration, fault) for fault in section_faults]
         start += section
-        if any(fault.family == "crash" for fault in drawn):
+        if any(fault.family == "crash" for fault in section_faults):
             names = tuple(name for name in names if name != "crash")
+
     if version > 2:
         planned = _with_far_jumps(planned, model, random)
     return tuple(planned if model.tempo == 1 else (_stretched(fault, model.tempo) for fault in planned))
@@ -247,7 +253,7 @@ def _between(start: int, end: int, fault: Fault) -> Fault:
 
 
 def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> list[Fault]:
-    """Generate one schedule: episodes of the `CLASSIC` types, separate episodes for each other type, then patterns.
+    """Generate one schedule: episodes of the `BASIC_FAULTS` types, episodes for each other type, then patterns.
 
     With `swarm`, use a random subset of `names`.
     """
@@ -256,22 +262,26 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
     faults = _drawn(run, _part(classic, random) if swarm and classic else classic, run.first, random)
     # Each name has a separate random stream, so that its faults do not depend on the other names.
     root = random.getrandbits(64)
-    sources = {name: Random(f"{root} {name}") for name in extra_names}
-    late = sources.pop("late-answers", None)
+    streams = {name: Random(f"{root} {name}") for name in extra_names}
+    late_stream = streams.pop("late-answers", None)
     if swarm and classic:
-        sources = {name: source for name, source in sources.items() if source.random() < SHARES.get(name, FURTHER)}
-        if "leaders" in sources and sources["leaders"].random() < ALONE:
-            sources, faults = {"leaders": sources["leaders"]}, []
+        streams = {name: stream for name, stream in streams.items() if stream.random() < SHARES.get(name, FURTHER)}
+        if "leaders" in streams and streams["leaders"].random() < ALONE:
+            streams = {"leaders": streams["leaders"]}
+            faults = []
     # `late-answers` needs a leader that no other fault deposes. Simulated runs are cheap, so it can wait for a schedule
     # without such faults.
-    if late is not None and len(run.groups) > 1:
-        calm = sources.keys().isdisjoint(DEPOSING) and all(fault.family.startswith("messages.") for fault in faults)
-        if swarm and run.model.foreign and late.random() < _late_answers_share(run):
-            sources, faults = {"late-answers": late}, []
-        elif calm or not swarm:
-            sources["late-answers"] = late
-    for name, source in sources.items():
-        faults += _further(run, name, _next_unit(faults, run.first), source)
+    if late_stream is not None and len(run.groups) > 1:
+        keeps_leader = streams.keys().isdisjoint(DEPOSING) and all(
+            fault.family.startswith("messages.") for fault in faults
+        )
+        if swarm and run.model.foreign and late_stream.random() < _late_answers_share(run):
+            streams = {"late-answers": late_stream}
+            faults = []
+        elif keeps_leader or not swarm:
+            streams["late-answers"] = late_stream
+    for name, stream in streams.items():
+        faults += _further(run, name, _next_unit(faults, run.first), stream)
     return faults
 
 
@@ -286,25 +296,31 @@ def _with_each_family(run: Run, names: Sequence[str], random: Random) -> list[Fa
     A trigger may never fire, and a run may be shorter than expected. If no attempt covers every type, return the best.
     """
     named = [family for family in FAMILIES if family in names]
-    best: tuple[int, list[Fault]] = -1, []
+    best_faults: list[Fault] = []
+    best_covered = -1
     for _ in range(DRAWS):
-        faults, covered = _schedule(run, names, False, random), 0
+        faults = _schedule(run, names, False, random)
         pattern_units = {unit for fault in faults if fault.refers_to for unit in (fault.unit, *fault.refers_to)}
         early = [fault for fault in faults if fault.begins <= EARLY * run.duration and fault.unit not in pattern_units]
+
+        covered = 0
         for family in named:
             candidates = [fault for fault in early if fault.family == family]
-            covered += bool(candidates)
-            if candidates and all(isinstance(fault.at, Trigger) for fault in candidates):
-                timed = replace(
-                    candidates[0],
-                    at=candidates[0].begins,
-                    on="one" if candidates[0].on == "trigger" else candidates[0].on,
-                )
-                faults[faults.index(candidates[0])] = timed
+            if not candidates:
+                continue
+            covered += 1
+            if all(isinstance(fault.at, Trigger) for fault in candidates):
+                faults[faults.index(candidates[0])] = _without_trigger(candidates[0])
+
         if covered == len(named):
             return faults
-        best = max(best, (covered, faults), key=lambda each: each[0])
-    return best[1]
+        if covered > best_covered:
+            best_covered, best_faults = covered, faults
+    return best_faults
+
+
+def _without_trigger(fault: Fault) -> Fault:
+    return replace(fault, at=fault.begins, on="one" if fault.on == "trigger" else fault.on)
 
 
 def _most(family: Family, run: Run) -> int | None:
@@ -328,12 +344,13 @@ def _stretched(fault: Fault, tempo: float) -> Fault:
 
 
 def _further(run: Run, name: str, first: int, random: Random) -> list[Fault]:
-    """Generate a pattern, or separate episodes for a fault type outside `CLASSIC`."""
+    """Generate a pattern, or separate episodes for a fault type outside `BASIC_FAULTS`."""
     for family in FAMILIES:
         if family == name:
             return _drawn(run, [family], first, random)[: _most(family, run)]
     start = int(random.uniform(0, run.duration / 4))
-    return {**DRAW, "late-answers": late_answers}[name](
+    generate = late_answers if name == "late-answers" else DRAW[name]
+    return generate(
         PatternContext(
             groups=run.groups,
             model=run.model,
@@ -424,8 +441,10 @@ def _turns(families: Sequence[Family], run: Run) -> tuple[Family, ...]:
         return ()
     sizes = Counter(run.groups.values())
     tolerances = {group: run.model.tolerance(group) for group in sizes}
-    away = sum(min(size, max(limit(each, tolerances[group]) for each in STOPPING)) for group, size in sizes.items())
-    return tuple(family for family in families if family in STOPS) if away == 1 else ()
+    max_unavailable = sum(
+        min(size, max(limit(stop, tolerances[group]) for stop in STOPPING)) for group, size in sizes.items()
+    )
+    return tuple(family for family in families if family in STOPS) if max_unavailable == 1 else ()
 
 
 def _with_packets(profile: Profile, random: Random) -> Profile:
@@ -450,7 +469,8 @@ def _episodes(profile: Profile, run: Run, random: Random) -> Iterator[tuple[Fami
     def about(time: int) -> int:
         return int(time * random.uniform(1 - profile.spread, 1 + profile.spread))
 
-    duration, turns = run.duration, list[Family]()
+    duration = run.duration
+    turns = list[Family]()
     start = int(random.uniform(0, min(profile.gap, duration / 10)))
     while start < duration:
         if profile.turns and not turns:
@@ -472,16 +492,16 @@ def _episodes(profile: Profile, run: Run, random: Random) -> Iterator[tuple[Fami
 def _when(family: Family, start: int, model: FaultModel, random: Random) -> int | Trigger:
     if random.random() >= TRIGGERED:
         return start
-    moments = {**MOMENTS, **SYNCS} if family in KILLS else MOMENTS
+    events = {**MOMENTS, **SYNCS} if family in KILLS else MOMENTS
     if model.foreign:
-        moments = {moment: moments[moment] for moment in AT_CLIENTS}
-    moment = weighted({moment: weight for moment, (weight, _) in moments.items()}, random)
-    return Trigger(moment=moment, n=int(log_uniform(random, 1, moments[moment][1] + 1)), after=start)
+        events = {moment: events[moment] for moment in AT_CLIENTS}
+    moment = weighted({moment: weight for moment, (weight, _) in events.items()}, random)
+    return Trigger(moment=moment, n=int(log_uniform(random, 1, events[moment][1] + 1)), after=start)
 
 
-def _whom(at: int | Trigger, aims: Mapping[str, int], random: Random) -> str:
+def _whom(at: int | Trigger, weights: Mapping[str, int], random: Random) -> str:
     at_server = isinstance(at, Trigger) and at.moment not in ("invoke", "complete")
-    return "trigger" if at_server and random.random() < AT_TRIGGER else weighted(aims, random)
+    return "trigger" if at_server and random.random() < AT_TRIGGER else weighted(weights, random)
 
 
 def _aimed_at_disk(at: int | Trigger, on: str, start: int, run: Run) -> tuple[int | Trigger, str]:
@@ -498,7 +518,8 @@ def _aimed_at_disk(at: int | Trigger, on: str, start: int, run: Run) -> tuple[in
         (moment, type_), n = weighted(DISK_MOMENTS, random), random.randint(1, 5)
         return Trigger(moment=moment, type=type_, n=n, after=start), target
     if run.version > 3 and len(run.groups) == 1 and random.random() < AT_BLOCKED_WRITE:
-        type_, wait = random.choice(("after_send", "other")), int(log_uniform(random, *BLOCKED))
+        type_ = random.choice(("after_send", "other"))
+        wait = int(log_uniform(random, *BLOCKED))
         return Trigger(moment="writes", type=type_, after=start, wait=wait), target
     return at, on
 
@@ -528,5 +549,5 @@ def _part(families: Sequence[Family], random: Random) -> tuple[Family, ...]:
 
 
 def _next_unit(faults: Sequence[Fault], first: int) -> int:
-    """Return the next free fault id. Ids have gaps where `_drawn` skipped a partition."""
+    """Return the next free fault id. Ids have gaps where `_episode_faults` skipped a partition."""
     return max((fault.unit + 1 for fault in faults), default=first)

@@ -16,13 +16,13 @@ def skipped_write(
     For example, `write 2`, `cas 2 → 4` and `cas 4 → 5` form a chain if nothing else in `scope` writes 2 or 4. No other
     write fits between its first and last operation, even one that overlaps the operation in the middle.
     """
-    writes = [each for each in counterexample if each.f in WRITERS and left(each) and each.precedes(cas)]
-    indexes = {each.index for each in counterexample}
+    writes = [op for op in counterexample if op.f in WRITERS and left(op) and op.precedes(cas)]
+    indexes = {op.index for op in counterexample}
     link = cas
     for _ in range(MOST_OBSERVERS):
         if link.f != "cas" or refused(link) or (replaced := observed_value(link)) is None:
             break
-        sources = [each for each in scope if installs(each, replaced.value) and not refused(each)]
+        sources = [op for op in scope if installs(op, replaced.value) and not refused(op)]
         if len(sources) != 1 or sources[0].index not in indexes or left(sources[0]) is None:
             break
         (link,) = sources

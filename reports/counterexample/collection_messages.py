@@ -13,8 +13,8 @@ from .context import AnomalyContext
 
 def element_missing(case: AnomalyContext) -> Iterator[str]:
     """Describe a set read that misses an element whose add completed before the read began."""
-    adds = [each for each in case.operations if each.f == "add" and each.outcome == "ok"]
-    if not all(each.f in ("add", "read") for each in case.scope):
+    adds = [op for op in case.operations if op.f == "add" and op.outcome == "ok"]
+    if not all(op.f in ("add", "read") for op in case.scope):
         return
     for reader in _answered(case, "read"):
         elements = {*map(_key, reader.output)} if isinstance(reader.output, tuple) else None
@@ -30,16 +30,23 @@ def element_missing(case: AnomalyContext) -> Iterator[str]:
 def element_from_nowhere(case: AnomalyContext) -> Iterator[str]:
     """Describe a read or a dequeue that returned an element that was never added or enqueued."""
     for reader in _answered(case, "read", "dequeue"):
-        returned = reader.output if isinstance(reader.output, tuple) and reader.f == "read" else (reader.output,)
-        insert_verb = "enqueues" if reader.f == "dequeue" else "adds"
-        inserted = {_key(each.input) for each in case.scope if each.f == insert_verb[:-1]}
+        returned: tuple[Value, ...]
+        if reader.f == "dequeue":
+            returned = (reader.output,)
+            insert, verb, preposition = "enqueue", "dequeued", " from "
+        elif isinstance(reader.output, tuple):
+            returned = reader.output
+            insert, verb, preposition = "add", "found", " in "
+        else:
+            continue
+
+        inserted = {_key(op.input) for op in case.scope if op.f == insert}
         unexpected = next((value for value in returned if value is not None and _key(value) not in inserted), None)
-        if unexpected is not None and (insert_verb == "enqueues" or isinstance(reader.output, tuple)):
-            verb = "dequeued" if reader.f == "dequeue" else "found"
-            where = f"{_of(case, ' from ' if reader.f == 'dequeue' else ' in ')}{_at(case, reader)}"
+        if unexpected is not None:
+            where = _of(case, preposition) + _at(case, reader)
             yield (
                 f"process {reader.process} {verb} {format_value(unexpected, 40)}{where}, "
-                f"which no operation in this history {insert_verb}"
+                f"which no operation in this history {insert}s"
             )
 
 
@@ -48,7 +55,7 @@ def taken_twice(case: AnomalyContext) -> Iterator[str]:
     dequeues = list(_answered(case, "dequeue"))
     for index, one in enumerate(dequeues):
         for other in dequeues[index + 1 :]:
-            enqueue_count = sum(each.f == "enqueue" and _key(each.input) == _key(one.output) for each in case.scope)
+            enqueue_count = _count_calls(case, "enqueue", one.output)
             if one.output is not None and _key(one.output) == _key(other.output) and enqueue_count == 1:
                 yield (
                     f"process {one.process} and process {other.process} both dequeued {format_value(one.output, 40)}"
@@ -61,7 +68,7 @@ def popped_twice(case: AnomalyContext) -> Iterator[str]:
     """Describe two pops of a value that was pushed once. One of them is the culprit."""
     if (second := case.culprit) is None or second.f != "pop":
         return
-    pushes = sum(each.f == "push" and _key(each.input) == _key(second.output) for each in case.scope)
+    pushes = _count_calls(case, "push", second.output)
     for first in _answered(case, "pop"):
         if first is not second and _got(first, second.output) and pushes == 1:
             yield (
@@ -73,30 +80,29 @@ def popped_twice(case: AnomalyContext) -> Iterator[str]:
 
 def overtaken(case: AnomalyContext) -> Iterator[str]:
     """Describe a dequeue that skipped an earlier value that was still in the queue."""
-    enqueues = [each for each in case.operations if each.f == "enqueue" and each.outcome == "ok"]
-    has_indeterminate_dequeue = any(each.f == "dequeue" and each.outcome == "info" for each in case.scope)
+    if any(op.f == "dequeue" and op.outcome == "info" for op in case.scope):
+        return  # An indeterminate dequeue may have removed the earlier value.
+
+    enqueues = [op for op in case.operations if op.f == "enqueue" and op.outcome == "ok"]
     for first in enqueues:
-        dequeues_of_first = [each for each in case.scope if each.f == "dequeue" and _got(each, first.input)]
-        for second in (each for each in enqueues if first.precedes(each)):
-            for taker in (each for each in _answered(case, "dequeue") if _got(each, second.input)):
-                if has_indeterminate_dequeue or not all(taker.precedes(each) for each in dequeues_of_first):
-                    continue
-                enqueue_count = sum(
-                    each.f == "enqueue" and _key(each.input) == _key(second.input) for each in case.scope
-                )
-                later = "dequeued later" if dequeues_of_first else "never dequeued"
-                if enqueue_count == 1:
+        dequeues_of_first = [op for op in case.scope if op.f == "dequeue" and _got(op, first.input)]
+        fate = "dequeued later" if dequeues_of_first else "never dequeued"
+        for second in filter(first.precedes, enqueues):
+            for taker in _answered(case, "dequeue"):
+                overtakes = _got(taker, second.input) and all(map(taker.precedes, dequeues_of_first))
+                if overtakes and _count_calls(case, "enqueue", second.input) == 1:
+                    where = _of(case, " from ") + _at(case, taker)
                     yield (
-                        f"process {taker.process} dequeued {format_value(second.input, 40)}{_of(case, ' from ')}"
-                        f"{_at(case, taker)} (skipped {format_value(first.input, 40)}: enqueued earlier, {later})"
+                        f"process {taker.process} dequeued {format_value(second.input, 40)}{where} "
+                        f"(skipped {format_value(first.input, 40)}: enqueued earlier, {fate})"
                     )
 
 
 def went_back(case: AnomalyContext) -> Iterator[str]:
     """Describe a counter read that is lower than an earlier read, although no operation decrements the counter."""
-    if not all(_increases(each) for each in case.scope if each.f != "read"):
+    if not all(_increases(op) for op in case.scope if op.f != "read"):
         return
-    reads = [each for each in _answered(case, "read") if type(each.output) is int]
+    reads = [op for op in _answered(case, "read") if type(op.output) is int]
     for later in reads:
         for earlier in reads:
             if earlier.precedes(later) and _number(later) < _number(earlier):
@@ -113,8 +119,8 @@ def held_by_two(case: AnomalyContext) -> Iterator[str]:
         for first in acquired:
             if first.process == second.process or not first.precedes(second):
                 continue
-            releases = [each for each in case.scope if each.f == "release" and each.process == first.process]
-            if not any(first.call < each.call < (second.return_ or 0) for each in releases):
+            releases = [op for op in case.scope if op.f == "release" and op.process == first.process]
+            if not any(first.call < op.call < (second.return_ or 0) for op in releases):
                 yield (
                     f"process {second.process} acquired the lock{_at(case, second)} "
                     f"(still held: acquired by process {first.process}{_at(case, first)})"
@@ -123,8 +129,12 @@ def held_by_two(case: AnomalyContext) -> Iterator[str]:
 
 def _answered(case: AnomalyContext, *functions: str) -> Iterator[Operation]:
     """Yield the counterexample's successful calls of `functions`, the culprit first."""
-    successful = [each for each in case.operations if each.f in functions and each.outcome == "ok"]
-    yield from sorted(successful, key=lambda each: each is not case.culprit)
+    successful = [op for op in case.operations if op.f in functions and op.outcome == "ok"]
+    yield from sorted(successful, key=lambda op: op is not case.culprit)
+
+
+def _count_calls(case: AnomalyContext, function: str, value: Value) -> int:
+    return sum(op.f == function and _key(op.input) == _key(value) for op in case.scope)
 
 
 def _got(operation: Operation, value: Value) -> bool:

@@ -23,7 +23,7 @@ class AnomalyContext:
         constraints: The number of operations that together have no linearization.
         scope: The history's operations on the key. For a register, only the ones that involve the counterexample's
             values.
-        answers: The responses that would have been valid for the culprit, as text.
+        valid_responses: The responses that would have been valid for the culprit, as text.
     """
 
     anomaly: str

@@ -35,18 +35,18 @@ def cycle_svg(evidence: Evidence) -> str:
     """
     if not evidence.cycle:
         return ""
-    names = {each.index: f"T{number}" for number, each in enumerate(evidence.operations, 1)}
-    cycle_indices = [each.before for each in evidence.cycle]
+    names = {op.index: f"T{number}" for number, op in enumerate(evidence.operations, 1)}
+    cycle_indices = [edge.before for edge in evidence.cycle]
     positions = dict(zip(cycle_indices, _places(len(cycle_indices)), strict=True))
     height = HEIGHT if len(cycle_indices) > 2 else HEIGHT // 2
-    parts = [part for each in evidence.cycle for part in _arrow(each, positions, height)]
+    parts = [part for edge in evidence.cycle for part in _arrow(edge, positions, height)]
     parts += [part for index in cycle_indices for part in _node(names[index], positions[index], height)]
-    for kind in sorted(KINDS.keys() & {each.kind for each in evidence.cycle}):
+    for kind in sorted(KINDS.keys() & {edge.kind for edge in evidence.cycle}):
         height += LINE
         attributes = f'text-anchor="middle" x="{WIDTH // 2}" y="{height - 4}"'
         parts.append(f'<text {attributes} font-size="12" opacity=".75">{kind}: {KINDS[kind]}</text>')
     description = "; ".join(
-        f"{names[each.before]} before {names[each.after]} ({each.kind} {each.why})" for each in evidence.cycle
+        f"{names[edge.before]} before {names[edge.after]} ({edge.kind} {edge.why})" for edge in evidence.cycle
     )
     return (
         f'<svg class="cycle" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" role="img" '
@@ -72,19 +72,26 @@ def _arrow(edge: Dependency, positions: dict[int, Point], height: int) -> Iterat
     (ax, ay), (bx, by) = ((x * WIDTH, y * height) for x, y in (positions[edge.before], positions[edge.after]))
     dx, dy = bx - ax, by - ay
     length = hypot(dx, dy)
-    # The unit vector that points out of the cycle.
-    outward = (dy / length, -dx / length)
+    outward_x, outward_y = dy / length, -dx / length  # The unit vector that points out of the cycle.
+
+    # A quadratic Bézier curve between the rims of nodes a and b, with the control point m.
     bend = length * (0.3 if len(positions) == 2 else 0.16)
-    mx, my = (ax + bx) / 2 + outward[0] * bend, (ay + by) / 2 + outward[1] * bend
-    sx, sy = _towards((ax, ay), (mx, my), RADIUS + 2)
-    ex, ey = _towards((bx, by), (mx, my), RADIUS + 4)
-    yield f'<path d="M{sx:.1f} {sy:.1f}Q{mx:.1f} {my:.1f} {ex:.1f} {ey:.1f}" fill="none" stroke="{RED}"/>'
-    yield f'<polygon points="{_head((mx, my), (ex, ey))}" fill="{RED}"/>'
-    tx, ty = (ax + bx) / 4 + mx / 2 + outward[0] * 8, (ay + by) / 4 + my / 2 + outward[1] * 12
-    anchor = "middle" if abs(outward[0]) < 0.1 else "start" if outward[0] > 0 else "end"
+    mx = (ax + bx) / 2 + outward_x * bend
+    my = (ay + by) / 2 + outward_y * bend
+    start_x, start_y = _towards((ax, ay), (mx, my), RADIUS + 2)
+    end_x, end_y = _towards((bx, by), (mx, my), RADIUS + 4)
+    curve = f"M{start_x:.1f} {start_y:.1f}Q{mx:.1f} {my:.1f} {end_x:.1f} {end_y:.1f}"
+    yield f'<path d="{curve}" fill="none" stroke="{RED}"/>'
+    yield f'<polygon points="{_head((mx, my), (end_x, end_y))}" fill="{RED}"/>'
+
+    # The label is just outside the middle of the curve.
+    label_x = (ax + bx) / 4 + mx / 2 + outward_x * 8
+    label_y = (ay + by) / 4 + my / 2 + outward_y * 12
+    side_anchor = "start" if outward_x > 0 else "end"
+    anchor = "middle" if abs(outward_x) < 0.1 else side_anchor
     kind = f'<tspan font-weight="700" fill="{RED}">{escape(edge.kind)}</tspan> ' if edge.kind else ""
     reason = escape(sanitize_text(edge.why, 40))
-    yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{kind}{reason}</text>'
+    yield f'<text text-anchor="{anchor}" dy=".35em" x="{label_x:.0f}" y="{label_y:.0f}">{kind}{reason}</text>'
 
 
 def _towards(begin: Point, end: Point, distance: float) -> Point:

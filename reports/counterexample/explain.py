@@ -152,31 +152,33 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
     """
     if verdict.validity is not Validity.INVALID or verdict.evidence:
         return ()
-    numbers = {int(each) for listing in _NUMBERED.findall(verdict.reason) for each in listing.split(", ") if each}
-    operations = [each for each in history if each.index in numbers][:MOST_ROWS] if numbers else []
-    times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
-    clock, names = format_of(history, origin).apart(times), client_names(operations, history.labels)
+    numbers = {int(number) for listing in _NUMBERED.findall(verdict.reason) for number in listing.split(", ") if number}
+    operations = [op for op in history if op.index in numbers][:MOST_ROWS] if numbers else []
+    times = {time for op in operations for time in (op.invoked, op.completed) if time is not None}
+    clock = format_of(history, origin).apart(times)
+    names = client_names(operations, history.labels)
     rows = (
         OperationRow(
-            index=each.index,
-            name=f"operation {each.index}",
-            client=names[each.process],
-            request=keyed_request(each, 40),
-            answer=format_response(each, 40),
-            time=clock.between(each.invoked, each.completed),
-            remark=error_of(each, 80),
+            index=op.index,
+            name=f"operation {op.index}",
+            client=names[op.process],
+            request=keyed_request(op, 40),
+            answer=format_response(op, 40),
+            time=clock.between(op.invoked, op.completed),
+            remark=error_of(op, 80),
             culprit=False,
         )
-        for each in operations
+        for op in operations
     )
     return Explanation("", "", "", tuple(rows), 0, "").lines()[1:]
 
 
 def around(operations: Sequence[Operation], culprit: int | None, most: int) -> slice:
-    """Return a slice of up to `most` operations: the last ones, or earlier ones if needed to include the culprit."""
-    position = next((position for position, each in enumerate(operations) if each.index == culprit), len(operations))
+    """Return a slice of up to `limit` operations: the last ones, or earlier ones if needed to include the culprit."""
+    position = next((position for position, op in enumerate(operations) if op.index == culprit), len(operations))
     begin = max(0, len(operations) - most)
-    begin = begin if position >= begin else max(0, position - most * 3 // 4)
+    if position < begin:
+        begin = max(0, position - most * 3 // 4)
     return slice(begin, begin + most)
 
 
@@ -196,9 +198,9 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
     A register may have millions, so return only the operations that involve the counterexample's values.
     """
     if history.columns.functions <= READS | WRITERS | {"cas"} and history.is_whole:
-        values = {value for each in evidence.operations for value in (each.input, each.output)}
+        values = {value for op in evidence.operations for value in (op.input, op.output)}
         values |= {text.strip('"') for text in evidence.answers}
-        return concerning(history, evidence.key, values, [each.index for each in evidence.operations])
+        return concerning(history, evidence.key, values, [op.index for op in evidence.operations])
     return history.by_key().get(evidence.key) or history.operations
 
 
@@ -206,8 +208,9 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) 
     """Build the explanation from sentences that the checker supplied."""
     headline, *steps = evidence.sentences
     operations = evidence.operations
-    times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
-    row_clock, relaxed = clock.apart(times), {each.index: each for each in evidence.relaxed}
+    times = {time for op in operations for time in (op.invoked, op.completed) if time is not None}
+    row_clock = clock.apart(times)
+    relaxed = {op.index: op for op in evidence.relaxed}
 
     def row(number: int, operation: Operation) -> OperationRow:
         base_row = _row(relaxed.get(operation.index, operation), replace(evidence, relaxed=()), row_clock, WIDE)
@@ -219,7 +222,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) 
         anomaly=evidence.anomaly,
         key=format_key(evidence.key),
         headline=headline,
-        rows=tuple(row(number, each) for number, each in enumerate(operations, 1)),
+        rows=tuple(row(number, op) for number, op in enumerate(operations, 1)),
         omitted=0,
         faults=_faults_in_words(operations, faults, clock),
         about=about(evidence.anomaly),
@@ -241,18 +244,21 @@ def _explanation(
     recorded = {operation.index: operation for operation in scope}
     operations = sorted((recorded.get(o.index, o) for o in evidence.operations), key=lambda o: o.call)
     culprit = next((operation for operation in operations if operation.index == evidence.culprit), None)
-    window, elsewhere = around(operations, evidence.culprit, MOST_ROWS), _elsewhere(evidence, history)
+    window = around(operations, evidence.culprit, MOST_ROWS)
+    elsewhere = _elsewhere(evidence, history)
+
+    # Also list the related writes, each with a remark.
     refusals = _refusals(evidence, operations)
     remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED)
-    remarks |= {elsewhere: f"to another key, {format_key(elsewhere.key)}"} if elsewhere else {}
+    if elsewhere:
+        remarks[elsewhere] = f"to another key, {format_key(elsewhere.key)}"
     remarks |= dict.fromkeys(refusals, "would explain the result if it took effect")
-    listed = sorted({each.index: each for each in (*operations[window], *remarks)}.values(), key=lambda o: o.call)
+    listed = sorted({op.index: op for op in (*operations[window], *remarks)}.values(), key=lambda o: o.call)
+
     # The headline has only completion times. Rows also have invocation times, so they may need more digits.
     completions = {operation.completed for operation in operations if operation.completed is not None}
-    headline_clock, row_clock = (
-        clock.apart(completions),
-        clock.apart(completions | {each.invoked for each in operations}),
-    )
+    headline_clock = clock.apart(completions)
+    row_clock = clock.apart(completions | {op.invoked for op in operations})
     constraints = len(evidence.constraints) if evidence.is_proof else 1  # Only the culprit is certain then.
     case = AnomalyContext(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, headline_clock, evidence.answers
@@ -263,7 +269,7 @@ def _explanation(
         key=format_key(evidence.key),
         headline=headline(case),
         title=headline(replace(case, clock=TimeFormat(labels=Labels(times="none")))),
-        rows=tuple(_row(each, evidence, row_clock, remark=remarks.get(each, "")) for each in listed),
+        rows=tuple(_row(op, evidence, row_clock, remark=remarks.get(op, "")) for op in listed),
         omitted=window.start,
         later=max(0, len(operations) - window.stop),
         faults=_faults_in_words(operations, faults, clock),
@@ -271,6 +277,8 @@ def _explanation(
     )
     if evidence.stuck is None or culprit is None:
         return explanation
+
+    # Show the point where the search got stuck, instead of the counterexample's operations.
     if evidence.anomaly == UNNAMED or not evidence.is_proof:
         when = headline_clock.when(culprit.completed)
         title = stuck_headline(evidence, evidence.stuck, culprit, "")
@@ -278,8 +286,8 @@ def _explanation(
             explanation, headline=stuck_headline(evidence, evidence.stuck, culprit, when), title=title
         )
     as_recorded = replace(evidence, optional=frozenset(), relaxed=())
-    nearby = (recorded.get(each.index, each) for each in evidence.stuck.operations)
-    rows = tuple(replace(_row(each, as_recorded, row_clock), name=f"operation {each.index}") for each in nearby)
+    nearby = (recorded.get(op.index, op) for op in evidence.stuck.operations)
+    rows = tuple(replace(_row(op, as_recorded, row_clock), name=f"operation {op.index}") for op in nearby)
     return replace(explanation, rows=rows, steps=tuple(state_lines(evidence.stuck, culprit)), omitted=0, later=0)
 
 
@@ -291,20 +299,19 @@ def _refusals(evidence: Evidence, operations: Sequence[Operation]) -> tuple[Oper
     """Return the failed writes that the checker added as context, because they would explain the violation."""
     if UNNAMED not in (evidence.anomaly, evidence.formerly) and evidence.formerly != "refused, yet visible":
         return ()
-    return tuple(each for each in operations if each.index in evidence.context and each.outcome == "fail")
+    return tuple(op for op in operations if op.index in evidence.context and op.outcome == "fail")
 
 
 def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[Operation]:
     """Yield the last write of each value that the read could have returned, unless the counterexample has the value."""
-    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
+    culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)
     if culprit is None or culprit.f not in READS:
         return
-    values = (value for each in evidence.operations for value in (given(each), shown_by(each)) if value)
-    unseen = set(evidence.answers) - {format_value(each.value) for each in values}
-    writes = (each for each in scope if not refused(each) and not culprit.precedes(each))
-    yield from {
-        text: each for each in writes if (written := given(each)) and (text := format_value(written.value)) in unseen
-    }.values()
+    values = (value for op in evidence.operations for value in (given(op), shown_by(op)) if value)
+    unseen = set(evidence.answers) - {format_value(known.value) for known in values}
+    writes = (op for op in scope if not refused(op) and not culprit.precedes(op))
+    last_writes = {format_value(written.value): write for write in writes if (written := given(write))}
+    yield from (write for text, write in last_writes.items() if text in unseen)
 
 
 def _row(
@@ -319,7 +326,7 @@ def _row(
         remarks.append("may take effect at any later time, or never")
     elif operation.index in evidence.optional:
         remarks.append("its result does not matter")
-    elif operation.index in {each.index for each in evidence.relaxed}:
+    elif operation.index in {op.index for op in evidence.relaxed}:
         only = ", ".join(format_value(element, 20) for element in evidence.elements or ())
         remarks.append(f"only {only} matters here" if only else "only the state after it matters here")
     if operation.error:
@@ -349,7 +356,9 @@ def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | N
     families = Counter(fault.family for fault in active_faults)
     descriptions = [in_words(fault, clock) for fault in active_faults if families[fault.family] <= FEW]
     frequent = (
-        [each for each in active_faults if each.family == family] for family, count in families.items() if count > FEW
+        [fault for fault in active_faults if fault.family == family]
+        for family, count in families.items()
+        if count > FEW
     )
     descriptions += [series_in_words(series, clock) for series in frequent]
     return f"Active faults: {'; '.join(descriptions)}."

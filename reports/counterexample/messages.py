@@ -38,7 +38,7 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
             if not can_be_composed(value, case.scope):
                 yield f"{_did(case, reader)}, which no sequence of puts and appends{_of_key(case, ' on ')} produces"
         elif not attempts and value is not None:
-            written = (left.value for each in case.scope if (left := given(each)) is not None)
+            written = (left.value for op in case.scope if (left := given(op)) is not None)
             lookalike = next(
                 (other for other in written if type(other) is not type(value) and str(other) == str(value)), None
             )
@@ -52,8 +52,8 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
 def _another_type(case: AnomalyContext) -> Iterator[str]:
     """Describe a value that was read with a different type than it was written with, such as 1.0 for 1."""
     for reader, value in _observations(case):
-        written = [left.value for each in case.try_to_install(value) if (left := given(each)) is not None]
-        if written and not any(same(each, value) for each in written):
+        written = [left.value for op in case.try_to_install(value) if (left := given(op)) is not None]
+        if written and not any(same(other, value) for other in written):
             other = format_value(written[0], 40)
             yield f"{_did(case, reader)}, but {other} was written: {format_value(value, 40)} has a different type"
 
@@ -81,7 +81,8 @@ def _explained_by_refusal(case: AnomalyContext) -> Iterator[str]:
 
 
 def _of_another_key(case: AnomalyContext) -> Iterator[str]:
-    write, seen = case.elsewhere, None if case.culprit is None else observed_value(case.culprit)
+    write = case.elsewhere
+    seen = None if case.culprit is None else observed_value(case.culprit)
     if case.culprit is not None and write is not None and seen is not None:
         value = format_value(seen.value, 40)
         yield (
@@ -97,7 +98,7 @@ def _read_before_write(case: AnomalyContext) -> Iterator[str]:
         if all(reader.precedes(attempt) for attempt in attempts):
             first = min(attempts, key=lambda attempt: attempt.call)
             which = "the only operation" if len(attempts) == 1 else "the first operation"
-            others = ", excluding failed ones," * (len(attempts) < len(all_attempts))
+            others = ", excluding failed ones," if len(attempts) < len(all_attempts) else ""
             invoked = case.clock.at(first.invoked) or "later"
             yield f"{observation}, but {which} that {verb}{others} was not invoked until {invoked}"
 
@@ -105,8 +106,8 @@ def _read_before_write(case: AnomalyContext) -> Iterator[str]:
 def _overwritten(case: AnomalyContext) -> Iterator[str]:
     """Describe a read of a value that was definitely overwritten before the read began, and not written again."""
     # The report's title names the expected value, so cite the write of that value if possible.
-    expected = [each for each in case.scope if (written := left(each)) and format_value(written.value) in case.answers]
-    earlier = [each for each in expected if case.culprit is not None and each.precedes(case.culprit)]
+    expected = [op for op in case.scope if (written := left(op)) and format_value(written.value) in case.answers]
+    earlier = [op for op in expected if case.culprit is not None and op.precedes(case.culprit)]
     candidates = (*_latest_first(earlier)[:1], *_latest_first(case.operations))
     for reader, value in _observations(case):
         writers = case.may_install(value)
@@ -177,7 +178,8 @@ def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
 
 def _of_conditions(case: AnomalyContext) -> Iterator[str]:
     """Describe the culprit's response from an object store. The rows show the other operations."""
-    culprit, on = case.culprit, _of_key(case, " on ")
+    culprit = case.culprit
+    on = _of_key(case, " on ")
     if culprit is None or culprit.f == "get" or case.constraints == 1:
         return
     operation = f"process {culprit.process}'s `{request(culprit, 40)}`{on}"
@@ -205,11 +207,9 @@ def _another_total(case: AnomalyContext) -> Iterator[str]:
         return
     for other in chain(case.operations, case.scope):
         other_total = _total(other) if other.input == case.culprit.input else None
-        if (
-            other_total is not None
-            and other_total != total
-            and (total > other_total) == (case.anomaly == "money appeared")
-        ):
+        if other_total is None or other_total == total:
+            continue
+        if (total > other_total) == (case.anomaly == "money appeared"):
             yield (
                 f"{_did(case, case.culprit)}, a total of {total} (process {other.process} read a total of "
                 f"{other_total}{_at(case, other)})"
@@ -221,7 +221,7 @@ def _total(operation: Operation) -> int | None:
     balances = operation.output
     if operation.f != "read" or operation.outcome != "ok" or not isinstance(balances, tuple):
         return None
-    amounts = [each for each in balances if type(each) is int]
+    amounts = [balance for balance in balances if type(balance) is int]
     return sum(amounts) if len(amounts) == len(balances) else None
 
 

@@ -11,9 +11,9 @@ def response_lines(exchanges: Sequence[Exchange]) -> Iterator[str]:
     if not exchanges:
         return
     yield "Raw responses:"
-    width = max(len(quoted(each.request)) for each in exchanges)
-    for each in exchanges:
-        yield f"  {quoted(each.request):{width}} → {response_text(each)} ({each.meaning})"
+    width = max(len(quoted(exchange.request)) for exchange in exchanges)
+    for exchange in exchanges:
+        yield f"  {quoted(exchange.request):{width}} → {response_text(exchange)} ({exchange.meaning})"
 
 
 def response_text(exchange: Exchange) -> str:

@@ -23,7 +23,7 @@ def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when
     result = f"process {wrong.process}'s {keyed_request(wrong, WIDTH)} returned {output}{when}"
     if evidence.answers:
         return f"{result}; expected {either([*map(elided, evidence.answers)])}"
-    examples = [*dict.fromkeys(elided(each.expected) for each in stuck.states if each.expected)]
+    examples = [*dict.fromkeys(elided(candidate.expected) for candidate in stuck.states if candidate.expected)]
     if examples:
         return f"{result}; expected a result such as {either(examples[:2])}"
     return f"{result}, which no linearization allows"
@@ -35,13 +35,15 @@ def state_lines(stuck: StuckPoint, wrong: Operation) -> Iterator[str]:
         f"The search linearized {pluralize(stuck.linearized, 'operation')} and got stuck at operation {wrong.index}."
     )
     yield f"{progress} Possible states there include:" if stuck.states else progress
-    for each in stuck.states:
-        origin = "" if each.produced_by is None else f" (after operation {each.produced_by})"
-        if each.excludes is not None:
-            outcome = f"the result fits, but then operation {each.excludes} cannot be linearized"
+    for candidate in stuck.states:
+        origin = "" if candidate.produced_by is None else f" (after operation {candidate.produced_by})"
+        if candidate.excludes is not None:
+            outcome = f"the result fits, but then operation {candidate.excludes} cannot be linearized"
         else:
-            outcome = f"expected {elided(each.expected)}" if each.expected else "the model rejects the operation"
-        yield f"  state {elided(each.state, STATE_WIDTH)}{origin}: {outcome}"
+            outcome = (
+                f"expected {elided(candidate.expected)}" if candidate.expected else "the model rejects the operation"
+            )
+        yield f"  state {elided(candidate.state, STATE_WIDTH)}{origin}: {outcome}"
 
 
 def elided(text: str, limit: int = WIDTH) -> str:

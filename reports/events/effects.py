@@ -35,6 +35,7 @@ def effects_of(event: Event, context: RowContext) -> Effects:
         return Effects((*main, "completes the operation"))
     if event.kind == "invoke":
         return Effects((*main, *_peer_messages(event, context)) if context.is_about_state else tuple(main))
+
     if event.previous_role is not None and event.kind not in ("role", "kill", "start"):
         main.append(role_change(event))
     key_changes, other_changes = _memory_changes(event, context)
@@ -51,6 +52,8 @@ def effects_of(event: Event, context: RowContext) -> Effects:
     main += responses
     others = [*key_changes[:MOST_LISTED], *other_changes[:MOST_LISTED], *disk, *peer_messages]
     main = main or list(others)
+
+    # For a handler without a visible effect, show the conditions that explain this.
     changes_state = bool(key_changes or other_changes) or any(change.is_on_disk for change in event.changes)
     is_traced_handler = context.has_state and bool(event.code) and not event.errors
     if is_traced_handler and event.kind in ("deliver", "timer"):
@@ -70,13 +73,15 @@ def shows_disk(event: Event, context: RowContext) -> bool:
 
 
 def ordered_changes(event: Event, keys: Sequence[str]) -> list[Change]:
-    """Return the changes of an event, field by field. Changes of the `keys` come first, and those of subnodes last."""
+    """Return the changes of an event, field by field. Changes of the `keys` come first, subnode changes last."""
     return _by_relevance([field for change in event.changes for field in field_changes(change)], keys)
 
 
 def file_text(file: FileCall) -> str:
     """Format a file system call without its data, as in `write log, 20 bytes at offset 160`."""
-    call = f"{'lost ' * file.lost}{'interrupted ' * file.interrupted}{file.call} {file.path}".strip()
+    lost = "lost " if file.lost else ""
+    interrupted = "interrupted " if file.interrupted else ""
+    call = f"{lost}{interrupted}{file.call} {file.path}".strip()
     if file.new_path:
         return f"{call} → {file.new_path}"
     if file.size is None:
@@ -157,14 +162,17 @@ def _disk_effects(event: Event, context: RowContext) -> Iterator[str]:
             yield "syncs"
         return
     changes = _by_relevance([change for change in event.changes if change.is_on_disk], context.keys)
+    # A path of length 2, such as ("disk", ".log"), is a whole storage key.
     if event.kind == "kill":
-        names = [f"deletion of {_name(each)}" for each in changes if each.before is UNSET and len(each.path) == 2]
-        written = [_name(each) for each in changes if each.before is not UNSET or len(each.path) > 2]
+        names = [
+            f"deletion of {_name(change)}" for change in changes if change.before is UNSET and len(change.path) == 2
+        ]
+        written = [_name(change) for change in changes if change.before is not UNSET or len(change.path) > 2]
         if changes:
             yield f"loses unsynced {_listed(written + names)}"
         return
-    deleted = [_name(each) for each in changes if each.after is UNSET and len(each.path) == 2]
-    stored = [_name(each) for each in changes if _name(each) not in deleted]
+    deleted = [_name(change) for change in changes if change.after is UNSET and len(change.path) == 2]
+    stored = [_name(change) for change in changes if _name(change) not in deleted]
     if stored:
         yield f"stores {_listed(stored)}, {'syncs' if event.synced else 'no sync'}"
     elif event.synced:
@@ -195,7 +203,7 @@ def _responses(event: Event, context: RowContext) -> list[str]:
         return []
     sends = [send for send in event.sends if _is_response(send, context)]
     has_several_receivers = len({send.to for send in sends}) > 1
-    responses = [_sent(send, event, context) + f" to {send.to}" * has_several_receivers for send in sends]
+    responses = [_sent(send, event, context) + (f" to {send.to}" if has_several_receivers else "") for send in sends]
     return list(dict.fromkeys(responses))
 
 
@@ -214,9 +222,9 @@ def _sent(send: Send, event: Event, context: RowContext) -> str:
     if message.is_decoded and not message.fields:
         return data
     fields = message_fields(message, event.node, send.to, event, context)
-    short_fields = [field for field in fields if is_short(field)] or [
-        field for field in fields[:1] if len(field) <= LONGEST_CHANGE
-    ]
+    short_fields = [field for field in fields if is_short(field)]
+    if not short_fields and fields and len(fields[0]) <= LONGEST_CHANGE:
+        short_fields = fields[:1]
     return " ".join(filter(None, ("sends", message.type, *short_fields, data)))
 
 

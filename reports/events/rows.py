@@ -133,7 +133,7 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
         label = f"{file_text(file)}:" if file.data else file_text(file)
         return Cells(nodes, label, payload=truncate_text(file.data, LONGEST), note=event.text)
     if event.kind == "role":
-        return Cells(nodes, "role", note=role_change(event) + " (polled)" * event.approximate_time)
+        return Cells(nodes, "role", note=role_change(event) + (" (polled)" if event.approximate_time else ""))
     if event.kind == "timer":
         return Cells(nodes, "timer", note=event.text)
     if event.kind in ("log", "event", "crash"):
@@ -164,7 +164,8 @@ def _code(event: Event, context: RowContext) -> str:
     writes = set(filter(None, locations))
     if len(writes) == 1 and shows_disk(event, context) and event.kind != "kill":
         (write,) = writes
-        function, line = context.functions[write.function], write.line
+        function = context.functions[write.function]
+        line = write.line
     elif event.code:
         function = context.functions[event.code[0].function]
         line = event.code[0].entry or function.first_line

@@ -234,7 +234,7 @@ class Event(_Record, frozen=True, kw_only=True):
 
     @property
     def is_first_start(self) -> bool:
-        return self.kind == "start" and self.fault is None and all(each.before is UNSET for each in self.changes)
+        return self.kind == "start" and self.fault is None and all(change.before is UNSET for change in self.changes)
 
 
 class Window(_Record, frozen=True):

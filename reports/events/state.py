@@ -39,9 +39,13 @@ def field_changes(change: Change) -> Iterator[Change]:
     before, after = change.before, change.after
     if _is_record(before) and _is_record(after) and before.keys() == after.keys() and before.get("$") == after.get("$"):
         keys = [key for key in before if before[key] != after[key]]
+    elif before is UNSET or after is UNSET:
+        whole = after if before is UNSET else before
+        is_mapping = _is_record(whole) and "$" not in whole  # `$` holds an object's class (values.py).
+        keys = list(whole) if is_mapping else []
     else:
-        whole = after if before is UNSET else before if after is UNSET else {}
-        keys = list(whole) if _is_record(whole) and "$" not in whole else []
+        keys = []
+
     if not keys:
         yield change
     for key in keys:

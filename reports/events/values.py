@@ -61,7 +61,7 @@ def without_addresses(representation: str) -> str:
 
 def payload_text(data: bytes, limit: int = 2_000) -> str:
     """Decode the first `limit` bytes of a payload, escaping invalid UTF-8."""
-    return data[:limit].decode(errors="backslashreplace") + "…" * (len(data) > limit)
+    return data[:limit].decode(errors="backslashreplace") + ("…" if len(data) > limit else "")
 
 
 def segment(key: object) -> str:
@@ -136,11 +136,9 @@ def _encode_object(value: Any, depth: int, ancestors: tuple[int, ...]) -> Json:
         }
     if isinstance(value, tuple | list):
         names = getattr(value, "_fields", ())
-        return (
-            encode(dict(zip(names, value, strict=True)), depth, ancestors)
-            if names
-            else [encode(item, depth - 1, ancestors) for item in value]
-        )
+        if names:  # A named tuple.
+            return encode(dict(zip(names, value, strict=True)), depth, ancestors)
+        return [encode(item, depth - 1, ancestors) for item in value]
     if isinstance(value, Mapping):
         return {segment(key): encode(item, depth - 1, ancestors) for key, item in value.items()}
     if isinstance(value, set | frozenset):

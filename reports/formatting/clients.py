@@ -22,21 +22,23 @@ def client_names(operations: Sequence[Operation], labels: Labels = NO_LABELS) ->
 
     A run with n clients records process p with the node c(p mod n). Other recorders use `node` for the server.
     """
-    pairs = {(each.process, each.node or "") for each in operations}
-    if (
-        pairs
-        and not labels.clients
-        and all(_CLIENT.fullmatch(node) and process >= int(node[1:]) for process, node in pairs)
-    ):
-        client_count = gcd(*(process - int(node[1:]) for process, node in pairs))
-        if client_count == 0 or all(int(node[1:]) < client_count for _, node in pairs):
-            return dict(pairs)
+    pairs = {(op.process, op.node or "") for op in operations}
+    if pairs and not labels.clients and _nodes_are_clients(pairs):
+        return dict(pairs)
     return {process: f"process {process}" for process, _ in pairs} | names_in_file(labels)
 
 
 def names_in_file(labels: Labels) -> dict[int, str]:
     """Return the original client name of each process that was numbered when the file was loaded."""
     return {process: _name(client) for process, client in labels.clients}
+
+
+def _nodes_are_clients(pairs: set[tuple[int, str]]) -> bool:
+    """Return whether, for some n, every (process, node) pair has the form (p, c(p mod n))."""
+    if not all(_CLIENT.fullmatch(node) and process >= int(node[1:]) for process, node in pairs):
+        return False
+    client_count = gcd(*(process - int(node[1:]) for process, node in pairs))
+    return client_count == 0 or all(int(node[1:]) < client_count for _, node in pairs)
 
 
 def _name(client: int | str) -> str:

@@ -39,7 +39,7 @@ def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tup
 
     A heal is recorded only once the servers are ready again. The `effects` have the times at which it ended each fault.
     """
-    stopped: dict[int | None, int] = {each.unit: each.stopped for each in effects if each.stopped is not None}
+    stopped: dict[int | None, int] = {effect.unit: effect.stopped for effect in effects if effect.stopped is not None}
     starts: list[NemesisEvent] = []
     end_times: dict[int, int] = {}
     ongoing: dict[int, NemesisEvent] = {}
@@ -78,12 +78,12 @@ def in_words(fault: Span, clock: TimeFormat) -> str:
 
 def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
     """Summarize several faults of one type, as in `4 kill faults on s1, s3 (0.500–6.000 s)`."""
-    stops = [each.stop for each in faults if each.stop is not None]
-    times = clock.between(min(each.start for each in faults), max(stops) if len(stops) == len(faults) else None)
+    stops = [fault.stop for fault in faults if fault.stop is not None]
+    times = clock.between(min(fault.start for fault in faults), max(stops) if len(stops) == len(faults) else None)
     family = faults[0].family
     if family == "partition":  # Its targets are the nodes on both sides, which says nothing about the splits.
         return f"{len(faults)} partitions ({times})"
-    targets = truncate_text(", ".join(sorted({name for each in faults for name in each.targets})), 60)
+    targets = truncate_text(", ".join(sorted({name for fault in faults for name in fault.targets})), 60)
     kind = sanitize_text(fault_name(family)).removesuffix(" fault")
     return f"{len(faults)} {kind} faults{targets and f' on {targets}'} ({times})"
 

@@ -91,7 +91,8 @@ def can_be_composed(value: str, operations: Iterable[Operation], once: str | Non
 
     Each may be used any number of times, and in any order, except that `once` is appended at most once.
     """
-    puts, pieces = {""}, set()
+    puts = {""}
+    pieces = set()
     for operation in operations:
         if operation.f in WRITERS and isinstance(operation.input, str):
             puts.add(operation.input)

@@ -26,15 +26,14 @@ _NO_VALUES: Final = re.compile(
 def named_by(text: str, operations: Sequence[Operation]) -> dict[str, list[Operation]]:
     """Map each rare value in the text, in order, to the operations that have it as their key, input or output."""
     by_value: defaultdict[str, dict[int, Operation]] = defaultdict(dict)
-    for each in operations:
-        for value in atoms((each.key, each.input)):
-            by_value[value][each.index] = each
+    for op in operations:
+        for value in atoms((op.key, op.input)):
+            by_value[value][op.index] = op
     request_values = set(by_value)
-    for each in operations:
-        if (
-            isinstance(each.output, int | str) and str(each.output) not in request_values
-        ):  # such as the id of a new order
-            by_value[str(each.output)][each.index] = each
+    for op in operations:
+        # An output counts if no request has that value, such as the id of a new order.
+        if isinstance(op.output, int | str) and str(op.output) not in request_values:
+            by_value[str(op.output)][op.index] = op
     return {word: [*by_value[word].values()] for word in words_of(text) if 0 < len(by_value.get(word, ())) <= RARE}
 
 

@@ -24,4 +24,6 @@ def normalize_message(sentence: str, names: Iterable[str] = ()) -> str:
     sentence = _WHEN.sub("", sentence)
     for name in filter(None, names):
         sentence = re.sub(rf"(?<!\w){re.escape(name)}(?!\w)", "…", sentence)
-    return " ".join(_GAP.sub(" … ", _PARTICULAR.sub("…", sentence)).split())[:LONGEST].rstrip()
+    sentence = _PARTICULAR.sub("…", sentence)
+    sentence = _GAP.sub(" … ", sentence)
+    return " ".join(sentence.split())[:LONGEST].rstrip()

@@ -38,7 +38,7 @@ def pluralize(number: int, what: str) -> str:
 
 def either(answers: Sequence[str]) -> str:
     """Join alternatives, as in `1, 2 or 3`."""
-    *most, last = (sanitize_text(each, 40) for each in answers)
+    *most, last = (sanitize_text(text, 40) for text in answers)
     return f"{', '.join(most)} or {last}" if most else last
 
 
@@ -87,6 +87,7 @@ def printable_json(text: str) -> str:
     return "".join(c if c.isprintable() and c.isascii() else dumps(c)[1:-1] for c in text)
 
 
+_STEP_VERBS = {"w": "write", "r": "read", "d": "delete", "del": "delete", "range": "scan"}
 _ASKED = {
     "read": "read {1}",
     "exists": "find {1}",
@@ -108,7 +109,7 @@ def request(operation: Operation, limit: int = 60) -> str:
     if operation.f == "txn" and (steps := _steps(value)):
         return sanitize_text(", ".join(_ASKED.get(f, "{0} {2} to {1}").format(f, *rest) for f, *rest in steps), limit)
     if operation.f == "transfer" and isinstance(value, tuple) and len(value) == 3:
-        source, target, amount = (format_value(each, limit) for each in value)
+        source, target, amount = (format_value(part, limit) for part in value)
         return f"transfer {amount} from {source} to {target}"
     if operation.f == "cas" and isinstance(value, tuple) and len(value) == 2:
         return f"compare-and-set {format_value(value[0], limit)} → {format_value(value[1], limit)}"
@@ -133,14 +134,21 @@ def keyed_request(operation: Operation, limit: int = 60) -> str:
 
 def _steps(txn: Value) -> Sequence[tuple[str, str, str]]:
     """Return the formatted `(verb, key, value)` of each step. The result is empty if `txn` is not a transaction."""
-    steps = [each for each in txn if isinstance(each, tuple)] if isinstance(txn, tuple) else []
-    if not isinstance(txn, tuple) or len(steps) < len(txn) or not all(2 <= len(each) <= 4 for each in steps):
+    if not isinstance(txn, tuple):
         return ()
-    verbs = {"w": "write", "r": "read", "d": "delete", "del": "delete", "range": "scan"}
-    steps = [(s[0], s[1:3], s[3]) if len(s) == 4 and str(s[0]).endswith(("scan", "range")) else s for s in steps]
-    named = ((str(f).removeprefix(":"), rest) for f, *rest in steps)  # EDN keywords may keep their colon in JSON.
-    parts = ((verbs.get(f, f), key, rest[0] if rest else None) for f, (key, *rest) in named)
-    return [(f, _range(key) if f == "scan" else _key(key), _elements(value)) for f, key, value in parts]
+    steps = [step for step in txn if isinstance(step, tuple) and 2 <= len(step) <= 4]
+    return [_step(step) for step in steps] if len(steps) == len(txn) else ()
+
+
+def _step(step: tuple[Value, ...]) -> tuple[str, str, str]:
+    """Format `(f, key)`, `(f, key, value)` or the scan `(f, low, high, rows)`."""
+    function, key, *rest = step
+    if len(step) == 4 and str(function).endswith(("scan", "range")):
+        key = (key, rest.pop(0))
+    name = str(function).removeprefix(":")  # EDN keywords may keep their colon in JSON.
+    verb = _STEP_VERBS.get(name, name)
+    key_text = _range(key) if verb == "scan" else _key(key)
+    return verb, key_text, _elements(rest[0] if rest else None)
 
 
 def _key(key: Value) -> str:
@@ -151,7 +159,7 @@ def _key(key: Value) -> str:
 def _range(bounds: Value) -> str:
     """Format the bounds and the predicate of a scan: `2..4`, `all`, `all where value = 3`."""
     low, high, where = (*bounds, None, None, None)[:3] if isinstance(bounds, tuple) else (None, None, bounds)
-    span = "all" if low is high is None else "..".join("" if each is None else format_key(each) for each in (low, high))
+    span = "all" if low is high is None else "..".join("" if end is None else format_key(end) for end in (low, high))
     return f"{span} where {where}" if where else span
 
 
@@ -203,7 +211,9 @@ def error_of(operation: Operation, limit: int = 200) -> str:
 
 def variant(bug: str | None, options: Iterable[tuple[str, str]]) -> str:
     """Format a system's planted bug and options, as in `bug stale-reads, w=1`."""
-    return ", ".join((*((f"bug {bug}",) if bug else ()), *map("=".join, options)))
+    parts = [f"bug {bug}"] if bug else []
+    parts += (f"{name}={value}" for name, value in options)
+    return ", ".join(parts)
 
 
 def label(operation: Operation, limit: int = 28) -> str:

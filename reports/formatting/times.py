@@ -48,14 +48,17 @@ class TimeFormat(Struct, frozen=True):
 
     def apart(self, times: Set[int]) -> "TimeFormat":
         """Return this format with the fewest decimals (3, 6 or 9) that distinguish all the `times`."""
-        enough = (digits for digits in (3, 6) if len({*map(replace(self, digits=digits).at, times)}) == len(times))
-        return replace(self, digits=next(enough, 9))
+        for digits in (3, 6):
+            candidate = replace(self, digits=digits)
+            if len({candidate.at(time) for time in times}) == len(times):
+                return candidate
+        return replace(self, digits=9)
 
     def at(self, time: int) -> str:
         """Format a time as `1.204 s`, `12:30:01.204`, `time 1204` or `event 17`. Return "" if the file has no times."""
         if self.labels.times in _WORDS:
             return f"{_WORDS[self.labels.times]} {self._number(time)}"
-        return self._number(time) + " s" * self.is_in_seconds
+        return self._number(time) + (" s" if self.is_in_seconds else "")
 
     def when(self, time: int | None) -> str:
         """Return a suffix such as ` at 1.204 s`, or "" if the time is unknown."""
@@ -70,9 +73,9 @@ class TimeFormat(Struct, frozen=True):
         if stop is None:
             return f"from {self.at(start)} on"
         both = f"{self._number(start)}–{self._number(stop)}"
-        return (
-            f"{_WORDS[self.labels.times]}s {both}" if self.labels.times in _WORDS else both + " s" * self.is_in_seconds
-        )
+        if self.labels.times in _WORDS:
+            return f"{_WORDS[self.labels.times]}s {both}"
+        return f"{both} s" if self.is_in_seconds else both
 
     def _number(self, time: int) -> str:
         kind, unit = self.labels.times, self.labels.unit

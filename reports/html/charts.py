@@ -107,7 +107,7 @@ def charts(run: CheckedRun, axis: Axis) -> Charts:
     by_f: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
         by_f[operation.f].append(operation)
-    commonest_first = dict(sorted(by_f.items(), key=lambda kind: (-len(kind[1]), kind[0])))
+    commonest_first = {f: by_f[f] for f in sorted(by_f, key=lambda f: (-len(by_f[f]), f))}
     kinds = [
         Kind(name, len(group), _latency_plot(group, axis, intervals, scale, run.culprit), _rate_plot(group, intervals))
         for name, group in _at_most(MOST_KINDS, commonest_first).items()
@@ -129,7 +129,7 @@ def charts(run: CheckedRun, axis: Axis) -> Charts:
 class LatencyScale:
     """A logarithmic scale from 10 ** `low` to 10 ** `high` nanoseconds, the same for all plots of a page.
 
-    Operations without a completion get a row above it, and those that took no time get a row below it.
+    Operations without a completion get a row above it, and instantaneous ones get a row below it.
     """
 
     low: int
@@ -139,8 +139,8 @@ class LatencyScale:
 
     @classmethod
     def of(cls, operations: Sequence[Operation]) -> "LatencyScale":
-        latencies = [_latency(each) for each in operations]
-        positive = [each for each in latencies if each] or [1_000_000]
+        latencies = [_latency(op) for op in operations]
+        positive = [latency for latency in latencies if latency] or [1_000_000]
         low = floor(log10(min(positive)))
         return cls(low, max(low + 1, ceil(log10(max(positive)))), None in latencies, 0 in latencies)
 
@@ -175,14 +175,16 @@ def _latency_plot(
     points: defaultdict[str, set[tuple[int, int]]] = defaultdict(set)
     ring = None
     for operation in operations:
-        x, y = _x(axis, operation.invoked), scale.y(_latency(operation))
+        x = _x(axis, operation.invoked)
+        y = scale.y(_latency(operation))
         points[operation.outcome].add((x + x % step, y))
         if operation is culprit:
             ring = x, y
     # Failures are drawn over successes, and the small squares of `fail` over the large dots of `info`.
     outcomes = [outcome for outcome in ("ok", "info", "fail") if outcome in points]
     is_sparse = len(operations) <= MOST_SPARSE
-    dots = {f"points {outcome}{' sparse' * is_sparse}": _dots(points[outcome]) for outcome in outcomes}
+    size_class = " sparse" if is_sparse else ""
+    dots = {f"points {outcome}{size_class}": _dots(points[outcome]) for outcome in outcomes}
     lines = {
         f"quantile q{fraction * 100:.0f}": _steps(latencies, scale.y)
         for fraction, latencies in quantiles(operations, intervals).items()
@@ -289,7 +291,7 @@ def _at_most(limit: int, groups: Mapping[str, list[T]]) -> Mapping[str, list[T]]
         return groups
     names = list(groups)
     separate, joined = names[: limit - 1], names[limit - 1 :]
-    rest = [each for name in joined for each in groups[name]]
+    rest = [item for name in joined for item in groups[name]]
     return {name: groups[name] for name in separate} | {f"{len(joined):,} others": rest}
 
 

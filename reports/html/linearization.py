@@ -65,12 +65,12 @@ class Drawing:
 
 @dataclass(frozen=True)
 class Linearization:
-    """Drawings for some of the keys with this verdict, which `keys` counts. `excuse` explains a lack of drawings."""
+    """Drawings for some of the keys with this verdict, which `keys` counts. Without any, see `absence_reason`."""
 
     is_valid: bool
     drawings: Sequence[Drawing] = ()
     keys: int = 0
-    excuse: str = "No order was found within the report's time limit"
+    absence_reason: str = "No order was found within the report's time limit"
 
 
 def linearization_of(
@@ -87,7 +87,7 @@ def linearization_of(
             try:
                 return _linearization(run, adapted or run.history, model, verdict)
             except Exception as error:  # A user's model may get states here that it never got from the checker.
-                return Linearization(bool(verdict), excuse=f"The model raised {error!r}")
+                return Linearization(bool(verdict), absence_reason=f"The model raised {error!r}")
     return None
 
 
@@ -96,15 +96,18 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
     if history.coarse and verdict:
         history, _ = settled(model, history, deadline.left())
     objects: defaultdict[Value, list[Operation]] = defaultdict(list)
-    for each in history.operations:
-        if each.f in model.functions:
-            objects[model.partition(each)].append(each)
+    for op in history.operations:
+        if op.f in model.functions:
+            objects[model.partition(op)].append(op)
     keys = sorted(objects, key=lambda key: -len(objects[key])) if verdict else _invalid_keys(run, verdict)
-    culprits = {each.culprit: each.stuck.partial if each.stuck else () for each in verdict.evidence}
-    formatter, drawings = _Words(run, history, model), []
+
+    # For each culprit, the partial linearization that the checker has already found.
+    culprits = {proof.culprit: proof.stuck.partial if proof.stuck else () for proof in verdict.evidence}
+    formatter = _Words(run, history, model)
+    drawings = []
     for key in keys[:KEYS]:
         operations, before = loosened(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
-        suspect = next((each for each in operations if each.index in culprits), None)
+        suspect = next((op for op in operations if op.index in culprits), None)
         partial = culprits[suspect.index] if suspect and not history.coarse else ()
         order = longest_order(model, operations, deadline, suspect, before, partial)
         if order is not None and (order.operations if verdict else order.dead_end):
@@ -115,7 +118,7 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
 def _invalid_keys(run: CheckedRun, verdict: Verdict) -> list[Value]:
     """Return the invalid keys. The key in the page title is first, and keys without a counterexample are last."""
     reported_culprit = run.violation and run.violation.operation
-    proven = [each.key for each in sorted(verdict.evidence, key=lambda each: each.culprit != reported_culprit)]
+    proven = [proof.key for proof in sorted(verdict.evidence, key=lambda proof: proof.culprit != reported_culprit)]
     rows = verdict.details["by_key"]
     assert isinstance(rows, list)
     return list(dict.fromkeys((*proven, *(row["key"] for row in rows if row["validity"] == Validity.INVALID))))
@@ -132,11 +135,12 @@ class _Words:
         self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
 
     def drawing(self, key: Value, order: Order, operations: Sequence[Operation]) -> Drawing:
-        dead_end, key_text = order.dead_end, None if key is None else format_key(key)
+        dead_end = order.dead_end
+        key_text = None if key is None else format_key(key)
         geometry = layout(list(self._placed(order)), list(self._unplaced(order, operations)))
         if dead_end is None:
             return Drawing(key_text, order, geometry)
-        states = [self._row(each, dead_end.operation) for each in dead_end.refusals[:STATES]]
+        states = [self._row(refusal, dead_end.operation) for refusal in dead_end.refusals[:STATES]]
         return Drawing(key_text, order, geometry, self._by(dead_end.operation), self._by(dead_end.unplaced), states)
 
     def _placed(self, order: Order) -> Iterator[Bar]:
@@ -149,16 +153,18 @@ class _Words:
 
     def _unplaced(self, order: Order, operations: Sequence[Operation]) -> Iterator[Bar]:
         """Yield bars for the culprit, and for other operations in the visible period that are not linearized."""
-        end, placed = order.dead_end, {each.index for each in order.operations}
+        end = order.dead_end
+        placed = {op.index for op in order.operations}
         first = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
         last = return_of(end.operation) if end else inf
         if end is not None and end.operation.index not in placed:
             placed.add(end.operation.index)
-            rows = (self._row(each, end.operation) for each in end.refusals[:STATES])
+            rows = (self._row(refusal, end.operation) for refusal in end.refusals[:STATES])
             yield self._bar(end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
-        others = [each for each in operations if each.index not in placed and each.call < last]
-        for each in [each for each in others if (each.return_ or each.call) >= first][-WINDOW // 2 :]:
-            yield self._bar(each, "unplaced", {"Not linearized": _WHY_UNPLACED[each.outcome]})
+        others = [op for op in operations if op.index not in placed and op.call < last]
+        visible = [op for op in others if (op.return_ or op.call) >= first]
+        for op in visible[-WINDOW // 2 :]:
+            yield self._bar(op, "unplaced", {"Not linearized": _WHY_UNPLACED[op.outcome]})
 
     def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
         details = {
@@ -174,8 +180,10 @@ class _Words:
     def _row(self, refusal: Refusal, culprit: Operation) -> StateRow:
         if (writer := refusal.left_by) is not None:
             origin = f"{self._names[writer.process]}'s {request(writer)}"
-            origin += f" ({when})" if (when := self._clock.between(writer.invoked, writer.completed)) else ""
-            origin += "" if writer.outcome == "ok" else ", which got no response"
+            if when := self._clock.between(writer.invoked, writer.completed):
+                origin += f" ({when})"
+            if writer.outcome != "ok":
+                origin += ", which got no response"
         else:
             origin = "the initial state" if refusal.state == self._model.initial else "an earlier operation"
         return StateRow(sanitize_text(self._states([refusal.state]), LONG), origin, self._reason(refusal, culprit))
@@ -202,7 +210,7 @@ class _Words:
         return f"{self._names[operation.process]}'s {label}"
 
     def _states(self, states: Sequence[State]) -> str:
-        described = (renamed(state_text(self._model, each), self._names) for each in states)
+        described = (renamed(state_text(self._model, state), self._names) for state in states)
         return " or ".join(dict.fromkeys(described))
 
 
@@ -215,7 +223,8 @@ _WHY_UNPLACED: Final = {
 
 def _label(operation: Operation, limit: int, *, has_result: bool) -> str:
     """Return a label such as `write 7`, `read → 4` or `cas 3 to 4 → no response`."""
-    request_text, response = request(operation, 10_000), format_response(operation, 10_000, has_result=has_result)
+    request_text = request(operation, 10_000)
+    response = format_response(operation, 10_000, has_result=has_result)
     if operation.f == "cas":
         request_text = request_text.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
     return truncate_text(request_text, limit) + ("" if response == OK else f" → {elided(response, limit)}")

@@ -15,7 +15,7 @@ from splitbrain.histories.operation import Operation
 
 from ..counterexample.explain import around, explain
 from ..formatting.clients import client_names
-from ..formatting.fault_spans import Span, spans
+from ..formatting.fault_spans import spans
 from ..formatting.labels import verdict_label
 from ..formatting.text import label
 from ..formatting.times import format_of
@@ -89,61 +89,94 @@ def picture(
     """Render a timeline with one row per process. Faults are shaded, and culprits are outlined."""
     if not operations:
         return ""
-    first = min(operation.invoked for operation in operations)
-    last = max(max(operation.invoked, operation.completed or 0) for operation in operations)
-    scale = (WIDTH - LEFT) / max(1, last - first)
-    rows = {process: row for row, process in enumerate(dict.fromkeys(operation.process for operation in operations))}
-    clock, faults = format_of(history, began), spans(history.nemesis)
-    names, axis = client_names(history.operations, history.labels), Axis(first, last, clock.origin, clock.labels)
-
-    def across(time: int) -> float:
-        return round(LEFT + (min(max(time, first), last) - first) * scale, 1)
-
-    elements = [
-        f'<rect x="{across(fault.start)}" y="0" width="{max(1, across(_end(fault, last)) - across(fault.start)):.1f}" '
-        f'height="{ROW * len(rows)}" fill="{FAULT}" fill-opacity="0.2">'
-        f"<title>{escape(fault.family)} {escape(', '.join(fault.targets))}</title></rect>"
-        for fault in faults
-        if fault.start <= last and _end(fault, last) >= first
-    ]
-    legend = {"succeeded (ok)": "ok", "failed (fail)": "fail", "no response (info)": "info"}.items()
-    legend_items = [(word, OUTCOMES[kind]) for word, kind in legend if any(each.outcome == kind for each in operations)]
-    legend_items += [("fault", f"{FAULT}55")] if elements else []
-    elements += (
-        f'<path d="M{across(time)} 0v{ROW * len(rows)}" stroke="currentColor" stroke-opacity="0.2"/><text '
-        f'x="{across(time)}" y="{ROW * len(rows) + 14}" text-anchor="middle" fill="currentColor">'
-        f"{escape(axis.clock.at(time))}</text>"
-        for time in axis.ticks()
-    )
-    for process, row in rows.items():
-        name = escape(names.get(process, f"process {process}"))
-        elements.append(f'<text x="0" y="{row * ROW + 17}" fill="currentColor">{name}</text>')
-    next_in_row: dict[int, float] = {}
-    begins = dict.fromkeys(rows, float(WIDTH))
-    for operation in reversed(operations):
-        next_in_row[operation.index] = begins[operation.process]
-        begins[operation.process] = across(operation.invoked)
-    for operation in operations:
-        x, y = across(operation.invoked), rows[operation.process] * ROW + 3
-        width = max(3.0, across(last if operation.completed is None else operation.completed) - x)
-        text = escape(label(operation))
-        when = escape(clock.between(operation.invoked, operation.completed))
-        outline = ' stroke="#c0392b" stroke-width="2.5"' if operation.index in culprits else ""
-        elements.append(
-            f'<rect x="{x}" y="{y}" width="{width:.1f}" height="{ROW - 6}" rx="3" '
-            f'fill="{OUTCOMES[operation.outcome]}" fill-opacity="0.55"{outline}><title>{text}, {when}</title></rect>'
-        )
-        text_width = 7 * len(text)
-        if width > text_width:
-            elements.append(f'<text x="{x + 4}" y="{y + 14}" fill="currentColor">{text}</text>')
-        elif x + width + text_width < next_in_row[operation.index]:
-            elements.append(f'<text x="{x + width + 4:.1f}" y="{y + 14}" fill="currentColor">{text}</text>')
-    marks = " ".join(f'<span style="color:{colour}">■</span> {word}' for word, colour in legend_items)
+    timeline = _Timeline(operations, history, began)
+    shades = list(timeline.fault_shades())
+    elements = "".join((*shades, *timeline.ticks(), *timeline.row_names(), *timeline.bars(culprits)))
+    legend = _legend(operations, has_faults=bool(shades))
     return (
-        f'<svg viewBox="0 0 {WIDTH + 40} {ROW * len(rows) + 20}" width="{WIDTH + 40}" '
-        f'style="max-width:100%;font:12px sans-serif">{"".join(elements)}</svg><p style="font-size:12px">{marks}</p>'
+        f'<svg viewBox="0 0 {WIDTH + 40} {timeline.height + 20}" width="{WIDTH + 40}" '
+        f'style="max-width:100%;font:12px sans-serif">{elements}</svg><p style="font-size:12px">{legend}</p>'
     )
 
 
-def _end(fault: Span, last: int) -> int:
-    return last if fault.stop is None else fault.stop
+class _Timeline:
+    """Yields the SVG elements of a timeline, layer by layer."""
+
+    def __init__(self, operations: Sequence[Operation], history: History, began: int | None) -> None:
+        self._operations = operations
+        self._history = history
+        self._clock = format_of(history, began)
+        self._first = min(op.invoked for op in operations)
+        self._last = max(max(op.invoked, op.completed or 0) for op in operations)
+        processes = dict.fromkeys(op.process for op in operations)
+        self._rows = {process: row for row, process in enumerate(processes)}
+        self.height = ROW * len(self._rows)
+
+    def fault_shades(self) -> Iterator[str]:
+        for fault in spans(self._history.nemesis):
+            stop = self._last if fault.stop is None else fault.stop
+            if fault.start <= self._last and stop >= self._first:
+                x = self._x(fault.start)
+                yield (
+                    f'<rect x="{x}" y="0" width="{max(1, self._x(stop) - x):.1f}" '
+                    f'height="{self.height}" fill="{FAULT}" fill-opacity="0.2">'
+                    f"<title>{escape(fault.family)} {escape(', '.join(fault.targets))}</title></rect>"
+                )
+
+    def ticks(self) -> Iterator[str]:
+        axis = Axis(self._first, self._last, self._clock.origin, self._clock.labels)
+        for time in axis.ticks():
+            x = self._x(time)
+            text = escape(axis.clock.at(time))
+            yield f'<path d="M{x} 0v{self.height}" stroke="currentColor" stroke-opacity="0.2"/>'
+            yield f'<text x="{x}" y="{self.height + 14}" text-anchor="middle" fill="currentColor">{text}</text>'
+
+    def row_names(self) -> Iterator[str]:
+        names = client_names(self._history.operations, self._history.labels)
+        for process, row in self._rows.items():
+            name = escape(names.get(process, f"process {process}"))
+            yield f'<text x="0" y="{row * ROW + 17}" fill="currentColor">{name}</text>'
+
+    def bars(self, culprits: frozenset[int]) -> Iterator[str]:
+        """Yield a bar for each operation. Its label goes inside it, or else after it if there is room."""
+        next_bar_x = self._next_bar_positions()
+        for op in self._operations:
+            x = self._x(op.invoked)
+            y = self._rows[op.process] * ROW + 3
+            width = max(3.0, self._x(self._last if op.completed is None else op.completed) - x)
+            text = escape(label(op))
+            when = escape(self._clock.between(op.invoked, op.completed))
+            outline = ' stroke="#c0392b" stroke-width="2.5"' if op.index in culprits else ""
+            yield (
+                f'<rect x="{x}" y="{y}" width="{width:.1f}" height="{ROW - 6}" rx="3" '
+                f'fill="{OUTCOMES[op.outcome]}" fill-opacity="0.55"{outline}><title>{text}, {when}</title></rect>'
+            )
+
+            text_width = 7 * len(text)
+            if width > text_width:
+                yield f'<text x="{x + 4}" y="{y + 14}" fill="currentColor">{text}</text>'
+            elif x + width + text_width < next_bar_x[op.index]:
+                yield f'<text x="{x + width + 4:.1f}" y="{y + 14}" fill="currentColor">{text}</text>'
+
+    def _next_bar_positions(self) -> dict[int, float]:
+        """Map each operation's index to the x of the next bar in its row, or to the right edge."""
+        positions: dict[int, float] = {}
+        leftmost = dict.fromkeys(self._rows, float(WIDTH))
+        for op in reversed(self._operations):
+            positions[op.index] = leftmost[op.process]
+            leftmost[op.process] = self._x(op.invoked)
+        return positions
+
+    def _x(self, time: int) -> float:
+        scale = (WIDTH - LEFT) / max(1, self._last - self._first)
+        clamped = min(max(time, self._first), self._last)
+        return round(LEFT + (clamped - self._first) * scale, 1)
+
+
+def _legend(operations: Sequence[Operation], *, has_faults: bool) -> str:
+    labels = {"ok": "succeeded (ok)", "fail": "failed (fail)", "info": "no response (info)"}
+    outcomes: set[str] = {op.outcome for op in operations}
+    colours = {text: OUTCOMES[outcome] for outcome, text in labels.items() if outcome in outcomes}
+    if has_faults:
+        colours["fault"] = f"{FAULT}55"
+    return " ".join(f'<span style="color:{colour}">■</span> {text}' for text, colour in colours.items())

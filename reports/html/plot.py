@@ -39,7 +39,8 @@ def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
     if not has_durations(history):
         axes.set_title("This history has only logical times, so these are not real latencies.")
     for number, fault in enumerate(active(spans(history.nemesis), first, last)):
-        start, stop = fault.start - origin, (last if fault.stop is None else fault.stop) - origin
+        start = fault.start - origin
+        stop = (last if fault.stop is None else fault.stop) - origin
         label = "fault" if number == 0 else None
         axes.axvspan(start / SECOND, stop / SECOND, color=FAULT, alpha=0.15, zorder=0, label=label)
     if len(history):
@@ -52,12 +53,12 @@ def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
 def _points(axes: "Axes", history: History, origin: int) -> None:
     for outcome, (marker, area) in MARKERS.items():
         on_scale, on_edges = [], []
-        for each in history.filter(outcome=outcome):
-            invoked = (each.invoked - origin) / SECOND
-            if each.completed is not None and each.completed > each.invoked:
-                on_scale.append((invoked, (each.completed - each.invoked) / MILLISECOND))
+        for op in history.filter(outcome=outcome):
+            invoked = (op.invoked - origin) / SECOND
+            if op.completed is not None and op.completed > op.invoked:
+                on_scale.append((invoked, (op.completed - op.invoked) / MILLISECOND))
             else:
-                on_edges.append((invoked, float(each.completed is None)))
+                on_edges.append((invoked, float(op.completed is None)))
         label: str | None = outcome
         for points, transform in ((on_scale, axes.transData), (on_edges, axes.get_xaxis_transform())):
             if points:
@@ -73,5 +74,5 @@ def _quantiles(axes: "Axes", history: History, origin: int) -> None:
     edges = [(intervals.first - origin + number * intervals.width) / SECOND for number in range(intervals.number + 1)]
     for fraction, series in quantiles(history, intervals).items():
         if any(series):
-            values = [each / MILLISECOND if each else nan for each in series]
+            values = [latency / MILLISECOND if latency else nan for latency in series]
             axes.stairs(values, edges, baseline=None, color="black", ls=LINES[fraction], label=QUANTILES[fraction])

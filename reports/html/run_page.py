@@ -47,7 +47,8 @@ def render(
     """
     run = CheckedRun(record, history, verdicts, servers, trace)
     if redact is not None:
-        run, smallest = redact(run), smallest and redact(smallest)
+        run = redact(run)
+        smallest = smallest and redact(smallest)
     views = [RunView("original", run, checkers, adapted, is_redacted=redact is not None)]
     if smallest is not None:
         views.insert(0, RunView("shrunk", smallest, checkers, is_redacted=redact is not None))
@@ -84,9 +85,10 @@ def render_check(
     names = names_in_file(history.labels)
     verdicts = [replace(verdict, reason=renamed(verdict.reason, names)) for verdict in verdicts]
     first, last = history.span if history.operations else (0, 0)
+    grade, reason = graded
     record = RunRecord(
-        grade=graded[0],
-        sentence=renamed(graded[1], names),
+        grade=grade,
+        sentence=renamed(reason, names),
         facts=(("history", label), ("operations", f"{len(history.operations):,}"), *facts),
         command="",
         again="",
@@ -99,6 +101,6 @@ def render_check(
         crashes=run.crashes if run else (),
         event_log="",
         beyond=tuple(beyond),
-        warnings=tuple(renamed(each, names) for each in warnings),
+        warnings=tuple(renamed(warning, names) for warning in warnings),
     )
     return render(record, history, verdicts, checkers=checkers, adapted=adapted)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from dataclasses import dataclass
 from html import escape
 from itertools import count
-from typing import Final
+from typing import Final, NamedTuple
 
 from markupsafe import Markup
 
@@ -58,7 +58,13 @@ class Axis:
     def clock(self) -> TimeFormat:
         """A time format with enough decimals for the length of the axis."""
         length = self.last - self.first
-        return TimeFormat(self.origin, 3 if length >= 10_000_000 else 6 if length >= 10_000 else 9, self.labels)
+        if length >= 10_000_000:
+            digits = 3
+        elif length >= 10_000:
+            digits = 6
+        else:
+            digits = 9
+        return TimeFormat(self.origin, digits, self.labels)
 
     def x(self, time: int | None) -> int:
         """Return the x coordinate of a time. None means the end of the axis."""
@@ -97,36 +103,43 @@ def timeline(
     has_result: Callable[[Operation], bool] = lambda _: False,
 ) -> Markup:
     """Draw the operations, with the counterexample in red. With `cycle`, label its transactions and their edges."""
-    clients = sorted({names[each.process] for each in operations}, key=lambda name: (len(name), name))
+    clients = sorted({names[op.process] for op in operations}, key=lambda name: (len(name), name))
     rows = {client: position % MOST_ROWS for position, client in enumerate(clients)}
     titles = [f"{name}, …" if n + MOST_ROWS < len(clients) else name for n, name in enumerate(clients[:MOST_ROWS])]
+
+    # `bars` has the x ranges to merge, by row and CSS class. `by_row` has the operations that get separate bars.
     bars: defaultdict[tuple[int, str], set[tuple[int, int]]] = defaultdict(set)
     by_row: defaultdict[int, list[Operation]] = defaultdict(list)
-    for each in operations:
-        row = rows[names[each.process]]
+    for op in operations:
+        row = rows[names[op.process]]
         if len(operations) > MOST_LABELLED:
-            bars[row, each.outcome].add((axis.x(each.invoked), axis.x(each.completed)))
+            bars[row, op.outcome].add((axis.x(op.invoked), axis.x(op.completed)))
         else:
-            by_row[row].append(each)
-    backdrop = sorted(_backdrop(axis, faults, servers), key=lambda bar: (bar[1] == "fault", bar[0]))
+            by_row[row].append(op)
+
+    # Below the clients, add rows for servers, then faults, then events.
+    backdrop = sorted(_backdrop(axis, faults, servers), key=lambda bar: (bar.css_class == "fault", bar.title))
     for title, css_class, start, stop in backdrop:
         if title not in titles:
             titles.append(title)
         bars[titles.index(title), css_class].add((axis.x(start), axis.x(stop)))
     events = _events(axis, servers, titles)
+
     parts = [
         f'<text y="{row * ROW + 16}">{escape(truncate_text(title, 20))}</text>' for row, title in enumerate(titles)
     ]
     parts += _bars(bars)
     parts += (path for row, row_operations in by_row.items() for path in _own_bars(axis, row_operations, row))
     parts += events
-    indexes = set() if evidence is None else {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
+
+    indexes: set[int] = set()
     if evidence is not None:
-        highlighted = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
-        parts += (_proof(axis, each, row, has_result=has_result(each)) for each, row in highlighted)
+        indexes = {evidence.culprit, *(op.index for op in evidence.operations[-100:])}
+        highlighted = [(op, rows[names[op.process]]) for op in operations if op.index in indexes]
+        parts += (_proof(axis, op, row, has_result=has_result(op)) for op, row in highlighted)
         parts += _cycle(axis, evidence, highlighted) if cycle else ()
     if not cycle:
-        shows_keys = len({each.key for each in operations}) > 1
+        shows_keys = len({op.key for op in operations}) > 1
         for row, row_operations in sorted(by_row.items()):
             parts += _labels(axis, row_operations, row, shows_keys, indexes)
     return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
@@ -141,30 +154,40 @@ def _events(axis: Axis, servers: ServerRecord | None, titles: list[str]) -> list
             x = axis.x(event.time)
             texts_by_marker[f"{event.server} events", x - x % MARK].append(f"{axis.clock.at(event.time)} {event.text}")
     titles += sorted({title for title, _ in texts_by_marker})
-    marks = []
+    markers = []
     for (title, x), texts in texts_by_marker.items():
         lines = [truncate_text(text, 120) for text in texts[:MOST_TITLED]]
         lines += [f"and {len(texts) - len(lines):,} more"] if len(texts) > len(lines) else []
         tooltip = escape("\n".join(lines))
-        marks.append(f'<path class="event" d="{_path(titles.index(title), [(x, x)])}"><title>{tooltip}</title></path>')
-    return marks
+        markers.append(
+            f'<path class="event" d="{_path(titles.index(title), [(x, x)])}"><title>{tooltip}</title></path>'
+        )
+    return markers
 
 
-def _backdrop(
-    axis: Axis, faults: Sequence[Span], servers: ServerRecord | None
-) -> Iterator[tuple[str, str, int, int | None]]:
-    """Yield the role and fault bars below the clients, as `(row title, CSS class, start, end)`."""
+class _BackdropBar(NamedTuple):
+    title: str
+    css_class: str
+    start: int
+    stop: int | None
+
+
+def _backdrop(axis: Axis, faults: Sequence[Span], servers: ServerRecord | None) -> Iterator[_BackdropBar]:
+    """Yield the role and fault bars below the clients, each with the title of its row."""
     roles = () if servers is None else servers.roles
     for span in roles:
         if span.start <= axis.last and span.end >= axis.first:
-            yield span.server, "leads" if span.role in PRIMARY_ROLES else "follows", span.start, span.end
+            yield _BackdropBar(span.server, "leads" if span.role in PRIMARY_ROLES else "follows", span.start, span.end)
+
     during = active(faults, axis.first, axis.last)
-    for pause in (each for each in during if each.family == "pause"):
-        for name in (name for name in pause.targets if servers and name in servers.names):
-            css_class = "paused leads" if _leading_role(servers, name, pause.start) else "paused"
-            yield name, css_class, pause.start, pause.stop
+    pauses = [fault for fault in during if fault.family == "pause"]
+    for pause in pauses:
+        for name in pause.targets:
+            if servers and name in servers.names:
+                css_class = "paused leads" if _leading_role(servers, name, pause.start) else "paused"
+                yield _BackdropBar(name, css_class, pause.start, pause.stop)
     for fault in during:
-        yield fault.family, "fault", fault.start, fault.stop
+        yield _BackdropBar(fault.family, "fault", fault.start, fault.stop)
 
 
 def _bars(bars: Mapping[tuple[int, str], Iterable[tuple[int, int]]]) -> Iterator[str]:
@@ -177,17 +200,18 @@ def _bars(bars: Mapping[tuple[int, str], Iterable[tuple[int, int]]]) -> Iterator
 def _own_bars(axis: Axis, operations: Sequence[Operation], row: int) -> Iterator[str]:
     """Return a row's unmerged bars. A bar that touches the next is shortened or, if it is too short, staggered."""
     paths: defaultdict[str, str] = defaultdict(str)
-    starts = [*(axis.x(each.invoked) for each in operations), WIDTH]
+    starts = [*(axis.x(op.invoked) for op in operations), WIDTH]
     stair = 0
-    for each, start, following in zip(operations, starts, starts[1:], strict=False):
-        stop, y = max(axis.x(each.completed), start + 2), row * ROW + ROW // 2
-        if stop <= following or each.completed is None:
+    for op, start, following in zip(operations, starts, starts[1:], strict=False):
+        stop = max(axis.x(op.completed), start + 2)
+        y = row * ROW + ROW // 2
+        if stop <= following or op.completed is None:
             stop = max(min(stop, following - 2), start + 2)
         touches = stop >= following
         if (touches or stair) and stop - start < ROW:
-            paths[f"{each.outcome} stair"] += f"M{start} {y + STAIRS[stair % len(STAIRS)]}H{stop}"
+            paths[f"{op.outcome} stair"] += f"M{start} {y + STAIRS[stair % len(STAIRS)]}H{stop}"
         else:
-            paths[each.outcome] += f"M{start} {y}H{stop}"
+            paths[op.outcome] += f"M{start} {y}H{stop}"
         stair = stair + 1 if touches else 0
     return (f'<path class="{css_class}" d="{path}"/>' for css_class, path in sorted(paths.items()))
 
@@ -205,24 +229,23 @@ def _labels(
     axis: Axis, operations: Sequence[Operation], row: int, shows_keys: bool, highlighted: Container[int]
 ) -> Iterator[str]:
     """Yield the labels that fit in a row: on the bar, or else next to a bar that touches no other."""
-    starts = [*(axis.x(each.invoked) for each in operations), WIDTH]
+    starts = [*(axis.x(op.invoked) for op in operations), WIDTH]
     free_from = LEFT // 2
-    for each, start, following in zip(operations, starts, starts[1:], strict=False):
-        stop = min(max(axis.x(each.completed), start + 2), following)
-        text = truncate_text(
-            f"{truncate_text(str(each.key), 12)}: {label(each)}"
-            if shows_keys and each.key is not None
-            else label(each),
-            40,
-        )
+    for op, start, following in zip(operations, starts, starts[1:], strict=False):
+        stop = min(max(axis.x(op.completed), start + 2), following)
+        prefix = f"{truncate_text(str(op.key), 12)}: " if shows_keys and op.key is not None else ""
+        text = truncate_text(prefix + label(op), 40)
         width = round(LETTER * len(text)) + 6
         is_isolated = free_from + 1 < start and stop + 1 < following
         if width <= stop - start:
-            x, css_class = start, f"on {'proof' if each.index in highlighted else each.outcome}"
+            x = start
+            css_class = f"on {'proof' if op.index in highlighted else op.outcome}"
         elif is_isolated and width + 2 <= following - stop:
-            x, css_class = stop + 2, "beside"
+            x = stop + 2
+            css_class = "beside"
         elif is_isolated and width <= start - free_from:
-            x, css_class = start - width, "beside"
+            x = start - width
+            css_class = "beside"
         else:
             free_from = stop
             continue
@@ -241,8 +264,7 @@ def _proof(axis: Axis, operation: Operation, row: int, *, has_result: bool) -> s
 def _cycle(axis: Axis, evidence: Evidence, highlighted: Sequence[tuple[Operation, int]]) -> Iterator[str]:
     """Yield an arrow for each dependency, and a label for each transaction."""
     centres = {
-        each.index: ((axis.x(each.invoked) + axis.x(each.completed)) // 2, row * ROW + ROW // 2)
-        for each, row in highlighted
+        op.index: ((axis.x(op.invoked) + axis.x(op.completed)) // 2, row * ROW + ROW // 2) for op, row in highlighted
     }
     yield (
         '<marker id="head" markerUnits="userSpaceOnUse" markerWidth="9" markerHeight="8" refX="22" refY="4" '
@@ -251,12 +273,13 @@ def _cycle(axis: Axis, evidence: Evidence, highlighted: Sequence[tuple[Operation
     for edge in evidence.cycle:
         if edge.before in centres and edge.after in centres:
             (ax, ay), (bx, by) = centres[edge.before], centres[edge.after]
-            x, y = (ax + bx) // 2 + (30 if by > ay else -30), (ay + by) // 2 + (-22 if bx > ax else 22)
+            x = (ax + bx) // 2 + (30 if by > ay else -30)
+            y = (ay + by) // 2 + (-22 if bx > ax else 22)
             yield f'<text class="kind" x="{x}" y="{max(y + 4, 9)}">{escape(edge.kind)}</text>'
             yield f'<path class="edge" marker-end="url(#head)" d="M{ax} {ay}Q{x} {y} {bx} {by}"/>'
-    for number, each in enumerate(evidence.operations, 1):
-        if each.index in centres:
-            x, y = centres[each.index]
+    for number, op in enumerate(evidence.operations, 1):
+        if op.index in centres:
+            x, y = centres[op.index]
             yield f'<circle cx="{x}" cy="{y}" r="11"/><text class="name" x="{x}" y="{y + 4}">T{number}</text>'
 
 
@@ -265,6 +288,7 @@ def _leading_role(servers: ServerRecord | None, server: str, time: int) -> str:
 
     In real time, the server is stopped slightly before the fault is recorded.
     """
-    earlier_roles = [each for each in (servers.roles if servers else ()) if each.server == server and each.start < time]
-    last = max(earlier_roles, key=lambda each: each.start, default=None)
+    roles = servers.roles if servers else ()
+    earlier_roles = [span for span in roles if span.server == server and span.start < time]
+    last = max(earlier_roles, key=lambda span: span.start, default=None)
     return last.role if last and last.role in PRIMARY_ROLES and last.end > time - ROLE_LAG else ""

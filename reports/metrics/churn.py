@@ -28,16 +28,22 @@ class Change(NamedTuple):
     @property
     def words(self) -> str:
         """For example: after 5 more packets, n2 was isolated, n3 returned, n1 restarted."""
-        packets = pluralize(self.packets, "packet" if self.is_in_write else "more packet")
-        when = {
-            "packets": f"{packets} after a write began" if self.is_in_write else f"after {packets}",
-            "response": f"after {pluralize(self.packets, 'response')}",
-            "broadcast": f"after {pluralize(self.packets, 'broadcast')} or response{'s' * (self.packets > 1)}",
-        }[self.ending]
-        servers = " and ".join(self.restarted)
-        restart = servers and f"{servers} {'lost power and ' * self.loses_power}restarted"
-        events = (f"{self.leaver} {_LEFT[self.way]}", self.returner and f"{self.returner} returned", restart)
-        return f"{when}, {', '.join(filter(None, events))}"
+        parts = [self._when(), f"{self.leaver} {_LEFT[self.way]}"]
+        if self.returner:
+            parts.append(f"{self.returner} returned")
+        if servers := " and ".join(self.restarted):
+            parts.append(f"{servers} lost power and restarted" if self.loses_power else f"{servers} restarted")
+        return ", ".join(parts)
+
+    def _when(self) -> str:
+        if self.ending == "response":
+            return f"after {pluralize(self.packets, 'response')}"
+        if self.ending == "broadcast":
+            responses = "responses" if self.packets > 1 else "response"
+            return f"after {pluralize(self.packets, 'broadcast')} or {responses}"
+        if self.is_in_write:
+            return f"{pluralize(self.packets, 'packet')} after a write began"
+        return f"after {pluralize(self.packets, 'more packet')}"
 
 
 def place_of_walk(changes: Sequence[Change]) -> str:

@@ -76,6 +76,7 @@ class SiteCoverage:
 
         Files with untried operations come first.
         """
+        # The calls on each file, by whether they were interrupted.
         calls: defaultdict[str, dict[bool, list[str]]] = defaultdict(lambda: {True: [], False: []})
         for operation in sorted(self.operations):
             call, _, files = operation.partition(" ")
@@ -85,25 +86,28 @@ class SiteCoverage:
         for file in ordered[:LISTED]:
             parts = (("interrupted", calls[file][True]), ("not interrupted", calls[file][False]))
             name = "the server's directory" if file == "." else file
-            yield f"{name}: " + "; ".join(f"{label} {', '.join(each)}" for label, each in parts if each)
+            yield f"{name}: " + "; ".join(f"{label} {', '.join(names)}" for label, names in parts if names)
         if len(ordered) > LISTED:
             yield f"… and {pluralize(len(ordered) - LISTED, 'more file')}: see `sites` in the output of --json"
 
 
 def faults_at_place(effects: Iterable[Effect], blamed: int) -> tuple[list[Effect], bool]:
-    """Return the last `blamed` faults at crash or suspension points, and whether the run has no other such faults."""
+    """Return the last `count` faults at crash or suspension points, and whether the run has no other such faults."""
     at_points = [effect for effect in effects if effect.place is not None]
-    if 0 < blamed < len(at_points) and all(each.family == "stall" for each in at_points):
+    if 0 < blamed < len(at_points) and all(effect.family == "stall" for effect in at_points):
         # Fault localization suspends threads many times at each point. Keep only the last suspension.
-        last_at = {each.place.site: each for each in at_points if each.place}
-        at_points = sorted(last_at.values(), key=lambda each: each.started or 0)
-    return at_points[-blamed:] if blamed else [], len(at_points) <= blamed
+        last_at = {effect.place.site: effect for effect in at_points if effect.place}
+        at_points = sorted(last_at.values(), key=lambda effect: effect.started or 0)
+    last_faults = at_points[-blamed:] if blamed else []
+    return last_faults, len(at_points) <= blamed
 
 
 def place_label(effects: Iterable[Effect]) -> str:
     """Return the label for the `place` of a failed run that had these faults."""
     families = {effect.family for effect in effects if effect.place is not None}
-    return "Race location" if "stall" in families else "Crash point" if families else "Fault sequence"
+    if "stall" in families:
+        return "Race location"
+    return "Crash point" if families else "Fault sequence"
 
 
 def place_sentence(effects: Iterable[Effect], others: Sequence[Effect] = ()) -> str:
@@ -115,5 +119,6 @@ def place_sentence(effects: Iterable[Effect], others: Sequence[Effect] = ()) -> 
         elif (point := effect.place) is not None:
             verb = "lost power" if effect.family == "power" else "was killed"
             subject = f"{point.server}, along with the other servers," if len(effect.targets) > 1 else point.server
-            parts.append(f"{subject} {verb}{' during its recovery,' * point.in_recovery} {point.words}")
+            phase = " during its recovery," if point.in_recovery else ""
+            parts.append(f"{subject} {verb}{phase} {point.words}")
     return "; then ".join(parts)

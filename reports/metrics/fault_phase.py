@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from math import ceil
 from typing import Final
 
 from splitbrain.histories.history import History
@@ -18,7 +19,7 @@ ENOUGH: Final = 20
 
 @dataclass(frozen=True)
 class Served:
-    """The numbers of invoked and successful operations in each of the `PARTS` time slices.
+    """The numbers of invoked and successful operations in each of the `SLICE_COUNT` time slices.
 
     The slices cover the time from the first fault to the end of the fault phase.
     """
@@ -33,7 +34,10 @@ class Served:
 
     @property
     def hardly(self) -> bool:
-        """Whether the slices with a success are fewer than a tenth of the slices with an invocation (see `ENOUGH`)."""
+        """Whether the slices with a success are fewer than a tenth of the slices with an invocation.
+
+        Below `MIN_OPERATIONS`, one success is enough.
+        """
         required = sum(map(bool, self.invoked)) / 10 if sum(self.invoked) >= ENOUGH else any(self.invoked)
         return self.parts < required
 
@@ -75,7 +79,9 @@ def in_force(effects: Iterable[Effect], last: int, first: int = 0) -> tuple[int,
         effect for effect in effects if effect.targets and effect.family != "crash" and effect.started is not None
     ]
     spans = sorted((effect.started or 0, last if effect.stopped is None else effect.stopped) for effect in temporary)
-    active, longest, covered_until = 0, 0, first
+    active = 0
+    longest = 0
+    covered_until = first
     for start, stop in [*spans, (last, last)]:
         start, stop = min(start, last), min(stop, last)
         longest = max(longest, start - covered_until)
@@ -105,4 +111,4 @@ def _sentences(record: RunRecord, history: History) -> Iterator[str]:
 def _sparkline(counts: Sequence[int]) -> str:
     """Draw a bar for each count. Only 0 is blank."""
     most = max(counts) or 1
-    return "".join(" ▁▂▃▄▅▆▇█"[-(-8 * count // most)] for count in counts)
+    return "".join(" ▁▂▃▄▅▆▇█"[ceil(8 * count / most)] for count in counts)

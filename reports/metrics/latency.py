@@ -3,6 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from math import ceil
 from typing import Final
 
 from splitbrain.histories.operation import Operation
@@ -68,7 +69,7 @@ def quantile(ordered: Sequence[int], fraction: float) -> int | None:
     """Return the nearest-rank quantile of sorted values, or None if there are no values."""
     if not ordered:
         return None
-    rank = -int(-fraction * len(ordered) // 1)
+    rank = ceil(fraction * len(ordered))
     return ordered[min(max(rank, 1), len(ordered)) - 1]
 
 

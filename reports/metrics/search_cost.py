@@ -10,6 +10,7 @@ from ..formatting.text import pluralize
 from .crash_points import SiteCoverage
 
 RunKind = Literal["aimed", "drawn", "walk", "stall"]
+"""The stored names of crash-point injection, random faults, quorum churn and thread suspension."""
 
 
 class SearchCost(Struct, frozen=True, omit_defaults=True):

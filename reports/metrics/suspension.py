@@ -15,7 +15,8 @@ RECENT: Final = SECOND
 def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
     """Describe a suspension, as in "a thread of n1 was suspended for 91 ms in `store` (kv.c:41)"."""
     assert stall.place is not None
-    server, start = stall.place.server, stall.started or 0
+    server = stall.place.server
+    start = stall.started or 0
     length = "" if stall.stopped is None else f" for {max(1, round((stall.stopped - start) / MILLISECOND)):,} ms"
     kill = next(kills_during(stall, effects), None)
     ending = kill and f"; then {server} {'lost power' if kill.family == 'power' else 'was killed'}"
@@ -24,14 +25,14 @@ def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
 
 def kills_during(stall: Effect, effects: Sequence[Effect]) -> Iterator[Effect]:
     """Return the faults that killed the server while its thread was suspended, or just after."""
-    kills = (each for each in effects if each.family in KILLS and {*each.targets} & {*stall.targets})
-    return (each for each in kills if _covers(stall, each.started or 0, AFTER_END))
+    kills = (effect for effect in effects if effect.family in KILLS and {*effect.targets} & {*stall.targets})
+    return (kill for kill in kills if _covers(stall, kill.started or 0, AFTER_END))
 
 
 def stall_before_crash(server: str, time: int, effects: Sequence[Effect]) -> str:
     """Return a warning if the server crashed during or just after a thread suspension, or "" otherwise."""
-    stalls = [each for each in effects if each.family == "stall" and each.place and server in each.targets]
-    recent = [each for each in stalls if _covers(each, time, RECENT)]
+    stalls = [effect for effect in effects if effect.family == "stall" and effect.place and server in effect.targets]
+    recent = [stall for stall in stalls if _covers(stall, time, RECENT)]
     if not recent:
         return ""
     return (

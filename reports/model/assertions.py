@@ -62,9 +62,11 @@ class Shares:
     def add(self, assertions: Iterable[Assertion]) -> None:
         """Count a run that has seen these assertions."""
         self._runs += 1
-        for each in filter(lambda each: each.is_wanted, assertions):
-            self._met[each.kind, each.message] += each.met
-            self._locations.setdefault((each.kind, each.message), each.location)
+        for assertion in assertions:
+            if assertion.is_wanted:
+                key = assertion.kind, assertion.message
+                self._met[key] += assertion.met
+                self._locations.setdefault(key, assertion.location)
 
     def listed(self) -> tuple[Share, ...]:
         """Return the shares, unmet ones first. Next, goals sort before `always`, and rare ones before frequent ones."""
@@ -89,9 +91,9 @@ def shares_sentence(shares: Sequence[Share]) -> str:
 
 def run_sentence(assertions: Sequence[Assertion]) -> str:
     """Summarize one run's assertions, as in `2 of 3 invariants checked; 1 of 4 sometimes/reachable met`."""
-    goals = [each.met for each in assertions if each.kind in GOALS]
+    goals = [item.met for item in assertions if item.kind in GOALS]
     # An `unreachable` is checked even if no server reaches it.
-    invariants = [each.met or each.kind == "unreachable" for each in assertions if each.kind not in GOALS]
+    invariants = [item.met or item.kind == "unreachable" for item in assertions if item.kind not in GOALS]
     parts = []
     if invariants:
         parts.append(f"{sum(invariants):,} of {pluralize(len(invariants), 'invariant')} checked")

@@ -33,7 +33,7 @@ class CheckedRun:
         """The operation with the invalid response, if the violation has one."""
         if self.violation is None or self.violation.operation is None:
             return None
-        return next((each for each in self.history.operations if each.index == self.violation.operation), None)
+        return next((op for op in self.history.operations if op.index == self.violation.operation), None)
 
     def has_result(self, operation: Operation) -> bool:
         """Return whether operations of this type return a value, so that a missing output is shown as null."""
@@ -41,7 +41,7 @@ class CheckedRun:
 
     @cached_property
     def _functions_with_results(self) -> set[str]:
-        functions = {each.f for each in self.history.operations if each.outcome == "ok" and each.output is not None}
+        functions = {op.f for op in self.history.operations if op.outcome == "ok" and op.output is not None}
         if self.culprit is not None and self.violation is not None and self.violation.allowed:
             functions.add(self.culprit.f)
         return functions
@@ -58,7 +58,9 @@ class CheckedRun:
     def earlier_sign(self) -> Finding | None:
         """The first invariant that broke before the invalid response."""
         at = self.violated_at if self.culprit else None
-        return next((each for each in self.record.findings if at and each.time <= at and not each.is_check), None)
+        return next(
+            (finding for finding in self.record.findings if at and finding.time <= at and not finding.is_check), None
+        )
 
     @property
     def size(self) -> Size:

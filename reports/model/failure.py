@@ -87,7 +87,7 @@ class Failure:
     def has_key(self, key: str) -> bool:
         """Return whether a regression test that stores this key guards against the failure."""
         anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else ()
-        return key in (self.key, *(f"{self.finder}: {each}" for each in anomalies))
+        return key in (self.key, *(f"{self.finder}: {anomaly}" for anomaly in anomalies))
 
     def is_same(self, other: "Failure | None") -> bool:
         """Return whether the other failure is the same bug, so that its run may replace this one.
@@ -133,7 +133,7 @@ def failures_of(run: Graded) -> Iterator[Failure]:
     if record.grade not in ("invalid", "crashed"):
         return
     invalid = [verdict for verdict in run.verdicts if verdict.validity is Validity.INVALID]
-    yield from (_of_answer(verdict, run) for verdict in sorted(invalid, key=lambda each: not each.evidence))
+    yield from (_of_answer(verdict, run) for verdict in sorted(invalid, key=lambda verdict: not verdict.evidence))
     yield from inner_failures(record.crashes, record.findings)
     liveness = record.liveness
     if liveness.promised and not liveness.met:
@@ -145,7 +145,9 @@ def failures_of(run: Graded) -> Iterator[Failure]:
 def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Iterator[Failure]:
     """Yield the crashes, broken invariants and failed checks that are not ignored. No history shows these."""
     yield from (_of_crash(crash) for crash in crashes if not crash.excuse)
-    yield from (_of_finding(each) for each in sorted(findings, key=lambda each: each.time) if not each.is_ignored)
+    yield from (
+        _of_finding(finding) for finding in sorted(findings, key=lambda finding: finding.time) if not finding.is_ignored
+    )
 
 
 def first_sign(run: Graded) -> Failure | None:
@@ -176,11 +178,9 @@ def cause(run: Graded) -> str:
         return f"unknown: {record.reason_code.replace('-', ' ')}"
     if record.grade == "unknown" and "lost-assertions" in record.doubts:
         return f"unknown: {legacy.first_clause(record.sentence)}"
-    return (
-        ""
-        if record.grade == "valid"
-        else f"{record.grade}: {normalize_message(legacy.without_errors(record.sentence))}"
-    )
+    if record.grade == "valid":
+        return ""
+    return f"{record.grade}: {normalize_message(legacy.without_errors(record.sentence))}"
 
 
 def cause_formerly(run: Graded) -> str:
@@ -189,7 +189,7 @@ def cause_formerly(run: Graded) -> str:
     They had less exact names for some anomalies, and also named runs after ignored invariants.
     """
     sign = first_sign(run)
-    earliest = min(run.record.findings, key=lambda each: each.time, default=None)
+    earliest = min(run.record.findings, key=lambda finding: finding.time, default=None)
     if sign is not None and sign.kind != "crash" and earliest is not None and earliest.is_ignored:
         return _of_finding(earliest).cause
     if sign is None or sign.evidence is None or not sign.evidence.formerly:
@@ -203,18 +203,25 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
     if verdict.evidence:
         evidence = verdict.evidence[0]
         anomaly = reason = evidence.anomaly
-        operation = next((each.f for each in evidence.operations if each.index == evidence.culprit), "")
+        operation = next((op.f for op in evidence.operations if op.index == evidence.culprit), "")
     else:
         evidence = next(named_operations([verdict], run.history), None)
         findings = verdict.details.get("findings")
         first = findings[0] if isinstance(findings, list) and findings else None
         anomaly = normalize_message(str(first.get("anomaly", ""))) if isinstance(first, dict) else ""
-        reason, operation = anomaly or normalize_message(legacy.first_clause(verdict.reason)), ""
-    end_times = (each.completed or each.invoked for each in (evidence.operations if evidence else ()))
-    time = max(end_times, default=run.record.ended_at)
+        reason = anomaly or normalize_message(legacy.first_clause(verdict.reason))
+        operation = ""
+
+    operations = evidence.operations if evidence else ()
+    time = max((op.completed or op.invoked for op in operations), default=run.record.ended_at)
     message = f"{verdict.checker}: {reason}{_shown_by(operation)}"
     is_term = "…" not in reason and len(reason.split()) <= LONGEST_TERM
-    name = anomaly if operation else message if is_term else verdict.checker
+    if operation:
+        name = anomaly
+    elif is_term:
+        name = message
+    else:
+        name = verdict.checker
     origin = Origin(verdict.checker, STALE if reason == UNDECIDED else reason)
     return Failure("answer", origin, name, time, message, verdict, evidence, anomaly, operation)
 

@@ -41,8 +41,8 @@ _TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
 def states_of(sentence: str, warnings: Sequence[str]) -> dict[str, tuple[str, ...]]:
     """Derive the fields `doubts` and `ignored` for a record or a campaign row that was stored without them."""
     doubts = [doubt for doubt, start in _DOUBTS.items() if sentence.startswith(start)]
-    doubts += [doubt for doubt, start in _DOUBTS_IN_WARNINGS.items() for each in warnings if each.startswith(start)]
-    ignored = tuple(each for each in warnings if each.startswith("excused: "))
+    doubts += [doubt for doubt, start in _DOUBTS_IN_WARNINGS.items() for text in warnings if text.startswith(start)]
+    ignored = tuple(text for text in warnings if text.startswith("excused: "))
     return {"doubts": tuple(doubts), "ignored": ignored}
 
 

@@ -20,7 +20,7 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
         Origin("crash", error="SIGSEGV")
         Origin("crash", error="KeyError", file="store.py", function="Server.load", line=42, statement="log[index]")
 
-    Origins are stored and compared with those of later campaigns, so their values are identifiers: do not reword them.
+    Origins are stored and compared across campaigns, so their values are identifiers: do not reword them.
     """
 
     finder: str
@@ -50,4 +50,4 @@ def exit_name(code: int) -> str:
     """Return `exit code 3` for 3, and `SIGSEGV` for -11."""
     if code >= 0:
         return f"exit code {code}"
-    return next((each.name for each in signal.Signals if each == -code), f"signal {-code}")
+    return next((member.name for member in signal.Signals if member == -code), f"signal {-code}")

@@ -193,7 +193,11 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         healed, since = self.healed_at, self.liveness.since
         if healed is None or since is None:
             return []
-        return [each for each in effects if each.count and each.started is not None and healed < each.started <= since]
+        return [
+            effect
+            for effect in effects
+            if effect.count and effect.started is not None and healed < effect.started <= since
+        ]
 
     @property
     def servers(self) -> int:

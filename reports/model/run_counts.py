@@ -58,13 +58,12 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def phrase(self) -> str:
         """The counts for a headline, such as `212 writes during faults, 3 failovers, 4 restarts`."""
-        during = ", ".join(filter(None, (self._during_faults, self._after_crashes)))
-        failovers = (
-            pluralize(self.failovers, "failover") if self.failovers or (self.failovers == 0 and self.episodes) else ""
-        )
-        return ", ".join(
-            filter(None, (during, failovers, pluralize(self.restarts, "restart") if self.restarts else ""))
-        )
+        parts = [self._during_faults, self._after_crashes]
+        if self.failovers is not None and (self.failovers or self.episodes):
+            parts.append(pluralize(self.failovers, "failover"))
+        if self.restarts:
+            parts.append(pluralize(self.restarts, "restart"))
+        return ", ".join(filter(None, parts))
 
     @property
     def faults(self) -> int:

@@ -60,7 +60,7 @@ def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
 
 def _found_empty(key: Value, history: History) -> list[Operation]:
     """Return the last operation that drained the queue or found it empty, if any. A lost element was gone by then."""
-    return [each for each in history.operations if each.key == key and leaves_empty(each)][-1:]
+    return [op for op in history.operations if op.key == key and leaves_empty(op)][-1:]
 
 
 def _parts(operation: Operation, value: object) -> Iterator[Operation]:
@@ -71,10 +71,7 @@ def _parts(operation: Operation, value: object) -> Iterator[Operation]:
     if operation.f != "txn":
         yield operation
         return
-    requested, returned = (
-        [part for part in steps if isinstance(part, tuple) and len(part) == 3] if isinstance(steps, tuple) else []
-        for steps in (operation.input, operation.output)
-    )
+    requested, returned = _steps(operation.input), _steps(operation.output)
     keys = [key for f, key, step_value in requested if f == "write" and step_value == value]
     if keys:
         writes = (step_value for f, key, step_value in requested if f == "write" and key == keys[0])
@@ -92,22 +89,23 @@ def one_key_of(evidence: Evidence) -> Evidence | None:
     This is the key for which the culprit's read misses the most writes of the other transactions. Return None if the
     culprit reads nothing. A counterexample whose culprit is not a transaction is returned unchanged.
     """
-    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
+    culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)
     if culprit is None or culprit.f != "txn":
         return evidence
-    others = [each for each in evidence.operations if each is not culprit]
+    others = [op for op in evidence.operations if op is not culprit]
     candidates: list[tuple[int, Evidence]] = []
     steps = _steps(culprit.output)
-    written = dict.fromkeys(key for each in others for f, key, _ in _steps(each.input) if f not in ("r", "scan"))
-    for f, key, value in (*steps, *(read for step in steps for read in _scanned(step, written))):
+    written = dict.fromkeys(key for op in others for f, key, _ in _steps(op.input) if f not in ("r", "scan"))
+    scanned_reads = [read for step in steps for read in _scanned(step, written)]
+    for f, key, value in steps + scanned_reads:
         if f == "r":
-            writes = [write for each in others if (write := _write(each, key)) is not None]
+            writes = [write for op in others if (write := _write(op, key)) is not None]
             missing = sum(
                 write.input != value and not (isinstance(value, tuple) and write.input in value) for write in writes
             )
             read = replace(culprit, f="read", key=key, input=None, output=value)
             candidates.append((missing, replace_data(evidence, operations=(*writes, read), key=key)))
-    return max(candidates, key=lambda each: each[0])[1] if candidates else None
+    return max(candidates, key=lambda pair: pair[0])[1] if candidates else None
 
 
 def _scanned(step: Any, keys: Iterable[Value]) -> Iterator[tuple[Value, Value, Value]]:
@@ -133,9 +131,9 @@ def _steps(transaction: Value) -> list[tuple[Value, Value, Value]]:
 
 def _writer(read: Operation, history: History) -> Operation | None:
     """Return the last operation that wrote the value of `read` (a delete, for null), or None if there is none."""
-    updates = (each for each in history.operations if each.key == read.key and each.f not in READS)
+    updates = (op for op in history.operations if op.key == read.key and op.f not in READS)
     if read.output is None:
-        writers = (each for each in updates if each.f == "delete")
+        writers = (op for op in updates if op.f == "delete")
     else:
-        writers = (each for each in updates if written(each) == read.output)
+        writers = (op for op in updates if written(op) == read.output)
     return max(writers, key=lambda operation: operation.invoked, default=None)

@@ -132,8 +132,8 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
         """The 1-based position in `sentences` of the point of no return, or 0 if it is unknown."""
         if self.lost is None:
             return 0
-        time = min((each.time for each in self.sentences if each.time >= self.lost), default=self.lost)
-        number = sum(each.time <= time for each in self.sentences)
+        time = min((row.time for row in self.sentences if row.time >= self.lost), default=self.lost)
+        number = sum(row.time <= time for row in self.sentences)
         return number if 1 < number < len(self.sentences) else 0  # The first or last event would not be informative.
 
 

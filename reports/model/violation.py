@@ -107,7 +107,8 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 
 def violation_of(run: Graded) -> Violation | None:
     """Describe the run's failure. Return None unless the run is invalid or crashed."""
-    failure, sign = failure_of(run), first_sign(run)
+    failure = failure_of(run)
+    sign = first_sign(run)
     if failure is None or sign is None:
         return None
     return msgspec.structs.replace(_described(failure, run), name=sign.name)
@@ -124,10 +125,9 @@ def _described(failure: Failure, run: Graded) -> Violation:
         case Finding(node=node, sentence=sentence):
             return Violation(kind=failure.kind, found_by=failure.finder, sentence=sentence, summary=sentence, node=node)
     liveness = run.record.liveness
-    sentence = f"the system did not {_unkept_promise(run.record)}: {sanitize_text(liveness.sentence)}"
-    summary = (
-        f"the system did not {_unkept_promise(run.record)}: {sanitize_text(liveness.summary or liveness.sentence)}"
-    )
+    prefix = f"the system did not {_unkept_promise(run.record)}: "
+    sentence = prefix + sanitize_text(liveness.sentence)
+    summary = prefix + sanitize_text(liveness.summary or liveness.sentence)
     return Violation(kind="liveness", found_by="liveness", sentence=sentence, summary=summary)
 
 
@@ -148,7 +148,10 @@ def _proven(verdict: Verdict, run: Graded) -> Violation:
     (explanation,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
     sentence, *lines = explanation.lines()
     violation = _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
-    rows = enumerate(explanation.rows, len(lines) - bool(explanation.faults) - len(explanation.rows))
+
+    # Find the lines of the two conflicting operations. Only the line about faults follows the rows.
+    rows_end = len(lines) - 1 if explanation.faults else len(lines)
+    rows = enumerate(explanation.rows, rows_end - len(explanation.rows))
     crux = tuple(line_index for line_index, row in rows if row.index in (violation.operation, violation.contradicts))
     return msgspec.structs.replace(violation, crux=crux, summary=explanation.title or sentence)
 
@@ -157,7 +160,7 @@ def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violat
     """Describe a verdict without a counterexample. `named` has the operations that it mentions, if any."""
     if named is None:
         return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason, summary=verdict.reason)
-    culprit = next(each for each in named.operations if each.index == named.culprit)
+    culprit = next(op for op in named.operations if op.index == named.culprit)
     client = client_names(history.operations, history.labels)[culprit.process]
     description = f"{client}'s {truncate_text(keyed_request(culprit), 30)} returned {_answer(culprit)}"
     finding = verdict.details.get("first_finding") or verdict.reason
@@ -167,7 +170,7 @@ def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violat
 def _unkept_promise(record: RunRecord) -> str:
     """Return the liveness guarantee that the system violated, as a verb phrase."""
     since = record.liveness.since or 0
-    if any(each.stopped is None or each.stopped > since for each in record.absences(record.effects)):
+    if any(effect.stopped is None or effect.stopped > since for effect in record.absences(record.effects)):
         return "stay available during an outage that it must tolerate"
     return "recover after the faults had ended" if record.faults_begun else "serve its clients, even without faults"
 
@@ -187,16 +190,23 @@ def _value_after(operation: Operation) -> str | None:
     return None if known is None else format_value(known.value)
 
 
+def _contradicted_index(evidence: Evidence, culprit: Operation | None) -> int | None:
+    """Find the operation that the culprit contradicts: preferably the last earlier one with an allowed value."""
+    unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
+    candidates = [op for op in evidence.operations if op.index not in unneeded and op.return_ is not None]
+    if culprit is not None:
+        if skipped := skipped_write(culprit, candidates, evidence.operations):
+            _, write = skipped
+            return write.index
+        candidates = [op for op in candidates if op.precedes(culprit)] or candidates
+    candidates = [op for op in candidates if _value_after(op) in evidence.answers] or candidates
+    return max(candidates, key=lambda op: op.return_ or 0).index if candidates else None
+
+
 def _wrong_answer(
     verdict: Verdict, evidence: Evidence, kind: str, sentence: str, lines: Sequence[str] = ()
 ) -> Violation:
-    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
-    unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
-    others = [each for each in evidence.operations if each.index not in unneeded and each.return_ is not None]
-    earlier = [each for each in others if culprit is not None and each.precedes(culprit)] or others
-    earlier = [each for each in earlier if _value_after(each) in evidence.answers] or earlier
-    if culprit is not None and (chain := skipped_write(culprit, others, evidence.operations)):
-        earlier = [chain[1]]
+    culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)
     response = None if culprit is None else format_response(culprit, 200, has_result=bool(evidence.answers))
     return Violation(
         kind=kind,
@@ -205,7 +215,7 @@ def _wrong_answer(
         summary=sentence,
         key=None if evidence.key is None else format_key(evidence.key),
         operation=evidence.culprit,
-        contradicts=max(earlier, key=lambda each: each.return_ or 0).index if earlier else None,
+        contradicts=_contradicted_index(evidence, culprit),
         answered=response and _STORED_RESPONSES.get(response, response),
         allowed=evidence.answers,
         evidence=tuple(lines),

@@ -40,8 +40,11 @@ class Columns:
         node_width = max(map(len, ["node", *(printable(row.cells.place) for row in rows)]))
         code = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
         code = min(code, width // 3)
-        room = max(NARROWEST_COLUMN, width - time - node_width - 3 * len(_GAP) - (code and code + len(_GAP)))
+        code_with_gap = code + len(_GAP) if code else 0
+        room = max(NARROWEST_COLUMN, width - time - node_width - 3 * len(_GAP) - code_with_gap)
         columns = cls(origin, time, node_width, room, code=code)
+
+        # Divide the remaining room between the event and effect columns.
         with_effects = [row.cells for row in rows if row.cells.effects]
         shared = room - len(_GAP)
         if code and not with_effects:  # Keep the code next to its event.

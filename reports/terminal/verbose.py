@@ -140,7 +140,8 @@ def raw_response_lines(record: "RunRecord") -> Iterator[Line]:
 
 def event_lines(record: "RunRecord") -> Iterator[Line]:
     """Yield the events in `results.json`, for a run without a stored trace, as from releases up to 0.7."""
-    trace_summary, clock = record.story, TimeFormat(record.started_at, 4)
+    trace_summary = record.story
+    clock = TimeFormat(record.started_at, 4)
     if trace_summary is None or not trace_summary.events:
         return
     yield Line("")
@@ -194,7 +195,7 @@ def _facts(record: "RunRecord") -> Iterator[Line]:
 def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> Iterator[Line]:
     from ..counterexample.explain import explanations
 
-    explained = [each for verdict in verdicts for each in explanations(verdict, history, record.started_at)]
+    explained = [item for verdict in verdicts for item in explanations(verdict, history, record.started_at)]
     for explanation in explained[:MOST_EVIDENCE]:
         yield Line("")
         first, *rest = explanation.lines()

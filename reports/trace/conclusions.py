@@ -45,12 +45,10 @@ def with_minimal_faults(trace: Trace, effects: Sequence[Effect], failed_at: int)
 
 def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operation]) -> Trace:
     """Report an operation that took effect twice: the write that the failing operation saw, or else the latest."""
-    candidates = [
-        each for each in operations if not trace.keys or each.key is None or format_key(each.key) in trace.keys
-    ]
+    candidates = [op for op in operations if not trace.keys or op.key is None or format_key(op.key) in trace.keys]
     failure = index.by_id[trace.failure]
-    outputs = [each.output for each in operations if each.index == failure.operation and each.output is not None]
-    observed = {each.index for each in candidates if each.input in outputs}
+    outputs = [op.output for op in operations if op.index == failure.operation and op.output is not None]
+    observed = {op.index for op in candidates if op.input in outputs}
     duplicate = next(executed_twice(index, candidates, failure, preferred=observed), None)
     if duplicate is None:
         return trace

@@ -30,13 +30,16 @@ def executed_twice(
 
     The `preferred` operations come first. Otherwise the latest comes first.
     """
-    writes = [each for each in operations if each.f not in QUERIES and each.invoked <= last.time]
+    writes = [op for op in operations if op.f not in QUERIES and op.invoked <= last.time]
     latest_first = reversed(writes[-MOST:])
-    for operation in sorted(latest_first, key=lambda each: each.index not in preferred):
-        requests = [each for each in index.requests(operation.index) if each.kind == "deliver" and each.id <= last.id]
-        contents = {repr((each.message.fields, each.message.data)) for each in requests if each.message}
+    for operation in sorted(latest_first, key=lambda op: op.index not in preferred):
+        requests = [
+            event for event in index.requests(operation.index) if event.kind == "deliver" and event.id <= last.id
+        ]
+        contents = {repr((event.message.fields, event.message.data)) for event in requests if event.message}
         if len(contents) == len(requests):
-            continue
+            continue  # No request arrived twice.
+
         effects = {server: list(_effects(index, server, operation, writes, last)) for server in index.servers}
         pairs = [pair for server in index.servers for pair in _on_one_server(index, effects[server], operation)]
         pairs += _appended_again([effect for on_server in effects.values() for effect in on_server], operation, writes)
@@ -48,7 +51,7 @@ def _effects(
     index: Index, server: str, operation: Operation, writes: Sequence[Operation], last: Event
 ) -> Iterator[tuple[Event, Change]]:
     """Yield the changes that the operation made to a server's memory."""
-    requests = {each.id for each in index.requests(operation.index) if operation.f != "swap"}
+    requests = {event.id for event in index.requests(operation.index) if operation.f != "swap"}
     for event in index.at(server, index.invocations[operation.index].id, last.id):
         # A restart only recovers earlier effects. Changes are not split by field, because a mapping that appears as a
         # whole is a state transfer.
@@ -59,8 +62,8 @@ def _effects(
                 continue
             if operation.f == "swap" and not _moves_value(change, writes):
                 continue
-            others = (each for each in writes if each is not operation and each.invoked <= event.time)
-            is_only_cause = operation.f != "txn" and not any(_may_cause(change, each) for each in others)
+            others = (op for op in writes if op is not operation and op.invoked <= event.time)
+            is_only_cause = operation.f != "txn" and not any(_may_cause(change, op) for op in others)
             if event.id in requests or (is_only_cause and not _rolls_back(event, change)):
                 yield event, change
 
@@ -70,8 +73,12 @@ def _rolls_back(event: Event, effect: Change) -> bool:
 
     The values that such an event sets were copied, and not produced by executing an operation.
     """
-    variables = (each for each in event.changes if each is not effect and not each.is_on_disk and len(each.path) == 2)
-    return any(type(each.before) is type(each.after) is int and each.after < each.before for each in variables)
+    variables = (
+        change for change in event.changes if change is not effect and not change.is_on_disk and len(change.path) == 2
+    )
+    return any(
+        type(change.before) is type(change.after) is int and change.after < change.before for change in variables
+    )
 
 
 def _on_one_server(
@@ -86,7 +93,7 @@ def _on_one_server(
             is_reverted = is_relative and change.before == first_change.before
             between = index.at(event.node, first.id + 1, event.id - 1)
             is_other_step = operation.f == "txn" and first.message != event.message
-            if not is_reverted and not is_other_step and not any(_loses(each, change.path) for each in between):
+            if not is_reverted and not is_other_step and not any(_loses(other, change.path) for other in between):
                 yield first, event
         earlier[change.path] = event, change
 
@@ -103,12 +110,12 @@ def _appended_again(
     piece = operation.input
     if operation.f != "append" or not isinstance(piece, str):
         return
-    texts = (each.input for each in writes if each is not operation and isinstance(each.input, str))
+    texts = (op.input for op in writes if op is not operation and isinstance(op.input, str))
     if any(occurrences(text, piece) for text in texts):
         return
     for event, change in effects:
         if isinstance(change.before, str) and occurrences(change.before, piece):
-            yield min((each for each, _ in effects), key=lambda each: each.id), event
+            yield min((other for other, _ in effects), key=lambda event: event.id), event
 
 
 def _is_effect(change: Change, operation: Operation) -> bool:
@@ -140,7 +147,7 @@ def _is_at(change: Change, key: Value) -> bool:
 
 def _moves_value(change: Change, writes: Sequence[Operation]) -> bool:
     """Return whether the change stores or removes a value that a client wrote. A lock on the same key does not."""
-    values = (value for each in writes for _, value in _writes(each) if value is not None)
+    values = (value for op in writes for _, value in _writes(op) if value is not None)
     return any(value in (change.before, change.after) for value in values)
 
 

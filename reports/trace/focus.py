@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
+from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.nemesis.family import KILLS
 
@@ -61,60 +62,64 @@ def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:
     culprit = run.culprit
     if culprit is None or run.violation is None:
         return ()
-    contradicted = [each for each in run.history.operations if each.index == run.violation.contradicts]
-    writes = [each for each in contradicted if written(each) is not None] or list(_writers(run, [*contradicted]))
-    missing = set(run.violation.allowed) - {format_value(written(each)) for each in writes}
+    contradicted = [op for op in run.history.operations if op.index == run.violation.contradicts]
+    writes = [op for op in contradicted if written(op) is not None] or list(_writers(run, [*contradicted]))
+    missing = set(run.violation.allowed) - {format_value(written(op)) for op in writes}
     for other in reversed(run.history.operations):
         is_candidate = other.key == culprit.key and other.invoked <= (culprit.completed or 0)
-        if (
-            is_candidate
-            and not refused(other)
-            and written(other) is not None
-            and format_value(written(other)) in missing
-        ):
-            missing.remove(format_value(written(other)))
+        if not is_candidate or refused(other) or written(other) is None:
+            continue
+        value_text = format_value(written(other))
+        if value_text in missing:
+            missing.remove(value_text)
             writes.append(other)
-    return tuple(each for each in writes if each is not culprit)[:MOST_EXPECTED_WRITES]
+    return tuple(op for op in writes if op is not culprit)[:MOST_EXPECTED_WRITES]
 
 
 def _of_failure(run: CheckedRun) -> Focus:
-    failure, record, operations = failure_of(run), run.record, run.history.operations
+    failure = failure_of(run)
     assert failure is not None
     source = failure.source if isinstance(failure.source, Crash | Finding) else None
     if isinstance(source, Finding) and source.monitor == HANDOUT:
-        waiting = next((each for each in operations if each.node == source.node and each.outcome == "info"), None)
-        faults = (time for effect in record.effects for time in (effect.started, effect.stopped) if time)
-        since = waiting.invoked if waiting else max((time for time in faults if time < record.ended_at), default=0)
-        return Focus(time=record.ended_at, culprit=waiting, keys=_keys(waiting), source=source, stalled_since=since)
+        return _of_lab_case(run, source)
     if failure.kind == "liveness":
-        waiting = next((each for each in operations if each.invoked >= failure.time and each.outcome != "ok"), None)
-        on_key = (each for each in operations if waiting is None or each.key == waiting.key)
-        successes = (each.invoked for each in on_key if each.outcome == "ok" and each.invoked < failure.time)
-        return Focus(
-            time=record.ended_at,
-            culprit=waiting,
-            keys=_keys(waiting),
-            stalled_since=failure.time,
-            last_success=max(successes, default=0),
-        )
+        return _of_stall(run, failure.time)
     if failure.evidence is None:
         return Focus(time=failure.time, source=source)
+    return _of_counterexample(run, failure.evidence, failure.time)
 
-    by_index = {operation.index: operation for operation in operations}
-    counterexample = {
-        each.index: by_index[each.index] for each in failure.evidence.operations if each.index in by_index
-    }
-    culprit = by_index.get(failure.evidence.culprit)
-    contradicted = [
-        each for each in counterexample.values() if run.violation and each.index == run.violation.contradicts
-    ]
-    conflicting = {each.index: each for each in (*contradicted, *_writers(run, [culprit, *contradicted]))}
-    others = [each for each in counterexample.values() if each is not culprit and each.index not in conflicting]
-    key = (one_key_of(failure.evidence) or failure.evidence).key
+
+def _of_lab_case(run: CheckedRun, finding: Finding) -> Focus:
+    """Treat an unmet requirement as a stall since the client began to wait, or else since faults last changed."""
+    end = run.record.ended_at
+    waiting = next((op for op in run.history.operations if op.node == finding.node and op.outcome == "info"), None)
+    fault_times = (time for effect in run.record.effects for time in (effect.started, effect.stopped) if time)
+    since = waiting.invoked if waiting else max((time for time in fault_times if time < end), default=0)
+    return Focus(time=end, culprit=waiting, keys=_keys(waiting), source=finding, stalled_since=since)
+
+
+def _of_stall(run: CheckedRun, since: int) -> Focus:
+    operations = run.history.operations
+    waiting = next((op for op in operations if op.invoked >= since and op.outcome != "ok"), None)
+    on_key = (op for op in operations if waiting is None or op.key == waiting.key)
+    last_success = max((op.invoked for op in on_key if op.outcome == "ok" and op.invoked < since), default=0)
     return Focus(
-        time=failure.time,
+        time=run.record.ended_at, culprit=waiting, keys=_keys(waiting), stalled_since=since, last_success=last_success
+    )
+
+
+def _of_counterexample(run: CheckedRun, evidence: Evidence, time: int) -> Focus:
+    by_index = {op.index: op for op in run.history.operations}
+    counterexample = {op.index: by_index[op.index] for op in evidence.operations if op.index in by_index}
+    culprit = by_index.get(evidence.culprit)
+    contradicted = [op for op in counterexample.values() if run.violation and op.index == run.violation.contradicts]
+    conflicting = {op.index: op for op in (*contradicted, *_writers(run, [culprit, *contradicted]))}
+    others = [op for op in counterexample.values() if op is not culprit and op.index not in conflicting]
+    key = (one_key_of(evidence) or evidence).key
+    return Focus(
+        time=time,
         culprit=culprit,
-        conflicting=tuple(each for each in conflicting.values() if each is not culprit),
+        conflicting=tuple(op for op in conflicting.values() if op is not culprit),
         expected_writes=expected_writes(run),
         others=tuple(others[-MOST_OTHERS:]),
         keys=_keys(culprit) if key is None else (format_key(key),),
@@ -123,7 +128,9 @@ def _of_failure(run: CheckedRun) -> Focus:
 
 def _writers(run: CheckedRun, reads: list[Operation | None]) -> Iterator[Operation]:
     """For each read, yield the last operation that wrote all or part of its result."""
-    for read in (each for each in reads if each is not None and each.output is not None):
+    for read in reads:
+        if read is None or read.output is None:
+            continue
         if isinstance(read.output, tuple) and read.key is None:  # A set has the elements of many writes.
             continue
         result = words_in(encode(read.output))

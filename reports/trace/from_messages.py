@@ -29,7 +29,10 @@ def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: CheckedRun, ke
     times = sorted(message["time"] for message in messages)
     last = bisect_right(times, run.violated_at or times[-1])
     start = times[last - MOST_MESSAGES] if last > MOST_MESSAGES else 0
-    end = times[last + MOST_MESSAGES // 10] if last + MOST_MESSAGES // 10 < len(times) else float("inf")
+    end_index = last + MOST_MESSAGES // 10
+    end = times[end_index] if end_index < len(times) else float("inf")
+
+    # Outside of this window, omit the messages and log lines.
     ordered = sorted([*_history_events(messages, run), *_message_events(messages)], key=lambda pair: pair[0])
     events = [
         replace(event, id=id)

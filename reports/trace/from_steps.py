@@ -7,7 +7,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from operator import attrgetter
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import msgspec
 from msgspec.structs import replace
@@ -55,11 +55,15 @@ class _Builder:
     """Merges the steps with the events that only the history and the record have."""
 
     def __init__(self, observed: RecordedSteps, run: CheckedRun, groups: Mapping[str, str]) -> None:
-        self._observed, self._steps, self._run, self._groups = observed, observed.steps, run, groups
+        self._observed = observed
+        self._steps = observed.steps
+        self._run = run
+        self._groups = groups
         self._operations = {operation.index: operation for operation in run.history.operations}
         self._sources = Sources()
         self._messages: dict[int, Message] = {}
         self._receipts: defaultdict[tuple[int, str, int], list[int]] = defaultdict(list)
+        """The positions of a message's receipts, by the sending step's position, the receiver and `id(message)`."""
         self._completions: dict[int, Step] = {}
         """The completion of each operation, by the position of the client's handler that made it."""
         handlers: dict[str, int] = {}
@@ -91,6 +95,7 @@ class _Builder:
         )
 
     def _id(self, position: int) -> int:
+        """Return a step's event id: its position, plus the number of other events that are inserted before it."""
         return position + bisect_right(self._insertions, position)
 
     def _windows(self, events: Sequence[Event]) -> Iterator[Window]:
@@ -146,7 +151,10 @@ class _Builder:
         return bisect_right(self._steps, time, key=_time)
 
     def _step_events(self) -> Iterator[Event]:
-        landmarks = {*_FAULT_EFFECTS, *(("invoke", "complete") if len(self._operations) <= MOST_OPERATIONS else ())}
+        landmarks: set[str] = {*_FAULT_EFFECTS}  # These kinds are included even outside of the windows.
+        if len(self._operations) <= MOST_OPERATIONS:
+            landmarks |= {"invoke", "complete"}
+
         roles: dict[str, str] = {}
         for step in self._steps:
             previous = roles.get(step.node, "")
@@ -160,7 +168,8 @@ class _Builder:
 
     def _event(self, step: Step, role: str, previous_role: str | None) -> Event:
         code = self._sources.calls(step.calls)
-        operation, completion = _operation_of(step), self._completions.get(step.position)
+        operation = _operation_of(step)
+        completion = self._completions.get(step.position)
         return Event(
             id=self._id(step.position),
             time=step.time,
@@ -217,7 +226,7 @@ class _Builder:
     def _change(self, change: steps.Change) -> Change:
         return Change(
             path=("disk" if change.stored else "memory", *map(segment, change.path)),
-            action="append" if change.added else "delete" if change.after is ABSENT else "set",
+            action=_action_of(change),
             before=ABSENT if change.before is ABSENT else encode(change.before),
             after=ABSENT if change.after is ABSENT else encode(change.after),
             at=self._sources.location(change.line),
@@ -235,6 +244,12 @@ class _Builder:
                 lost=step.kind == "kill",
                 at=self._sources.location(file.line),
             )
+
+
+def _action_of(change: steps.Change) -> Literal["set", "delete", "append"]:
+    if change.added:
+        return "append"
+    return "delete" if change.after is ABSENT else "set"
 
 
 def _operation_of(step: Step) -> int:

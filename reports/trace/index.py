@@ -34,14 +34,15 @@ class Index:
 
     def handler_before(self, event: Event) -> Event | None:
         """Return the last event that the same node handled before this one."""
-        return next((each for each in reversed(self.at(event.node, 0, event.id - 1)) if each.kind in HANDLED), None)
+        return next((other for other in reversed(self.at(event.node, 0, event.id - 1)) if other.kind in HANDLED), None)
 
     def causes(self, event: Event) -> Iterator[Event]:
         """Yield the messages and timers that led to an event, latest first. Stop at a periodic timer."""
         while (cause := self.by_id.get(event.cause)) is not None:
             if event.kind == "timer" and (cause.kind == "start" or cause.text == event.text):
                 return
-            yield (event := cause)
+            yield cause
+            event = cause
 
     def receipts(self, event: Event) -> list[Event]:
         """Return the events that delivered, dropped or held the messages of an event."""
@@ -72,7 +73,8 @@ def with_handlers(events: Iterable[Event]) -> Iterator[Event]:
         if event.kind in HANDLED:
             handled[event.node] = event
         handler = handled.get(event.node) if event.kind in ("complete", "violation", "crash", "log") else None
-        is_timeout = (
-            event.kind == "complete" and handler is not None and handler.kind == "timer" and event.position is None
-        )
-        yield replace(event, cause=handler.id) if handler and handler.time == event.time and not is_timeout else event
+        if handler is None or handler.time != event.time:
+            yield event
+            continue
+        is_timeout = event.kind == "complete" and handler.kind == "timer" and event.position is None
+        yield event if is_timeout else replace(event, cause=handler.id)

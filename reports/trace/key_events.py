@@ -60,7 +60,9 @@ class _Selection:
     """Each `_select_…` method is one rule. An event keeps the best rank that any rule gives it."""
 
     def __init__(self, index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]]) -> None:
-        self._index, self._focus, self._shard_paths = index, focus, shard_paths
+        self._index = index
+        self._focus = focus
+        self._shard_paths = shard_paths
         self._groups = {node.name: node.group for node in index.trace.nodes if node.kind == "server"}
         self._keys: dict[int, KeyEventReason] = {}
         self._failure = self._failure_event()
@@ -79,6 +81,8 @@ class _Selection:
     def trace(self) -> Trace:
         focus = self._focus
         self._add([self._failure], ESSENTIAL, "the failure")
+
+        # The operations, violations and exceptions behind the failure.
         stall_start = self._stall_start()
         if stall_start is not None:
             self._select_stall(stall_start)
@@ -93,6 +97,8 @@ class _Selection:
             self._select_operation(operation, IMPORTANT)
         self._select_violations()
         self._select_exceptions()
+
+        # How the involved servers reached their state.
         involved = {self._index.by_id[id].node for id, key in self._keys.items() if key.rank <= IMPORTANT}
         if involved.isdisjoint(self._index.servers):
             involved.update(self._index.servers)
@@ -102,6 +108,8 @@ class _Selection:
             if server in involved or focus.stalled_since is not None:
                 self._select_last_changes(server)
                 self._select_disk_losses(server)
+
+        # Replication, elections and faults.
         for operation in (*focus.conflicting, *focus.expected_writes):
             self._select_carriers(operation)
         self._select_leader_changes(involved)
@@ -109,6 +117,7 @@ class _Selection:
         for path in self._shard_paths:
             self._select_handoffs(path)
         self._select_faults(involved)
+
         trace = with_keys(self._index.trace, self._keys)
         return replace(
             trace,
@@ -129,9 +138,11 @@ class _Selection:
         event: Event | None = None
         if source is not None:
             identity = "crash" if isinstance(source, Crash) else "violation", source.node, source.time
-            event = next((each for each in index.trace.events if (each.kind, each.node, each.time) == identity), None)
+            event = next(
+                (event for event in index.trace.events if (event.kind, event.node, event.time) == identity), None
+            )
         elif focus.stalled_since is not None:
-            event = next((each for each in reversed(index.trace.events) if each.kind == "violation"), None)
+            event = next((event for event in reversed(index.trace.events) if event.kind == "violation"), None)
         elif focus.culprit is not None:
             event = index.completions.get(focus.culprit.index) or index.invocations.get(focus.culprit.index)
         return event or index.trace.events[-1]
@@ -139,7 +150,8 @@ class _Selection:
     def _select_operation(self, operation: Operation, rank: int) -> Event | None:
         """Select an operation, its requests and the path of its response. Return the server event that responded."""
         index = self._index
-        invocation, completion = index.invocations.get(operation.index), index.completions.get(operation.index)
+        invocation = index.invocations.get(operation.index)
+        completion = index.completions.get(operation.index)
         received = [event for event in index.during(operation.index) if event.sender and has_content(event)]
         replies = [event for event in received if event.kind == "deliver"]
         outcome = self._outcome(operation)
@@ -158,17 +170,25 @@ class _Selection:
         if outcome is invocation or not replies:
             return None
 
+        return self._select_response_path(replies, rank)
+
+    def _select_response_path(self, replies: Sequence[Event], rank: int) -> Event | None:
+        """Select an operation's replies, and the events that led to the last. Return the event that responded."""
+        index = self._index
         # A quorum client computes its result from the last reply of each server.
         same_type = [reply for reply in replies if _type(reply) == _type(replies[-1])]
-        quorum = _last_of_each([each for each in same_type if self._asking(each) is self._asking(replies[-1])], _link)
-        self._add(quorum, rank + 1 if quorum[1:] else CONTEXT, "response in the counterexample")
+        quorum = _last_of_each(
+            [reply for reply in same_type if self._asking(reply) is self._asking(replies[-1])], _link
+        )
+        has_several_replies = len(quorum) > 1
+        self._add(quorum, rank + 1 if has_several_replies else CONTEXT, "response in the counterexample")
         causes = islice(index.causes(replies[-1]), 2 * LAST)
         path = filter(has_content, takewhile(lambda event: event.node in index.servers, causes))
         responder = index.by_id.get(replies[-1].cause)
         intermediate = [reply for reply in replies[:-1] if reply.changes]
         self._add(_last_of_each(intermediate, _behaviour), rank + 2, "changed the client's state")
         self._add(path, rank + 2, "led to a response in the counterexample")
-        self._add([responder], rank + 2 * bool(quorum[1:]), "sent a response in the counterexample")
+        self._add([responder], rank + 2 if has_several_replies else rank, "sent a response in the counterexample")
         if responder is not None and rank == ESSENTIAL:
             self._responders.append(responder)
         if responder is not None and responder.kind == "send":
@@ -218,7 +238,8 @@ class _Selection:
         index = self._index
         violations = [event for event in self._events if event.kind in ("violation", "crash")]
         self._add(violations[:LAST], RELEVANT, "violation")
-        for violation in (each for each in violations if each is violations[0] or each is self._failure):
+        main_violations = [event for event in violations if event is violations[0] or event is self._failure]
+        for violation in main_violations:
             handler = index.handler_before(violation)
             rank = IMPORTANT if violation is self._failure else RELEVANT
             self._add([violation, handler], rank - 1, "violation, or the handler before it")
@@ -228,13 +249,14 @@ class _Selection:
             if violation is self._failure:
                 self._handler = handler
                 self._select_ignored_messages(handler.node)
-            causes = (each for each in index.causes(handler) if each.message is None or has_content(each))
+            causes = (cause for cause in index.causes(handler) if cause.message is None or has_content(cause))
             self._add(islice(causes, LAST), rank, "led to the violation")
             fields = {change.variable for change in handler.changes}
             for server in index.servers:
-                earlier = (each for each in index.at(server, 0, handler.id - 1) if not each.is_first_start)
-                writers = [each for each in earlier if any(change.variable in fields for change in each.changes)]
-                self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
+                earlier = (event for event in index.at(server, 0, handler.id - 1) if not event.is_first_start)
+                writers = [event for event in earlier if any(change.variable in fields for change in event.changes)]
+                writer_rank = rank if server == handler.node else rank + 1
+                self._add(writers[-1:], writer_rank, "changed the same field before the violation")
 
     def _select_ignored_messages(self, node: str) -> None:
         """Of the server message types that the node never acted on, select the last message of the latest two."""
@@ -245,12 +267,12 @@ class _Selection:
         self._add(_last_of_each(ignored, _type)[-2:], IMPORTANT, "message of a type that never had an effect")
 
     def _select_exceptions(self) -> None:
-        raised = [each for each in self._events if each.errors and each.node in self._index.servers]
-        raised = [each for each in raised if UNCAUGHT in each.details or not each.is_first_start]
+        raised = [event for event in self._events if event.errors and event.node in self._index.servers]
+        raised = [event for event in raised if UNCAUGHT in event.details or not event.is_first_start]
         distinct = _last_of_each(raised, lambda event: event.errors[-1])
         self._add(distinct[-LAST:], RELEVANT, "exception")
         for operation in self._focus.operations[:2]:
-            meanwhile = [each for each in raised if operation.invoked <= each.time <= (operation.completed or 0)]
+            meanwhile = [event for event in raised if operation.invoked <= event.time <= (operation.completed or 0)]
             self._add(meanwhile[-1:], IMPORTANT, "exception during an operation in the counterexample")
         self._add([event for event in distinct if UNCAUGHT in event.details][-2:], IMPORTANT, "uncaught exception")
 
@@ -260,11 +282,12 @@ class _Selection:
         last = self._last if handler is None else handler.id
         events = [event for event in reversed(self._index.at(server, 0, last)) if not event.is_first_start]
         writers = (event for event in events if any(map(self._changes_key, event.changes)))
+        latest_rank = rank if handler is None else rank - 1
         for age, writer in enumerate(islice(writers, LAST)):
-            self._add([writer], rank + bool(age) - (handler is not None), "changed the key or its container")
+            self._add([writer], latest_rank + min(age, 1), "changed the key or its container")
             self._select_context(writer, rank + age)
-        for event in islice((event for event in events if any(map(self._removes_key, event.changes))), 1):
-            self._add([event], rank + 1, "removed data that names the key")
+        removals = (event for event in events if any(map(self._removes_key, event.changes)))
+        self._add(islice(removals, 1), rank + 1, "removed data that names the key")
 
     def _is_responder(self, node: str) -> bool:
         return self._handler is not None and self._handler.node == node
@@ -292,7 +315,7 @@ class _Selection:
                     subnode, slash, _ = change.path[1].rpartition("/")
                     last[subnode if slash else change.variable] = event
         is_stall = self._focus.stalled_since is not None
-        for event in _last_of_each(sorted(last.values(), key=lambda each: each.id), _behaviour)[-2 * LAST :]:
+        for event in _last_of_each(sorted(last.values(), key=lambda event: event.id), _behaviour)[-2 * LAST :]:
             is_informative = not is_stall and not self._focus.keys and (event.kind != "timer" or len(event.changes) > 1)
             self._add([event], RELEVANT if is_informative else CONTEXT, "last change of a field")
             if is_stall:
@@ -300,11 +323,13 @@ class _Selection:
 
     def _select_context(self, event: Event, rank: int) -> None:
         """Select an event's causes, and its messages that were dropped or had no effect."""
-        causes = (each for each in islice(self._index.causes(event), 2) if each.node in self._index.servers)
-        self._add((each for each in causes if each.message is None or has_content(each)), rank + 2, "caused a change")
-        missed = [each for each in self._index.receipts(event) if has_content(each) and _is_missed(each)]
-        missed = [each for each in missed if each.node in self._index.servers or each.kind == "drop"]
-        on_key = [each for each in missed if has_key(each.message, self._focus.keys)]
+        causes = (cause for cause in islice(self._index.causes(event), 2) if cause.node in self._index.servers)
+        self._add(
+            (cause for cause in causes if cause.message is None or has_content(cause)), rank + 2, "caused a change"
+        )
+        missed = [receipt for receipt in self._index.receipts(event) if has_content(receipt) and _is_missed(receipt)]
+        missed = [receipt for receipt in missed if receipt.node in self._index.servers or receipt.kind == "drop"]
+        on_key = [receipt for receipt in missed if has_key(receipt.message, self._focus.keys)]
         reason = "message of a selected change, dropped or without effect"
         self._add(_last_of_each(on_key, _behaviour), rank, reason)
         self._add(_last_of_each(on_key or missed, _behaviour), max(rank, RELEVANT), reason)
@@ -313,14 +338,15 @@ class _Selection:
         """Select the last kill that lost writes, the last write that it lost, and the last deletions from the disk."""
         events = self._index.at(server, 0, self._last)
         kills = [event for event in events if event.kind == "kill"]
-        for kill in [kill for kill in kills if kill.changes or kill.files][-1:]:
+        if lossy_kills := [kill for kill in kills if kill.changes or kill.files]:
+            kill = lossy_kills[-1]
             paths = {change.path for change in kill.changes}
             writes = [
-                each
-                for each in events
-                if each.id < kill.id and any(disk_change.path in paths for disk_change in each.changes)
+                event
+                for event in events
+                if event.id < kill.id and any(disk_change.path in paths for disk_change in event.changes)
             ]
-            unsynced = [each for each in writes if not each.synced and has_key(each.changes, self._focus.keys)]
+            unsynced = [event for event in writes if not event.synced and has_key(event.changes, self._focus.keys)]
             self._add([kill, *(unsynced or writes)[-1:]], IMPORTANT, "write that a kill lost")
         if kills:
             restarts = [event for event in events if event.kind == "start" and event.id > kills[-1].id]
@@ -344,11 +370,13 @@ class _Selection:
         )
         carriers = [event for event in between_servers if value_words <= words_in([event.message, event.text])]
         for event in _last_of_each(carriers[::-1], lambda event: (event.node, event.kind)):
-            rank = IMPORTANT if self._is_responder(event.node) else CONTEXT if event.kind == "deliver" else RELEVANT
+            rank = CONTEXT if event.kind == "deliver" else RELEVANT
+            if self._is_responder(event.node):
+                rank = IMPORTANT
             self._add([event], rank, "first message with the written value")
             if event.kind == "deliver" and event.code and not event.changes and self._is_responder(event.node):
                 earlier = self._index.at(event.node, 0, event.id)
-                accepted = [each for each in earlier if each.changes and _type(each) == _type(event)]
+                accepted = [other for other in earlier if other.changes and _type(other) == _type(event)]
                 self._add(accepted[-1:], rank, "last accepted message before the written value was ignored")
         if operation in self._focus.expected_writes:
             undelivered = [event for event in reversed(carriers) if event.kind in ("drop", "hold")]
@@ -357,52 +385,60 @@ class _Selection:
 
     def _select_leader_changes(self, involved: Collection[str]) -> None:
         nodes = self._index.trace.nodes
-        for group in {node.group for node in nodes if node.name in involved and node.kind == "server"}:
+        groups = {node.group for node in nodes if node.name in involved and node.kind == "server"}
+        for group in groups:
             members = {node.name for node in nodes if node.group == group}
-            changes = [each for each in self._events if each.node in members and each.previous_role is not None]
-            elected = [each for each in changes if each.role in PRIMARY_ROLES]
-            deposed = [each for each in changes if each.previous_role in PRIMARY_ROLES and each.kind != "kill"]
+            changes = [event for event in self._events if event.node in members and event.previous_role is not None]
+            elected = [event for event in changes if event.role in PRIMARY_ROLES]
+            deposed = [event for event in changes if event.previous_role in PRIMARY_ROLES and event.kind != "kill"]
             self._add([*elected[-LAST:], *deposed[-LAST:]], CONTEXT, "leader change")
-            self._add(elected[1:][-2:], RELEVANT, "leader change")
-            for event in elected[1:][-1:]:
+            failovers = elected[1:]
+            self._add(failovers[-2:], RELEVANT, "leader change")
+            for event in failovers[-1:]:
                 self._add([event], ESSENTIAL if self._is_responder(event.node) else IMPORTANT, "leader change")
-            for event in elected[1:][-2:]:
+            for event in failovers[-2:]:
                 self._add(islice(self._index.causes(event), 1), RELEVANT, "caused a leader change")
 
     def _select_rival_elections(self) -> None:
         """If two leaders of one group sent the conflicting responses, select the later of their elections."""
         elections: dict[str, Event] = {}
         for response in self._responders:
-            changes = [each for each in self._index.at(response.node, 0, response.id) if each.previous_role is not None]
-            elections |= {each.node: each for each in changes[-1:] if each.role in PRIMARY_ROLES}
+            changes = [
+                event for event in self._index.at(response.node, 0, response.id) if event.previous_role is not None
+            ]
+            elections |= {event.node: event for event in changes[-1:] if event.role in PRIMARY_ROLES}
         if len(elections) > 1 and len({self._groups[node] for node in elections}) == 1:
             self._add([max(elections.values(), key=lambda event: event.id)], ESSENTIAL, "leader change")
 
     def _select_handoffs(self, shard_path: tuple[str, ...]) -> None:
         """Select the last messages that moved the key's shard between groups, and the events that sent them."""
-        groups, shard = self._groups, shard_path[-1].strip(".[]")
-        received = (each for each in self._events if each.kind == "deliver" and each.changes)
-        from_servers = (each for each in received if each.sender in groups and each.node in groups)
-        moves = [each for each in from_servers if groups[each.sender] != groups[each.node] and _has_shard(each, shard)]
+        groups = self._groups
+        shard = shard_path[-1].strip(".[]")
+        received = (event for event in self._events if event.kind == "deliver" and event.changes)
+        from_servers = (event for event in received if event.sender in groups and event.node in groups)
+        moves = [
+            event for event in from_servers if groups[event.sender] != groups[event.node] and _has_shard(event, shard)
+        ]
         if not moves:
             return
         # Requests and acknowledgements name the shard too, but the type that carries its data has more fields.
         carrier = _type(max(moves, key=lambda event: len(_fields(event))))
-        handoffs = [each for each in moves if _type(each) == carrier]
+        handoffs = [event for event in moves if _type(event) == carrier]
         since = min((operation.invoked for operation in self._focus.operations), default=0)
-        has_two_owners = len({groups.get(each.node) for each in self._responders}) > 1
+        has_two_owners = len({groups.get(event.node) for event in self._responders}) > 1
         rank = ESSENTIAL if has_two_owners or handoffs[-1].time >= since else RELEVANT
-        for age, handoff in enumerate(_last_of_each(handoffs, lambda event: str(_fields(event)))[::-1][:2]):
+        distinct = _last_of_each(handoffs, lambda event: str(_fields(event)))
+        for age, handoff in enumerate(reversed(distinct[-2:])):
             self._add([handoff], rank + age, "handoff of the key's shard")
             self._add(islice(self._index.causes(handoff), 1), rank + age + 1, "sent the key's shard")
 
     def _select_faults(self, involved: Collection[str]) -> None:
         """Select the faults that may have caused the top-ranked events, then the last faults on the involved nodes."""
         best = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
-        of_faults = [each for each in self._events if each.fault is not None or each.kind in ("fault", "heal")]
+        of_faults = [event for event in self._events if event.fault is not None or event.kind in ("fault", "heal")]
         starts = [event for event in of_faults if event.kind == "fault"]
         faults = [(start, _fault_events(of_faults, start.fault)) for start in starts]
-        linked = [events for start, events in faults if any(self._is_linked(each, start, events) for each in best)]
+        linked = [events for start, events in faults if any(self._is_linked(event, start, events) for event in best)]
         for events in linked:
             self._add(events, IMPORTANT, "fault")
         hits = [events for start, events in faults if not start.targets or not {*start.targets}.isdisjoint(involved)]
@@ -428,11 +464,13 @@ class _Selection:
         The handlers before the failure and the first broken invariant come first, then exceptions and state changes.
         """
         selected = [self._index.by_id[id] for id in self._keys]
-        candidates = [each for each in selected if each.code and each.node in self._index.servers]
-        candidates = [each for each in candidates if each.errors or each.changes]
-        candidates.sort(key=lambda each: (self._keys[each.id].rank - 2 * bool(each.errors), -each.id))
+        candidates = [event for event in selected if event.code and event.node in self._index.servers]
+        candidates = [event for event in candidates if event.errors or event.changes]
+        candidates.sort(key=lambda event: (self._keys[event.id].rank - 2 * bool(event.errors), -event.id))
         violator = self._violator if self._violator and self._violator.code else None
-        return tuple(dict.fromkeys(each.id for each in (self._handler, violator, *candidates) if each is not None))[:3]
+        return tuple(dict.fromkeys(event.id for event in (self._handler, violator, *candidates) if event is not None))[
+            :3
+        ]
 
 
 def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:

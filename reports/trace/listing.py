@@ -79,7 +79,9 @@ def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
 
 class _Printer:
     def __init__(self, trace: Trace, width: int, *, is_complete: bool) -> None:
-        self._trace, self._width, self._is_complete = trace, width, is_complete
+        self._trace = trace
+        self._width = width
+        self._is_complete = is_complete
         self._index = Index(trace)
         self._frequency = Counter(call for event in trace.events for call in event.code)
         self._runs = Counter(call.function for event in trace.events for call in event.code)
@@ -88,7 +90,8 @@ class _Printer:
     def events(self, events: Sequence[Event]) -> Iterator[Line]:
         rows = list(map(self._row, events))
         columns = Columns.fitting(rows, self._trace.origin, self._width)
-        yield from [columns.header] if events else []
+        if events:
+            yield columns.header
         for event, row in zip(events, rows, strict=True):
             yield from columns.lines(row)
             yield from self._wrapped(self._details(event))
@@ -153,13 +156,18 @@ class _Printer:
             yield self._labelled("code", self._function(event.code[0]))
         if event.previous_role is not None and event.kind not in ("role", "kill"):
             yield self._labelled("role", f"{event.previous_role or 'none'} → {event.role or 'none'}")
-        changes = [each for each in ordered_changes(event, self._trace.keys) if not (event.files and each.is_on_disk)]
-        yield from self._first([self._labelled("state", change_text(each, LONGEST_VALUE), each.at) for each in changes])
+        changes = [
+            change for change in ordered_changes(event, self._trace.keys) if not (event.files and change.is_on_disk)
+        ]
+        yield from self._first(
+            [self._labelled("state", change_text(change, LONGEST_VALUE), change.at) for change in changes]
+        )
         files = () if event.kind == "file" else event.files
-        yield from self._first([self._labelled("file", f"{file_text(each)} {each.data}", each.at) for each in files])
+        yield from self._first([self._labelled("file", f"{file_text(file)} {file.data}", file.at) for file in files])
         if event.synced:
             yield self._labelled("disk", "sync")
-        yield from self._first(list(self._sends(event))) if event.kind != "send" else ()
+        if event.kind != "send":
+            yield from self._first(list(self._sends(event)))
         yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
         for label, value in event.details.items():
             yield from (
@@ -171,7 +179,7 @@ class _Printer:
         for send in event.sends:
             fates = {self._index.by_id[id].kind for id in send.receipts if id in self._index.by_id}
             message = f"{send.message.type} {message_text(send.message)}"
-            receivers.setdefault((message, send.at), []).append(send.to + " (dropped)" * (fates == {"drop"}))
+            receivers.setdefault((message, send.at), []).append(send.to + (" (dropped)" if fates == {"drop"} else ""))
         for (message, at), nodes in receivers.items():
             yield self._labelled("send", f"{', '.join(nodes)}: {message}", at)
 
@@ -188,10 +196,10 @@ class _Printer:
         function = self._trace.functions[call.function]
         return f"{function.file}:{call.entry or function.first_line} {function.name}"
 
-    def _first(self, lines: list[Line], most: int = MOST_LINES) -> list[Line]:
-        if self._is_complete or len(lines) <= most + 1:
+    def _first(self, lines: list[Line], limit: int = MOST_LINES) -> list[Line]:
+        if self._is_complete or len(lines) <= limit + 1:
             return lines
-        return [*lines[:most], self._labelled("", f"… {len(lines) - most} more with --all")]
+        return [*lines[:limit], self._labelled("", f"… {len(lines) - limit} more with --all")]
 
 
 def _contents(event: Event) -> Json:

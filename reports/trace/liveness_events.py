@@ -58,6 +58,12 @@ def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]
 
     deliveries = [event for event in (*last_requests, *other_requests, *progress) if event.kind == "deliver"]
     contacted = {event.node for event in deliveries}.intersection(index.servers) or set(index.servers)
+    yield from _server_events(index, start, stall, contacted)
+
+
+def _server_events(index: Index, start: Event, stall: Sequence[Event], contacted: set[str]) -> Iterator[Choice]:
+    """Select what the contacted servers and their peers did. The last event of `stall` is the failure."""
+    failure = stall[-1]
     repeated = _repeated(stall, contacted, index.servers)
     messages = [event for event in repeated if event.kind != "timer"][:MOST_PER_RULE]
     timers = [event for event in repeated if event.kind == "timer"]
@@ -98,7 +104,9 @@ def _last_change(changes: Sequence[Event]) -> Sequence[Event]:
 
     def is_cleanup(event: Event) -> bool:
         is_in_subnode = all(change.is_in_subnode for change in event.changes)
-        return is_in_subnode and event.previous_role is None and any(each.action == "delete" for each in event.changes)
+        return (
+            is_in_subnode and event.previous_role is None and any(change.action == "delete" for change in event.changes)
+        )
 
     return [event for event in changes if not is_cleanup(event)][-1:]
 

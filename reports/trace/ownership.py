@@ -15,7 +15,9 @@ def ownership(trace: Trace, key: str, shard_path: Sequence[str]) -> Iterator[Own
     groups = {node.name: node.group for node in trace.nodes}
     for window in trace.windows:
         roles = {
-            each.node: each.role for each in trace.events if each.id < window.first and each.previous_role is not None
+            event.node: event.role
+            for event in trace.events
+            if event.id < window.first and event.previous_role is not None
         }
         since: dict[str, int] = {}
         now = 0

@@ -52,9 +52,9 @@ def rank_of(event: Event) -> int:
     return CONTEXT + 1 if event.key is None else event.key.rank
 
 
-def _best(events: Sequence[Event], most: int, preferred: Sequence[int | None]) -> list[Event]:
+def _best(events: Sequence[Event], limit: int, preferred: Sequence[int | None]) -> list[Event]:
     """Return the highest-ranked events, in trace order. Within a rank, later events are preferred."""
-    best = sorted(events, key=lambda event: (event.id not in preferred, rank_of(event), -event.id))[:most]
+    best = sorted(events, key=lambda event: (event.id not in preferred, rank_of(event), -event.id))[:limit]
     return sorted(best, key=lambda event: event.id)
 
 
@@ -138,6 +138,7 @@ def _ranges(lines: Sequence[int]) -> str:
     >>> _ranges((3, 4, 5, 9))
     '3-5 9'
     """
+    # Within a run of consecutive numbers, each number exceeds its index by the same amount.
     runs = ([line for _, line in run] for _, run in groupby(enumerate(lines), lambda pair: pair[1] - pair[0]))
     return " ".join(f"{run[0]}-{run[-1]}" if run[1:] else str(run[0]) for run in runs)
 
@@ -146,8 +147,10 @@ def _final_states(trace: Trace) -> tuple[str, ...]:
     """Return a line with the variables of each running server at a liveness failure."""
     if not trace.final_states or trace.failure is None:
         return ()
-    state, lines = state_after(trace, trace.failure), []
-    for node in (each.node for each in trace.final_states if each.is_up and each.node in state):
+    state = state_after(trace, trace.failure)
+    lines = []
+    running = [final.node for final in trace.final_states if final.is_up and final.node in state]
+    for node in running:
         fields = field_changes(Change(("memory",), "set", after=state[node]["memory"]))
         shallow_first = sorted(fields, key=lambda field: len(field.path))
         variables = ", ".join(f"{path_text(field.path)} {text(field.after, 60)}" for field in shallow_first)

@@ -68,9 +68,10 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
     fillers: list[Group] = []
     fault_rows = 0
     for group in best_first:
-        event, rank = group[0], _rank(group, trace)
-        most = MOST_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MOST_ROWS
-        if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= most):
+        event = group[0]
+        rank = _rank(group, trace)
+        limit = MOST_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MOST_ROWS
+        if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= limit):
             break
         is_bare_fault = (event.fault is not None or event.kind == "heal") and not (event.changes or event.files)
         if is_bare_fault and rank > ESSENTIAL and event.fault not in trace.conclusions.required_faults:
@@ -105,6 +106,6 @@ def _merged(group: Group, rows: Sequence[Cells]) -> Cells:
     if len(nodes) == 1:
         return cells
     sender = group[0].sender
-    most_names = 2 if sender else 3
-    names = ",".join(nodes) if len(nodes) <= most_names else f"{len(nodes)} nodes"
+    max_names = 2 if sender else 3
+    names = ",".join(nodes) if len(nodes) <= max_names else f"{len(nodes)} nodes"
     return replace(cells, place=f"{sender} → {names}" if sender else names)

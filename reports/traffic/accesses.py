@@ -36,7 +36,7 @@ class Access:
         return is_same and (self.writes or other.writes)
 
     def _may_have(self, row: Mapping[str | int, Set[Cell]]) -> bool:
-        if 0 in self.row:
+        if 0 in self.row:  # The columns are unnamed, so a value may be in any of them.
             return all(any(values & own_values for own_values in self.row.values()) for values in row.values())
         return all(self.row.get(column, values) & values for column, values in row.items())
 
@@ -53,16 +53,21 @@ def accesses_of(request: Request | None) -> tuple[Access, ...]:
 
 
 def _of_command(name: str, arguments: Row) -> Iterator[Access]:
-    if name in ("DEL", "UNLINK", "MGET", "EXISTS", "WATCH"):
-        keys = arguments
-    elif name.startswith("XREAD"):  # … STREAMS a b 0 0
-        streams = tuple(dropwhile(lambda each: str(each).upper() != "STREAMS", arguments))[1:]
-        keys = streams[: len(streams) // 2]
-    elif name.startswith(("EVAL", "FCALL")):
-        keys = arguments[2 : 2 + int(number)] if (number := "".join(map(str, arguments[1:2]))).isdecimal() else ()
-    else:
-        keys = arguments[::2] if name == "MSET" else arguments[: 2 if _TWO_KEYS.fullmatch(name) else 1]
     writes = name.startswith("ZREM") or not _READS.fullmatch(name)
     has_one_field = name in ("HGET", "HSET", "HINCRBY", "HDEL") and len(arguments) in (2, 3)
-    for key in keys:
+    for key in _redis_keys(name, arguments):
         yield Access(str(key), writes, {"field": {arguments[1]}} if has_one_field else {}, overwrites="SET" in name)
+
+
+def _redis_keys(name: str, arguments: Row) -> Row:
+    if name in ("DEL", "UNLINK", "MGET", "EXISTS", "WATCH"):
+        return arguments
+    if name.startswith("XREAD"):  # … STREAMS a b 0 0
+        keys_and_ids = tuple(dropwhile(lambda argument: str(argument).upper() != "STREAMS", arguments))[1:]
+        return keys_and_ids[: len(keys_and_ids) // 2]
+    if name.startswith(("EVAL", "FCALL")):  # script 2 a b …
+        key_count = str(arguments[1]) if len(arguments) > 1 else ""
+        return arguments[2 : 2 + int(key_count)] if key_count.isdecimal() else ()
+    if name == "MSET":
+        return arguments[::2]
+    return arguments[:2] if _TWO_KEYS.fullmatch(name) else arguments[:1]

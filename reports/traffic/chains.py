@@ -29,20 +29,20 @@ class Chains:
     def __init__(
         self, exchanges: Sequence[Exchange], operations: Sequence[Operation], servers: Collection[str]
     ) -> None:
-        self.exchanges = [each for each in exchanges if not each.is_handshake]
+        self.exchanges = [exchange for exchange in exchanges if not exchange.is_handshake]
         self.servers = servers
-        self._by_id = {id_: each for each in operations for id_ in atoms(each.input) if len(id_) >= SHORTEST_ID}
+        self._by_id = {id_: op for op in operations for id_ in atoms(op.input) if len(id_) >= SHORTEST_ID}
         self._by_client: defaultdict[str | None, list[Operation]] = defaultdict(list)
         for operation in operations:
             self._by_client[operation.node].append(operation)
         self._causes: dict[Exchange, Exchange] = {}
         self._roots: dict[Exchange, Exchange] = {}
         self._operations: dict[Exchange, Operation | None] = {}
-        for each, cause in _with_causes(exchanges, servers):
+        for exchange, cause in _with_causes(exchanges, servers):
             if cause is not None and cause in self._roots:
-                self._causes[each] = cause
-            self._roots[each] = self._roots[self._causes[each]] if each in self._causes else each
-            self._operations[each] = self._find_operation(each)
+                self._causes[exchange] = cause
+            self._roots[exchange] = self._roots[self._causes[exchange]] if exchange in self._causes else exchange
+            self._operations[exchange] = self._find_operation(exchange)
 
     def operation(self, exchange: Exchange) -> Operation | None:
         return self._operations[exchange]
@@ -65,11 +65,11 @@ class Chains:
     def _find_operation(self, exchange: Exchange) -> Operation | None:
         if exchange.client not in self.servers:
             client_operations = self._by_client[exchange.client]
-            index = bisect_right(client_operations, exchange.sent, key=lambda each: each.invoked)
+            index = bisect_right(client_operations, exchange.sent, key=lambda op: op.invoked)
             is_open = index and exchange.sent <= (client_operations[index - 1].completed or exchange.sent)
             return client_operations[index - 1] if is_open else None
         id_sources = exchange.transaction if exchange is exchange.transaction[0] else [exchange]  # BEGIN has no ID.
-        if id_ := next((id_ for each in id_sources for id_ in self.ids(each)), None):
+        if id_ := next((id_ for source in id_sources for id_ in self.ids(source)), None):
             return self._by_id[id_]
         is_background = self.root(exchange).client in self.servers
         if is_background and len(jobs := answered_words(exchange) & self._by_id.keys()) == 1:
@@ -88,20 +88,22 @@ def answered_words(exchange: Exchange) -> set[str]:
 
 
 def _with_causes(exchanges: Sequence[Exchange], servers: Collection[str]) -> Iterator[tuple[Exchange, Exchange | None]]:
+    """Pair each exchange with the previous one of its transaction, or with a message that its sender just received."""
     arrivals: defaultdict[str, list[tuple[int, Exchange]]] = defaultdict(list)
-    for each in exchanges:
-        for node, time in ((each.server, each.arrived), (each.client, each.returned)):
+    for exchange in exchanges:
+        for node, time in ((exchange.server, exchange.arrived), (exchange.client, exchange.returned)):
             if time is not None and node in servers:
-                arrivals[node].append((time, each))
+                arrivals[node].append((time, exchange))
     for node_arrivals in arrivals.values():
         node_arrivals.sort(key=lambda arrival: arrival[0])
     latest: dict[int, Exchange] = {}
-    for each in exchanges:
-        previous, latest[each.connection] = latest.get(each.connection), each
-        if previous is not None and previous.transaction is each.transaction:
-            yield each, previous
+    for exchange in exchanges:
+        previous = latest.get(exchange.connection)
+        latest[exchange.connection] = exchange
+        if previous is not None and previous.transaction is exchange.transaction:
+            yield exchange, previous
             continue
-        node_arrivals = arrivals[each.client]
-        index = bisect_right(node_arrivals, each.sent, key=lambda arrival: arrival[0])
-        is_reaction = index and each.sent - node_arrivals[index - 1][0] <= REACTION
-        yield each, node_arrivals[index - 1][1] if is_reaction else None
+        node_arrivals = arrivals[exchange.client]
+        index = bisect_right(node_arrivals, exchange.sent, key=lambda arrival: arrival[0])
+        is_reaction = index and exchange.sent - node_arrivals[index - 1][0] <= REACTION
+        yield exchange, node_arrivals[index - 1][1] if is_reaction else None

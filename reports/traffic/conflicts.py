@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final, NamedTuple
 
 from .accesses import accesses_of
@@ -10,6 +11,11 @@ from .exchanges import Exchange
 
 NEARBY: Final = 20
 """How far to search back from a write: this many causes for its read, and this many writes for a rival."""
+
+
+class Lifetime(NamedTuple):
+    start: int
+    end: int
 
 
 class Race(NamedTuple):
@@ -21,7 +27,7 @@ class Race(NamedTuple):
 
     @property
     def loses_update(self) -> bool:
-        return conflict(self.rival, self.write) and any(each.overwrites for each in accesses_of(self.write.request))
+        return conflict(self.rival, self.write) and any(access.overwrites for access in accesses_of(self.write.request))
 
 
 def conflict(one: Exchange, other: Exchange) -> bool:
@@ -32,7 +38,7 @@ def conflict(one: Exchange, other: Exchange) -> bool:
 
 def writes(exchange: Exchange) -> bool:
     """Return whether the request tries to change rows or keys."""
-    return any(each.writes for each in accesses_of(exchange.request))
+    return any(access.writes for access in accesses_of(exchange.request))
 
 
 def has_changed(exchange: Exchange) -> bool:
@@ -45,14 +51,14 @@ def has_changed(exchange: Exchange) -> bool:
     return not has_missed and not is_undone and writes(exchange)
 
 
-def lifetime(exchange: Exchange) -> tuple[int, int]:
+def lifetime(exchange: Exchange) -> Lifetime:
     """Return the start and end times of the exchange's transaction."""
-    return exchange.transaction[0].sent, exchange.transaction[-1].end
+    return Lifetime(exchange.transaction[0].sent, exchange.transaction[-1].end)
 
 
 def read_before(write: Exchange, chains: Chains) -> Exchange | None:
     """Return the earlier read of the same rows on which the write is probably based."""
-    for cause, _ in zip(chains.causes(write), range(NEARBY), strict=False):
+    for cause in islice(chains.causes(write), NEARBY):
         if conflict(cause, write):
             return None if writes(cause) else cause
     return None
@@ -60,11 +66,11 @@ def read_before(write: Exchange, chains: Chains) -> Exchange | None:
 
 def races(changes: Sequence[Exchange], chains: Chains) -> Iterator[Race]:
     """Yield the races among the writes in `changes`."""
-    ordered = sorted(changes, key=lambda each: each.end)
+    ordered = sorted(changes, key=lambda write: write.end)
     for index, write in enumerate(ordered):
         if (read := read_before(write, chains)) is not None:
             for rival in ordered[max(0, index - NEARBY) : index]:
-                is_unseen = rival.transaction is not write.transaction and lifetime(rival)[1] > read.end
+                is_unseen = rival.transaction is not write.transaction and lifetime(rival).end > read.end
                 if is_unseen and conflict(read, rival) and not _has_waited(read):
                     yield Race(read, rival, write)
 

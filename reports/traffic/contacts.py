@@ -16,13 +16,13 @@ class Contacts:
         self._servers = servers
         self._sent: defaultdict[str, list[Transfer]] = defaultdict(list)
         self._received: defaultdict[str, list[Transfer]] = defaultdict(list)
-        for each in transfers:
-            self._sent[each.src].append(each)
-            self._received[each.dst].append(each)
+        for transfer in transfers:
+            self._sent[transfer.src].append(transfer)
+            self._received[transfer.dst].append(transfer)
         for sent in self._sent.values():
-            sent.sort(key=lambda each: each.sent)
+            sent.sort(key=lambda transfer: transfer.sent)
         for received in self._received.values():
-            received.sort(key=lambda each: each.arrived)
+            received.sort(key=lambda transfer: transfer.arrived)
 
     def server_of(self, operation: Operation) -> str:
         """Return the server that received the operation, or "" if the client contacted none, or several concurrently.
@@ -30,38 +30,39 @@ class Contacts:
         If the client tried servers in sequence, as after a redirect, return the last one.
         """
         sent = self._sent.get(operation.node or "", [])
-        first = bisect_left(sent, operation.invoked, key=lambda each: each.sent)
+        first = bisect_left(sent, operation.invoked, key=lambda transfer: transfer.sent)
         # A request that is sent at the instant of the completion belongs to the next operation.
         until = max(operation.invoked, (operation.completed or 0) - 1)
-        last = bisect_right(sent, until, key=lambda each: each.sent)
-        requests = [each for each in sent[first:last] if each.dst in self._servers]
+        last = bisect_right(sent, until, key=lambda transfer: transfer.sent)
+        requests = [transfer for transfer in sent[first:last] if transfer.dst in self._servers]
         if not requests:
             return ""
         final = requests[-1]
         responders = self._senders(final.src, operation.invoked, final.sent)
-        return final.dst if all(each.dst in (final.dst, *responders) for each in requests) else ""
+        return final.dst if all(transfer.dst in (final.dst, *responders) for transfer in requests) else ""
 
     def is_unanswered(self, operation: Operation) -> bool:
         """Return whether the client is known to have received no data during the operation."""
-        client, end = operation.node or "", operation.completed
+        client = operation.node or ""
+        end = operation.completed
         return client in self._received and end is not None and not self._senders(client, operation.invoked, end)
 
     def answered_at(self, server: str, operation: Operation) -> int | None:
         """Return when the server sent the last bytes that the client received from it during the operation."""
         received = self._arrivals(operation.node or "", operation.invoked, operation.completed or operation.invoked)
-        sent = (each.sent for each in received if each.src == server and each.sent >= operation.invoked)
+        sent = (transfer.sent for transfer in received if transfer.src == server and transfer.sent >= operation.invoked)
         return max(sent, default=None)
 
     def unheard_since(self, server: str, operation: Operation) -> int | None:
         """Return when the server last received data from a peer, provided that none arrived during the operation."""
         received = self._arrivals(server, 0, operation.completed or operation.invoked)
-        last = next((each.arrived for each in reversed(received) if each.src in self._servers), None)
+        last = next((transfer.arrived for transfer in reversed(received) if transfer.src in self._servers), None)
         return last if last is not None and last < operation.invoked else None
 
     def _senders(self, node: str, first: int, last: int) -> set[str]:
-        return {each.src for each in self._arrivals(node, first, last)}
+        return {transfer.src for transfer in self._arrivals(node, first, last)}
 
     def _arrivals(self, node: str, first: int, last: int) -> Sequence[Transfer]:
         received = self._received.get(node, [])
-        begin = bisect_left(received, first, key=lambda each: each.arrived)
-        return received[begin : bisect_right(received, last, key=lambda each: each.arrived)]
+        begin = bisect_left(received, first, key=lambda transfer: transfer.arrived)
+        return received[begin : bisect_right(received, last, key=lambda transfer: transfer.arrived)]

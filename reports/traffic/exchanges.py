@@ -19,7 +19,7 @@ class Exchange:
     Attributes:
         sent: When the request was sent.
         arrived: When the request arrived.
-        answered: When the reply was sent.
+        replied: When the reply was sent.
         returned: When the reply arrived.
         transaction: All exchanges of the same transaction, or only this one.
         transfers: The transfers that carried its bytes.
@@ -62,7 +62,7 @@ class Exchange:
     @property
     def last_pieces(self) -> list[Transfer]:
         """The transfers that have completed its request and its reply."""
-        return [*{each.src: each for each in self.transfers}.values()]
+        return [*{transfer.src: transfer for transfer in self.transfers}.values()]
 
     @property
     def end(self) -> int:
@@ -73,12 +73,15 @@ class Exchange:
 def exchanges_of(traffic: Traffic) -> list[Exchange]:
     """Return the exchanges of all decodable connections, in send order."""
     connections: defaultdict[int, list[tuple[Transfer, int | None]]] = defaultdict(list)
-    fates = (*((each, each.arrived) for each in traffic.transfers), *((each, None) for each in traffic.undelivered))
+    fates = (
+        *((transfer, transfer.arrived) for transfer in traffic.transfers),
+        *((transfer, None) for transfer in traffic.undelivered),
+    )
     for transfer, arrived in sorted(fates, key=lambda fate: fate[0].sent):
         if transfer.connection:
             connections[transfer.connection].append((transfer, arrived))
-    exchanges = [each for transfers in connections.values() for each in _in_transactions([*_paired(transfers)])]
-    return sorted(exchanges, key=lambda each: each.sent)
+    exchanges = [exchange for transfers in connections.values() for exchange in _in_transactions([*_paired(transfers)])]
+    return sorted(exchanges, key=lambda exchange: exchange.sent)
 
 
 def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchange]:
@@ -98,7 +101,9 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
                 if message.is_pushed:
                     waiting.appendleft(Exchange(transfer.connection, transfer.dst, transfer.src, None, transfer.sent))
                 exchange = waiting[0]
-                exchange.reply, exchange.answered, exchange.returned = message, transfer.sent, arrived
+                exchange.reply = message
+                exchange.answered = transfer.sent
+                exchange.returned = arrived
                 if not message.is_partial:
                     yield waiting.popleft()
             exchange.transfers += pieces
@@ -112,13 +117,13 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
 def _in_transactions(exchanges: Sequence[Exchange]) -> Sequence[Exchange]:
     """Set `transaction` on each exchange of one connection."""
     members: list[Exchange] = []
-    for each in exchanges:
-        if each.request is None or each.is_handshake:
-            each.transaction = [each]
+    for exchange in exchanges:
+        if exchange.request is None or exchange.is_handshake:
+            exchange.transaction = [exchange]
             continue
-        members.append(each)
-        each.transaction = members
-        is_open = each.reply.in_transaction if each.reply else len(members) > 1
+        members.append(exchange)
+        exchange.transaction = members
+        is_open = exchange.reply.in_transaction if exchange.reply else len(members) > 1
         if not is_open:
             _share_results(members)
             members = []
@@ -127,9 +132,9 @@ def _in_transactions(exchanges: Sequence[Exchange]) -> Sequence[Exchange]:
 
 def _share_results(transaction: Sequence[Exchange]) -> None:
     """Assign each result of a Redis EXEC to its command, whose immediate reply was only QUEUED."""
-    queued = [each for each in transaction if each.reply and each.reply.status == "QUEUED"]
+    queued = [exchange for exchange in transaction if exchange.reply and exchange.reply.status == "QUEUED"]
     results = transaction[-1].reply.rows if transaction[-1].reply else ()
     if len(results) != len(queued):
         return
-    for each, row in zip(queued, results, strict=True):
-        each.reply = Reply("QUEUED, then", (row,), in_transaction=True)
+    for exchange, row in zip(queued, results, strict=True):
+        exchange.reply = Reply("QUEUED, then", (row,), in_transaction=True)

@@ -19,17 +19,19 @@ _STRING: Final = r"('(?:[^']|'')*')"
 def request_text(request: Request) -> str:
     """Format a request, as in `POST /pay/7`, `SELECT state FROM orders WHERE id = $1 [7]` or `SET price 7`."""
     if request.language != "sql":
-        return _line(" ".join((request.text, *(_line(str(each), 100) for each in request.parameters))))
-    return _line(_brief(request.text)) + f" [{_row(request.parameters)}]" * bool(request.parameters)
+        return _line(" ".join((request.text, *(_line(str(cell), 100) for cell in request.parameters))))
+    sql = _line(_brief(request.text))
+    return f"{sql} [{_row(request.parameters)}]" if request.parameters else sql
 
 
 def reply_text(reply: Reply, wanted: Collection[str] = ()) -> str:
-    """Format a reply, as in `200 paid` or `UPDATE 1`. In a long result, prefer rows that contain a `wanted` word."""
+    """Format a reply, as in `200 paid` or `UPDATE 1`. In a long result, prefer rows that contain a keyword."""
     all_rows = rows = _without_markup(reply.rows)
     if len(rows) > ROWS:
         rows = tuple(row for row in rows if not words_in(row).isdisjoint(wanted))[:ROWS] or rows[:ROWS]
     texts = [_row(row, reply.columns, wanted) for row in rows]
-    texts += [f"… ({pluralize(len(all_rows), 'row')})"] * (len(rows) < len(all_rows))
+    if len(rows) < len(all_rows):
+        texts.append(f"… ({pluralize(len(all_rows), 'row')})")
     status = "" if re.fullmatch(r"SELECT \d+", reply.status) else _line(reply.status)
     return f"{status} {' | '.join(texts)}".strip() or "no rows"
 

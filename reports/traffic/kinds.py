@@ -39,11 +39,12 @@ class KindReader:
         messages = self._conversation.feed(data, from_client=from_client)
         if self._conversation.is_opaque:
             return [self._opaque]
-        classified = (self._request(each) if isinstance(each, Request) else self._answer(each) for each in messages)
-        return [each for each in classified if each is not None]
+        classified = (self._request(item) if isinstance(item, Request) else self._answer(item) for item in messages)
+        return [item for item in classified if item is not None]
 
     def _request(self, request: Request) -> InFlightMessage | None:
-        text, last_write = request.text.strip(), self._uncommitted
+        text = request.text.strip()
+        last_write = self._uncommitted
         if request.is_handshake or _FRAMES.match(text):
             message = None
         elif _COMMITS.match(text):
@@ -73,17 +74,17 @@ class KindReader:
 def _passing(request: Request) -> InFlightMessage:
     if request.language == "http":
         kind = _WORD_WITH_DIGIT.sub("#", request.text.partition("?")[0])[:LONGEST]
-        return InFlightMessage(
-            kind, not kind.startswith(("GET", "HEAD")), request.text if kind.startswith("PUT") else ""
-        )
+        overwrites = request.text if kind.startswith("PUT") else ""
+        return InFlightMessage(kind, writes=not kind.startswith(("GET", "HEAD")), overwrites=overwrites)
     if request.language == "redis":
         accesses = accesses_of(request)
-        kind = " ".join((request.text, *(_WORD_WITH_DIGIT.sub("#", each.item) for each in accesses[:1])))
-        writes = any(each.writes for each in accesses)
+        kind = " ".join((request.text, *(_WORD_WITH_DIGIT.sub("#", access.item) for access in accesses[:1])))
+        writes = any(access.writes for access in accesses)
     else:
-        kind, writes = _statement_kind(request.text), bool(_CHANGES.search(request.text))
+        kind = _statement_kind(request.text)
+        writes = bool(_CHANGES.search(request.text))
         accesses = accesses_of(request) if kind.upper().startswith("UPDATE") else ()  # Parsing is slow.
-    overwritten = (f"{each.item} {each.row}" for each in accesses if each.overwrites)
+    overwritten = (f"{access.item} {access.row}" for access in accesses if access.overwrites)
     return InFlightMessage(shorten(kind, LONGEST, placeholder=""), writes, next(overwritten, ""))
 
 

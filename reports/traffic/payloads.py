@@ -16,10 +16,13 @@ def shown(data: bytes, limit: int, focus: int = 0) -> str:
     if len(data) <= room:
         return render(data)
     head, tail = room * 2 // 3, room // 3
-    start = len(data) - tail if focus < head - tail // 2 else min(focus - tail // 2, len(data) - tail)
+    start = len(data) - tail  # The offset of the second part.
+    if focus >= head - tail // 2:
+        start = min(focus - tail // 2, start)
     if start <= head:
         return f"{render(data[: start + tail])} …"
-    return f"{render(data[:head])} … {render(data[start : start + tail])}" + " …" * (start + tail < len(data))
+    suffix = " …" if start + tail < len(data) else ""
+    return f"{render(data[:head])} … {render(data[start : start + tail])}{suffix}"
 
 
 def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
@@ -35,7 +38,8 @@ def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
     for order, name in (("<", "int32le"), (">", "int32be")):
         numbers = struct.unpack(f"{order}{len(data) // 4}i", data)
         sample = [number for number in numbers[:100] if number]
-        if 2 * sum(abs(number) < 1 << 16 for number in sample) <= len(sample):
+        small_count = sum(abs(number) < 2**16 for number in sample)
+        if small_count <= len(sample) / 2:
             continue
         if len(numbers) <= 2 * limit and len(whole := _with_runs(numbers)) <= limit:
             return f"{name} {whole}"
@@ -49,9 +53,9 @@ def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
 def around(data: bytes, start: int, end: int) -> str:
     """Format the bytes from `start` to `end`, with a few bytes of context on each side."""
     render, margin = (_as_text, 10) if is_text(data) else (_as_hex, 4)
-    return (
-        "…" * (start > margin) + render(data[max(0, start - margin) : end + margin]) + "…" * (end + margin < len(data))
-    )
+    prefix = "…" if start > margin else ""
+    suffix = "…" if end + margin < len(data) else ""
+    return prefix + render(data[max(0, start - margin) : end + margin]) + suffix
 
 
 def shape(data: bytes) -> bytes:

@@ -41,7 +41,7 @@ class Messages:
         self.needs_grpc_extra = streams.needs_grpc_extra
         self._join_exchanges()
         for transfers in connections:
-            self._join_packets([each for each in transfers if each not in self._last_piece])
+            self._join_packets([transfer for transfer in transfers if transfer not in self._last_piece])
 
     def last_piece(self, transfer: Transfer) -> Transfer:
         return self._last_piece.get(transfer, transfer)
@@ -77,8 +77,8 @@ class Messages:
 
     def _join_exchanges(self) -> None:
         # The CONNECT request of net/rpc is also valid HTTP.
-        self.exchanges = [each for each in self.exchanges if self.control.isdisjoint(each.transfers)]
-        self._exchange_counts = Counter(last for each in self.exchanges for last in each.last_pieces)
+        self.exchanges = [exchange for exchange in self.exchanges if self.control.isdisjoint(exchange.transfers)]
+        self._exchange_counts = Counter(last for exchange in self.exchanges for last in exchange.last_pieces)
         for exchange in self.exchanges:
             incomplete = [piece for piece in exchange.transfers if piece not in self._exchange_counts]
             for last in exchange.last_pieces:
@@ -101,7 +101,8 @@ class Messages:
                 self._payloads[pieces[-1]] = data
 
     def _join_lines(self, pieces: Sequence[Transfer]) -> None:
-        pending, text = [], bytearray()
+        pending = []
+        text = bytearray()
         for piece in pieces:
             pending.append(piece)
             text += piece.data
@@ -119,7 +120,7 @@ class Messages:
 
 def _by_connection(traffic: Traffic) -> list[list[Transfer]]:
     connections = defaultdict(list)
-    for transfer in sorted((*traffic.transfers, *traffic.undelivered), key=lambda each: each.sent):
+    for transfer in sorted((*traffic.transfers, *traffic.undelivered), key=lambda transfer: transfer.sent):
         if transfer.connection:
             connections[transfer.connection].append(transfer)
     return list(connections.values())

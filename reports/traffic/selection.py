@@ -47,14 +47,18 @@ class Selection:
     def chosen(self) -> list[Exchange]:
         """The selected exchanges, most important first."""
         candidates = [*self._by_values()] or [*self._by_rows()]
-        selected = [*dict.fromkeys(each for each in candidates if not _is_control(each))][:MOST]
-        transactions = [each.transaction for each in selected if writes(each) or each.transaction[-1].is_left_open]
-        return [*dict.fromkeys((*selected, *(each[end] for end in (-1, 0) for each in transactions)))]
+        selected = [*dict.fromkeys(exchange for exchange in candidates if not _is_control(exchange))][:MOST]
+        transactions = [
+            exchange.transaction for exchange in selected if writes(exchange) or exchange.transaction[-1].is_left_open
+        ]
+        ends = [transaction[-1] for transaction in transactions]
+        starts = [transaction[0] for transaction in transactions]
+        return list(dict.fromkeys(selected + ends + starts))
 
     @cached_property
     def work(self) -> list[Exchange]:
         """The selected exchanges that belong to the workload, not to the check."""
-        return [each for each in self.chosen if each not in self._checks]
+        return [exchange for exchange in self.chosen if exchange not in self._checks]
 
     @cached_property
     def words(self) -> set[str]:
@@ -68,28 +72,37 @@ class Selection:
 
     def repeats(self, exchange: Exchange) -> int:
         """Count the later repetitions of a request that contains a named value. Return 0 if one of them is selected."""
-        same = [each for each in self._workload if (each.client, each.request) == (exchange.client, exchange.request)]
-        later = [each for each in same if each.sent > exchange.sent]
-        is_last = self._carries(asked_words(exchange), self.named) and not any(each in self.chosen for each in later)
+        same = [
+            other for other in self._workload if (other.client, other.request) == (exchange.client, exchange.request)
+        ]
+        later = [other for other in same if other.sent > exchange.sent]
+        is_last = self._carries(asked_words(exchange), self.named) and not any(
+            exchange in self.chosen for exchange in later
+        )
         return len(later) if is_last else 0
 
     # By an ID
 
     def _by_values(self) -> Iterator[Exchange]:
         """Follow the first named value, and a second one if they conflict, as in "the price is 8, but 6 is shown"."""
-        values = [*self.named]
-        first, second = (self._asking(values[place : place + 1]) for place in (0, 1))
+        values = list(self.named)
+        if not values:
+            return
+        first = self._asking(values[:1])
+        second = self._asking(values[1:2])
         competes = len(values) == 2 and any(conflict(one, other) for one in first for other in second)
-        if values:
-            yield from self._following(values[:1], self.named[values[0]], second if competes else [])
+        yield from self._following(values[:1], self.named[values[0]], second if competes else [])
 
     def _following(
         self, values: Collection[str], operations: Collection[Operation], competing: Sequence[Exchange] = ()
     ) -> Iterator[Exchange]:
+        """Yield the exchanges around these values and operations, most important first, with duplicates."""
         requests_with_value = self._asking(values)
-        of_operations = self._folded(each for each in self._workload if self.chains.operation(each) in operations)
+        of_operations = self._folded(
+            exchange for exchange in self._workload if self.chains.operation(exchange) in operations
+        )
         replies_with_value = _distinct(
-            (each for each in self._workload if self._carries(answered_words(each), values)), _pattern
+            (exchange for exchange in self._workload if self._carries(answered_words(exchange), values)), _pattern
         )
         related = [*dict.fromkeys((*requests_with_value, *of_operations))]
         if not related:
@@ -101,7 +114,10 @@ class Selection:
         yield from self._recovery(related)
         yield from self._overlapping(related)
         yield from (
-            cause for each in (*requests_with_value, *competing) if writes(each) for cause in self._causes(each)
+            cause
+            for exchange in (*requests_with_value, *competing)
+            if writes(exchange)
+            for cause in self._causes(exchange)
         )
         yield from (*of_operations, *replies_with_value)
 
@@ -109,123 +125,132 @@ class Selection:
         """Return the requests that contain a value. Of the check's attempts with the same result, keep the last."""
         if not values:
             return []
-        of_check = (each for each in reversed(self._checks) if self._carries(asked_words(each), values))
-        of_workload = (each for each in self._workload if self._carries(asked_words(each), values))
+        of_check = (exchange for exchange in reversed(self._checks) if self._carries(asked_words(exchange), values))
+        of_workload = (exchange for exchange in self._workload if self._carries(asked_words(exchange), values))
         return [*self._folded(of_workload), *reversed(_distinct(of_check, _outcome))]
 
     def _overlapping(self, selected: Sequence[Exchange]) -> Iterator[Exchange]:
         """Yield the conflicting statements of concurrent transactions, and their later writes."""
         by_root: defaultdict[Exchange, list[Exchange]] = defaultdict(list)
-        for each in selected:
-            if accesses_of(each.request):
-                by_root[self.chains.root(each)].append(each)
-        transactions = {each.transaction[0] for each in selected}
-        others = [each for each in self._workload if each.transaction[0] not in transactions and not _queues(each)]
+        for exchange in selected:
+            if accesses_of(exchange.request):
+                by_root[self.chains.root(exchange)].append(exchange)
+        transactions = {exchange.transaction[0] for exchange in selected}
+        others = [
+            exchange
+            for exchange in self._workload
+            if exchange.transaction[0] not in transactions and not _queues(exchange)
+        ]
         rivals: list[Exchange] = []
         for part in by_root.values():
-            first, last = min(lifetime(each)[0] for each in part), max(lifetime(each)[1] for each in part)
-            concurrent = (each for each in others if lifetime(each)[0] <= last and lifetime(each)[1] >= first)
-            rivals += (rival for rival in concurrent if any(conflict(rival, each) for each in part))
-        writes_with_id = [each for each in selected if writes(each) and self.chains.ids(each)]
+            first = min(lifetime(exchange).start for exchange in part)
+            last = max(lifetime(exchange).end for exchange in part)
+            concurrent = (other for other in others if lifetime(other).start <= last and lifetime(other).end >= first)
+            rivals += (rival for rival in concurrent if _conflicts_with_any(rival, part))
+        writes_with_id = [exchange for exchange in selected if writes(exchange) and self.chains.ids(exchange)]
 
         def weight(rival: Exchange) -> tuple[bool, bool]:
             """A poll that missed the row with the ID matters more if it found other rows."""
-            return any(conflict(rival, each) for each in writes_with_id), has_changed(rival) or bool(
-                answered_words(rival)
-            )
+            has_found_rows = has_changed(rival) or bool(answered_words(rival))
+            return _conflicts_with_any(rival, writes_with_id), has_found_rows
 
         rivals = _distinct(sorted(rivals, key=weight, reverse=True), _pattern)[:FEW]
         yield from rivals
         yield from self._next_uses(writes_with_id)
         for rival in rivals:
-            later = (each for each in reversed(rival.transaction) if each.sent > rival.sent and writes(each))
+            later = (
+                exchange for exchange in reversed(rival.transaction) if exchange.sent > rival.sent and writes(exchange)
+            )
             yield from _distinct(later, _pattern)[:FEW]
 
     def _recovery(self, selected: Sequence[Exchange]) -> list[Exchange]:
         """Return a worker's next requests on the same rows or keys, after one of its requests got no response."""
-        broken = (each for each in selected if each.returned is None and self.chains.root(each).client == each.client)
-        interrupted = next((each for each in broken if each.client in self.chains.servers), None)
-        later = (
-            each
-            for each in self._workload
-            if interrupted and each.client == interrupted.client and each.sent > interrupted.sent
-        )
-        related = (each for each in islice(later, MOST) if any(conflict(each, other) for other in selected))
-        return _distinct(related, _pattern)[:FEW]
+        for lost in selected:
+            is_from_worker = lost.client in self.chains.servers and self.chains.root(lost).client == lost.client
+            if lost.returned is None and is_from_worker:
+                later = (other for other in self._workload if other.client == lost.client and other.sent > lost.sent)
+                related = (other for other in islice(later, MOST) if _conflicts_with_any(other, selected))
+                return _distinct(related, _pattern)[:FEW]
+        return []
 
     def _next_uses(self, writes_with_id: Sequence[Exchange]) -> Iterator[Exchange]:
         """For each write, yield another service's next access, which should have found the row or may remove it."""
         for write in writes_with_id:
-            later = (each for each in self._workload if each.sent > lifetime(write)[1] and each.client != write.client)
-            yield from islice((each for each in later if not self.chains.ids(each) and conflict(each, write)), 1)
+            end = lifetime(write).end
+            later = (other for other in self._workload if other.sent > end and other.client != write.client)
+            yield from islice((other for other in later if not self.chains.ids(other) and conflict(other, write)), 1)
 
     # By the rows that the check has read
 
     def _by_rows(self) -> Iterator[Exchange]:
-        readings = self._readings(())
-        reads = [each for each in readings if not each.is_http] or self._last_attempt
-        changes = [each for each in self._workload if has_changed(each) and any(conflict(each, read) for read in reads)]
-        yield from readings
+        check_reads = self._readings(())
+        reads = [read for read in check_reads if not read.is_http] or self._last_attempt
+        changes = [
+            exchange for exchange in self._workload if has_changed(exchange) and _conflicts_with_any(exchange, reads)
+        ]
+        yield from check_reads
         race = max(races(changes, self.chains), key=self._weight, default=None)
         if race is not None:
             yield from (*race, *filter(None, [read_before(race.rival, self.chains)]))
-            yield from (request for each in (race.rival, race.write) for request in self._request_for(each))
+            yield from (request for write in (race.rival, race.write) for request in self._request_for(write))
             if race.loses_update:
                 return
-        last = sorted(changes, key=lambda each: each.end)[-2:]
-        odd = self._oddest(changes)
-        if any(self.words & asked_words(each) for each in last) or (odd is None and race is None):
-            yield from (*last, *(cause for each in last for cause in self._causes(each)))
-        if odd is not None:
-            yield from self._following([each for each in atoms(odd.input) if len(each) >= SHORTEST_ID], [odd])
+        last = sorted(changes, key=lambda write: write.end)[-2:]
+        unusual = self._oddest(changes)
+        if any(self.words & asked_words(write) for write in last) or (unusual is None and race is None):
+            yield from (*last, *(cause for write in last for cause in self._causes(write)))
+        if unusual is not None:
+            yield from self._following([atom for atom in atoms(unusual.input) if len(atom) >= SHORTEST_ID], [unusual])
 
     def _weight(self, race: Race) -> tuple[int, bool, bool]:
         """Rank a race: prefer rows that the check names, then lost updates, then identical writes."""
         read = accesses_of(race.read.request)
-        rows = words_in([cell for each in read for cell in chain([each.item], *each.row.values())])
+        rows = words_in([cell for access in read for cell in chain([access.item], *access.row.values())])
         return len(rows & words_in([self.output])), race.loses_update, race.write.request == race.rival.request
 
     def _oddest(self, changes: Sequence[Exchange]) -> Operation | None:
         """Return an operation whose writes are unusual for its type, as when it ran twice or only in part."""
         write_patterns: defaultdict[Operation, list[str]] = defaultdict(list)
-        for each in filter(has_changed, self._workload):
-            if (operation := self.chains.operation(each)) is not None:
-                write_patterns[operation].append(_pattern(each))
-        effects = {operation: (operation.f, *sorted(patterns)) for operation, patterns in write_patterns.items()}
+        for write in filter(has_changed, self._workload):
+            if (operation := self.chains.operation(write)) is not None:
+                write_patterns[operation].append(_pattern(write))
+
+        effects = {op: (op.f, tuple(sorted(patterns))) for op, patterns in write_patterns.items()}
         frequency = Counter(effects.values())
-        usual = {effect[0]: effect for effect, _ in reversed(frequency.most_common())}
-        kinds = {operation.f for each in changes if (operation := self.chains.operation(each))}
-        odd = [each for each, effect in effects.items() if each.f in kinds and effect != usual[each.f]]
-        troubled = {
-            self.chains.operation(each) for each in self._workload if not (each.has_succeeded and each.returned)
-        }
-        return min(odd, key=lambda each: (each not in troubled, frequency[effects[each]]), default=None)
+        usual = {f: patterns for (f, patterns), _ in reversed(frequency.most_common())}
+        relevant_types = {op.f for op in map(self.chains.operation, changes) if op}
+        unusual = [op for op, (f, patterns) in effects.items() if f in relevant_types and patterns != usual[f]]
+
+        # Prefer an operation with a failed request, and then the rarest effect.
+        failures = (exchange for exchange in self._workload if not (exchange.has_succeeded and exchange.returned))
+        disturbed = set(map(self.chains.operation, failures))
+        return min(unusual, key=lambda op: (op not in disturbed, frequency[effects[op]]), default=None)
 
     def _request_for(self, exchange: Exchange) -> Iterator[Exchange]:
         """Return the latest HTTP request that the exchange's sender received for the same operation, if any."""
-        earlier = (each for each in reversed(self._workload) if each.is_http and each.sent <= exchange.sent)
-        served = (each for each in earlier if each.server == exchange.client)
-        return islice((each for each in served if self.chains.operation(each) is self.chains.operation(exchange)), 1)
+        earlier = (other for other in reversed(self._workload) if other.is_http and other.sent <= exchange.sent)
+        served = (other for other in earlier if other.server == exchange.client)
+        return islice((other for other in served if self.chains.operation(other) is self.chains.operation(exchange)), 1)
 
     # Shared helpers
 
     def _readings(self, selected: Sequence[Exchange]) -> list[Exchange]:
         """Return the check's reads that contain the output's values, or else touch the selected rows, or came last."""
         attempt = self._last_attempt
-        matching = [each for each in attempt if self.words & (answered_words(each) | asked_words(each))]
-        related = [each for each in attempt if any(conflict(each, other) for other in selected)]
-        of_rows = [each for each in attempt if accesses_of(each.request)]
-        sources = [each for each in matching if each in of_rows]
+        matching = [read for read in attempt if self.words & (answered_words(read) | asked_words(read))]
+        related = [read for read in attempt if _conflicts_with_any(read, selected)]
+        of_rows = [read for read in attempt if accesses_of(read.request)]
+        sources = [read for read in matching if read in of_rows]
         # A long result may contain a number by chance.
-        single = [each for each in sources if each.reply and len(each.reply.rows) == 1]
+        single = [read for read in sources if read.reply and len(read.reply.rows) == 1]
         reads = single or sources or related or ([] if selected else of_rows)
-        explained = {self.chains.root(each) for each in sources}
-        requests = [each for each in matching or attempt if each.is_http and each not in explained]
+        explained = {self.chains.root(read) for read in sources}
+        requests = [read for read in matching or attempt if read.is_http and read not in explained]
         return [*reads[-FEW:], *requests[-1:]]
 
     def _causes(self, exchange: Exchange) -> Iterator[Exchange]:
         """Yield the reads just before the exchange, and the request that led to them."""
-        for cause in islice((each for each in self.chains.causes(exchange) if not _is_control(each)), FEW):
+        for cause in islice((other for other in self.chains.causes(exchange) if not _is_control(other)), FEW):
             if writes(cause) or self.chains.ids(cause) not in ([], self.chains.ids(exchange)):
                 return
             yield cause
@@ -235,18 +260,20 @@ class Selection:
     @cached_property
     def _checks(self) -> list[Exchange]:
         """The check's requests, and the requests that they caused."""
-        clients = (each for each in self.chains.exchanges if each.client not in self.chains.servers)
-        roots = {each for each in clients if each.sent >= self.since and self.checker in ("", each.client)}
-        return [each for each in self.chains.exchanges if self.chains.root(each) in roots]
+        clients = (exchange for exchange in self.chains.exchanges if exchange.client not in self.chains.servers)
+        roots = {
+            exchange for exchange in clients if exchange.sent >= self.since and self.checker in ("", exchange.client)
+        }
+        return [exchange for exchange in self.chains.exchanges if self.chains.root(exchange) in roots]
 
     @cached_property
     def _last_attempt(self) -> list[Exchange]:
-        return _distinct(reversed(self._checks), lambda each: each.request)[::-1]
+        return _distinct(reversed(self._checks), lambda exchange: exchange.request)[::-1]
 
     @cached_property
     def _workload(self) -> list[Exchange]:
         checks = {*self._checks}
-        return [each for each in self.chains.exchanges if each not in checks]
+        return [exchange for exchange in self.chains.exchanges if exchange not in checks]
 
     @staticmethod
     def _carries(words: Collection[str], values: Iterable[str]) -> bool:
@@ -261,12 +288,16 @@ class Selection:
 def _distinct(exchanges: Iterable[Exchange], key: Callable[[Exchange], Hashable], most: int = 1) -> list[Exchange]:
     seen: Counter[Hashable] = Counter()
     result = []
-    for each in exchanges:
-        kind = key(each)
+    for exchange in exchanges:
+        kind = key(exchange)
         seen[kind] += 1
         if seen[kind] <= most:
-            result.append(each)
+            result.append(exchange)
     return result
+
+
+def _conflicts_with_any(exchange: Exchange, others: Iterable[Exchange]) -> bool:
+    return any(conflict(exchange, other) for other in others)
 
 
 def _pattern(exchange: Exchange) -> str:

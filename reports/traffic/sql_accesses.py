@@ -17,16 +17,17 @@ _ON_ROWS: Final = re.compile(r"\s*(/\*.*?\*/\s*)?(SELECT|INSERT|UPDATE|DELETE|WI
 
 
 def accesses_of_statement(sql: str, parameters: Row) -> Iterator[Access]:
+    """Yield an access per table. `UPDATE stock SET n = 4 WHERE id = 7` overwrites the row `{"id": {"7"}}`."""
     if (tree := _parsed(sql)) is None:
         return
-    changes = {id(each.this.find(exp.Table)): each for each in tree.find_all(exp.Insert, exp.Update, exp.Delete)}
+    changes = {id(node.this.find(exp.Table)): node for node in tree.find_all(exp.Insert, exp.Update, exp.Delete)}
     for table in tree.find_all(exp.Table):
         change = changes.get(id(table))
         pairs = _inserted(change) if isinstance(change, exp.Insert) else _required(change or table.parent_select)
         known = {column: [_constant(node, parameters) for node in nodes] for column, nodes in pairs}
         row = {column: {*values} for column, values in known.items() if values and None not in values}
-        assigned = [each.expression for each in change.expressions] if isinstance(change, exp.Update) else []
-        overwrites = bool(assigned) and not any(each and each.find(exp.Column) for each in assigned)
+        assigned = [node.expression for node in change.expressions] if isinstance(change, exp.Update) else []
+        overwrites = bool(assigned) and not any(node and node.find(exp.Column) for node in assigned)
         yield Access(table.name.lower(), change is not None, row, overwrites)
 
 
@@ -41,7 +42,7 @@ def _parsed(sql: str) -> Any:
     for dialect in ("postgres", "mysql"):
         with suppress(Exception):  # On unusual input, sqlglot also raises built-in exceptions.
             tree = sqlglot.parse_one(sql, read=dialect)
-            return tree if all(each.this for each in tree.find_all(exp.Insert, exp.Update, exp.Delete)) else None
+            return tree if all(node.this for node in tree.find_all(exp.Insert, exp.Update, exp.Delete)) else None
     return None
 
 
@@ -49,8 +50,8 @@ def _inserted(insert: exp.Insert) -> Iterator[tuple[str | int, Any]]:
     """Yield the columns and values of a single-row insert."""
     rows = insert.expression.expressions if isinstance(insert.expression, exp.Values) else []
     if len(rows) == 1:
-        names = [each.name.lower() for each in insert.this.expressions]
-        values = [[each] for each in rows[0].expressions]
+        names = [node.name.lower() for node in insert.this.expressions]
+        values = [[node] for node in rows[0].expressions]
         yield from zip(names, values, strict=False) if names else enumerate(values)
 
 
@@ -60,9 +61,9 @@ def _required(statement: Any) -> Iterator[tuple[str | int, Any]]:
     if where and where.this:
         whole = where.this.unnest()
         conditions = whole.flatten() if isinstance(whole, exp.And) else [whole]
-        for each in conditions:
-            if isinstance(each, exp.EQ | exp.In) and isinstance(each.this, exp.Column):
-                yield each.this.name.lower(), [each.expression] if isinstance(each, exp.EQ) else each.expressions
+        for term in conditions:
+            if isinstance(term, exp.EQ | exp.In) and isinstance(term.this, exp.Column):
+                yield term.this.name.lower(), [term.expression] if isinstance(term, exp.EQ) else term.expressions
 
 
 def _constant(node: Any, parameters: Row) -> Cell:

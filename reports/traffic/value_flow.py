@@ -55,75 +55,105 @@ class Follower:
 
     def way(self, write: Operation, client: str) -> Way:
         """Find the bytes of the value that a client wrote."""
-        value, since = written(write), write.invoked
+        value = written(write)
+        since = write.invoked
         messages = [
-            (time, self.decoded.get(each, data), each) for time, data, each in _with_earlier_pieces(self._transfers)
+            (time, self.decoded.get(transfer, data), transfer)
+            for time, data, transfer in _with_earlier_pieces(self._transfers)
         ]
         patterns = list(_patterns(value))
         sent = _search(patterns or _after_key(write.key, value), messages, since, self.until)
-        stored = _search(patterns, [(each.time, each.data, each) for each in self._writes], since, self.until)
+        stored = _search(patterns, [(call.time, call.data, call) for call in self._writes], since, self.until)
         return Way(self._handed_on(sent, client, since), stored)
 
     def follow(self, write: Operation, client: str) -> tuple[ValueFlow, list[Sighting]] | None:
         """Describe the value's path, with a line per server. Return None unless a server forwarded or stored it."""
-        (sent, stored), since = self.way(write, client), write.invoked
-        is_forwarded = any(each.src != client for each in sent)
+        sent, stored = self.way(write, client)
+        is_forwarded = any(transfer.src != client for transfer in sent)
         if not is_forwarded and not stored:
             return None
+
         lines, sightings = [], []
         for server in self.kills:
-            incoming = {each: match for each, match in sent.items() if each.dst == server}
-            server_writes = {each: match for each, match in stored.items() if each.server == server}
+            incoming = {transfer: match for transfer, match in sent.items() if transfer.dst == server}
+            server_writes = {call: match for call, match in stored.items() if call.server == server}
             arrival = self._first_arrival(incoming)
-            clauses = [self._on_wire(arrival, incoming)] if incoming or is_forwarded else []
-            clauses += [self._in_files(server_writes)] if stored else []
-            lines += [f"{server}: {'; '.join(clauses)}"] if clauses else []
-            sightings += [
-                Sighting(each, incoming[each].start()) for each in ([arrival] if arrival else [*incoming][:1])
-            ]
-            sightings += [Sighting(each, server_writes[each].start()) for each in [*server_writes][:1]]
+
+            clauses = []
+            if incoming or is_forwarded:
+                clauses.append(self._on_wire(arrival, incoming))
+            if stored:
+                clauses.append(self._in_files(server_writes))
+            lines.append(f"{server}: {'; '.join(clauses)}")
+
+            if incoming:
+                first_transfer = arrival or next(iter(incoming))
+                sightings.append(Sighting(first_transfer, incoming[first_transfer].start()))
+            if server_writes:
+                first_write = next(iter(server_writes))
+                sightings.append(Sighting(first_write, server_writes[first_write].start()))
+
         if not is_forwarded and len(self.kills) > 1:
             lines.append("Not found in messages between servers, which may encode the value in another way.")
-        cut_at = [each.sent for each in self._transfers if len(each.data) < each.size]
-        cut_at += [each.time for each in self._writes if len(each.data) < each.size]
-        if any(since <= time <= self.until for time in cut_at):
+        if self._has_truncated_data(write.invoked):
             lines.append("Only the first bytes of some large transfers or writes were searched.")
-        value, begun = format_value(written(write), 40), self._at(since)
+
+        value = format_value(written(write), 40)
+        begun = self._at(write.invoked)
         heading = f"Search for the value {value} in messages and files ({client}'s {keyed_request(write)} at {begun})"
         return ValueFlow(heading, tuple(lines)), sightings
 
+    def _has_truncated_data(self, since: int) -> bool:
+        times = [transfer.sent for transfer in self._transfers if len(transfer.data) < transfer.size]
+        times += [call.time for call in self._writes if len(call.data) < call.size]
+        return any(since <= time <= self.until for time in times)
+
     @cached_property
     def _transfers(self) -> list[Transfer]:
-        return sorted((*self.traffic.transfers, *self.traffic.undelivered), key=lambda each: each.sent)
+        return sorted((*self.traffic.transfers, *self.traffic.undelivered), key=lambda transfer: transfer.sent)
 
     @cached_property
     def _writes(self) -> list[FileCall]:
-        return [each for each in self.traffic.file_calls if each.data]
+        return [call for call in self.traffic.file_calls if call.data]
 
     def _handed_on(self, matches: _Found, client: str, since: int) -> _Found:
         """Keep the transfers to servers whose senders could know the value. Other matches are coincidental.
 
         If a server receives the value in the same form as the first peer message had, drop its other matches.
         """
-        requests = (each for each in reversed(self.traffic.transfers) if each.src == client and each.sent >= since)
-        known_since = {each.dst: each.arrived for each in [*requests][-1:]} | {client: since}
-        lost, plausible = {*self.traffic.undelivered}, {}
-        for each, match in matches.items():
-            if each.dst in self.kills and known_since.get(each.src, self.until + 1) <= each.sent:
-                plausible[each] = match
-                if each not in lost:
-                    known_since[each.dst] = min(each.arrived, known_since.get(each.dst, each.arrived))
-        usual_prefix = next((_byte_before(match) for each, match in plausible.items() if each.src != client), b"")
+        requests = [
+            transfer for transfer in self.traffic.transfers if transfer.src == client and transfer.sent >= since
+        ]
+        known_since = {requests[0].dst: requests[0].arrived} if requests else {}
+        known_since[client] = since
+
+        lost = {*self.traffic.undelivered}
+        plausible = {}
+        for transfer, match in matches.items():
+            if transfer.dst in self.kills and known_since.get(transfer.src, self.until + 1) <= transfer.sent:
+                plausible[transfer] = match
+                if transfer not in lost:
+                    known_since[transfer.dst] = min(transfer.arrived, known_since.get(transfer.dst, transfer.arrived))
+
+        usual_prefix = next(
+            (_byte_before(match) for transfer, match in plausible.items() if transfer.src != client), b""
+        )
         in_usual_form = {
-            each for each, match in plausible.items() if each.src == client or _byte_before(match) == usual_prefix
+            transfer
+            for transfer, match in plausible.items()
+            if transfer.src == client or _byte_before(match) == usual_prefix
         }
-        reached = {each.dst for each in in_usual_form}
-        return {each: match for each, match in plausible.items() if each in in_usual_form or each.dst not in reached}
+        reached = {transfer.dst for transfer in in_usual_form}
+        return {
+            transfer: match
+            for transfer, match in plausible.items()
+            if transfer in in_usual_form or transfer.dst not in reached
+        }
 
     def _first_arrival(self, incoming: Iterable[Transfer]) -> Transfer | None:
         lost = {*self.traffic.undelivered}
-        arrivals = (each for each in incoming if each.arrived <= self.until and each not in lost)
-        return min(arrivals, key=lambda each: each.arrived, default=None)
+        arrivals = (transfer for transfer in incoming if transfer.arrived <= self.until and transfer not in lost)
+        return min(arrivals, key=lambda transfer: transfer.arrived, default=None)
 
     def _on_wire(self, arrival: Transfer | None, incoming: _Found) -> str:
         if arrival is not None:
@@ -147,7 +177,8 @@ class Follower:
             is_meanwhile = call.server == write.server and write.time <= call.time <= (killed or self.until)
             if is_meanwhile and call.path in (path, ""):
                 if call.call == "sync" and not call.is_stopped:
-                    return f"written {where}; {'interrupted ' * call.is_cut_short}sync at {self._at(call.time)}"
+                    sync = "interrupted sync" if call.is_cut_short else "sync"
+                    return f"written {where}; {sync} at {self._at(call.time)}"
                 path = call.new_path or path
         end = "" if killed is None else f" before the kill at {self._at(killed)}"
         return f"written {where}; no sync{end}"
@@ -159,11 +190,11 @@ class Follower:
 def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, bytes, Transfer]]:
     """Prefix each piece with the end of the previous one, because large or slow data may be split inside a value."""
     ends: dict[tuple[int, str, int], bytes] = {}
-    for each in transfers:
-        message_key = each.connection, each.src, each.sent
-        data = ends.get(message_key, b"") + each.data
-        ends[message_key] = data[-OVERLAP:] if each.connection else b""
-        yield each.sent, data, each
+    for transfer in transfers:
+        message_key = transfer.connection, transfer.src, transfer.sent
+        data = ends.get(message_key, b"") + transfer.data
+        ends[message_key] = data[-OVERLAP:] if transfer.connection else b""
+        yield transfer.sent, data, transfer
 
 
 def _search(
@@ -171,11 +202,11 @@ def _search(
 ) -> dict[T, re.Match[bytes]]:
     """Find the value in the `(time, data, transfer or write)` items from `since` to `until`."""
     earlier = [data for time, data, _ in timed if time < since][-EARLIER:]
-    patterns = [_unlike(each, earlier) for each in encodings]
+    patterns = [_unlike(encoding, earlier) for encoding in encodings]
     if not patterns:
         return {}
     pattern = re.compile(b"|".join(patterns))
-    return {each: match for time, data, each in timed if since <= time <= until and (match := pattern.search(data))}
+    return {item: match for time, data, item in timed if since <= time <= until and (match := pattern.search(data))}
 
 
 def _unlike(pattern: bytes, earlier: Iterable[bytes]) -> bytes:
@@ -203,7 +234,7 @@ def _after_key(key: Value, value: Value) -> list[bytes]:
     """A value of one character is recognized only after its key, as in `SET x 1` or `Key=x Value=1`."""
     if key is None or type(value) not in (int, str) or not str(value):
         return []
-    key_bytes, value_bytes = (re.escape(str(each).encode(errors="replace")) for each in (key, value))
+    key_bytes, value_bytes = (re.escape(str(part).encode(errors="replace")) for part in (key, value))
     return [rb"\b%b\W{1,10}(?i:(?:v|val|value)\W{1,4})?%b\b" % (key_bytes, value_bytes)]
 
 

@@ -35,19 +35,21 @@ class Whereabouts:
 
     @property
     def was_in_no_synced_file(self) -> bool:
-        return all(self.has_synced_nothing(each, self.acknowledged) for each in self.servers)
+        return all(self.has_synced_nothing(server, self.acknowledged) for server in self.servers)
 
     @property
     def was_copied(self) -> bool:
         """Whether another server had the value in a file at the acknowledgement."""
-        return any(self.files(each, self.acknowledged) for each in self._reached(self.acknowledged))
+        return any(self.files(server, self.acknowledged) for server in self._reached(self.acknowledged))
 
     @cached_property
     def copies(self) -> list[Transfer]:
         """For each other server, the first peer transfer that delivered the value, or else the first lost one."""
-        forwarded = [each for each in self.way.sent if each.src in self.servers and each.dst != self.server]
-        forwarded.sort(key=lambda each: (each in self._lost, each.sent if each in self._lost else each.arrived))
-        return sorted({each.dst: each for each in reversed(forwarded)}.values(), key=lambda each: each.dst)
+        forwarded = [
+            transfer for transfer in self.way.sent if transfer.src in self.servers and transfer.dst != self.server
+        ]
+        forwarded.sort(key=lambda copy: (copy in self._lost, copy.sent if copy in self._lost else copy.arrived))
+        return sorted({copy.dst: copy for copy in reversed(forwarded)}.values(), key=lambda copy: copy.dst)
 
     def at_acknowledgement(self, kills: Set[str]) -> list[str]:
         """Return facts such as `received by n2` and `synced by no server`. `kills` are the later kills' fault types."""
@@ -59,7 +61,8 @@ class Whereabouts:
 
     def files(self, server: str, time: int) -> dict[str, FileCall]:
         """Map each file to which the server had written the value by `time`, under its name then, to that write."""
-        writes, by_path = {*self._writes(server)}, dict[str, FileCall]()
+        writes = {*self._writes(server)}
+        by_path = dict[str, FileCall]()
         for call in self.calls(server, time):
             if call in writes:
                 by_path.setdefault(call.path, call)
@@ -69,12 +72,13 @@ class Whereabouts:
 
     def calls(self, server: str, time: int) -> list[FileCall]:
         """Return a server's file system calls from the request's arrival until `time`."""
-        server_calls = (each for each in self.traffic.file_calls if each.server == server and not each.is_stopped)
-        return [each for each in server_calls if self._received <= each.time <= time]
+        server_calls = (call for call in self.traffic.file_calls if call.server == server and not call.is_stopped)
+        return [call for call in server_calls if self._received <= call.time <= time]
 
     def has_synced(self, server: str, time: int) -> bool:
         """Return whether the server had written the value to a file and then synced that file, by `time`."""
-        writes, paths = {*self._writes(server)}, set[str]()
+        writes = {*self._writes(server)}
+        paths = set[str]()
         for call in self.calls(server, time):
             if call in writes or (call.call == "rename" and call.path in paths):
                 paths |= {call.new_path or call.path, ""}  # A sync with the path "" covers all files.
@@ -93,7 +97,7 @@ class Whereabouts:
             if is_ignored:
                 yield f"found only in a file of {self.server}"
         elif self._is_alone:
-            client_contacted_others = any(each.dst != self.server for each in self._requests)
+            client_contacted_others = any(transfer.dst != self.server for transfer in self._requests)
             yield (
                 f"replicated by {self.server} to no server"
                 if client_contacted_others
@@ -102,7 +106,8 @@ class Whereabouts:
 
     def _on_disk(self, kills: Set[str]) -> Iterator[str]:
         """Describe the value's durability. A plain kill keeps unsynced writes, so a missing sync is irrelevant then."""
-        time, synced = self.acknowledged, self._synced_at(self.acknowledged)
+        time = self.acknowledged
+        synced = self._synced_at(self.acknowledged)
         if not kills or (kills == {"kill"} and not synced and self.calls(self.server, time)):
             return
         if synced:
@@ -116,41 +121,51 @@ class Whereabouts:
 
     @property
     def _is_alone(self) -> bool:
-        forwarded = [each for each in self._between_servers if each.src == self.server and each.sent >= self._received]
-        is_in_flight = any(each.src == self.server and each.sent <= self.acknowledged for each in self.way.sent)
+        forwarded = [
+            transfer
+            for transfer in self._between_servers
+            if transfer.src == self.server and transfer.sent >= self._received
+        ]
+        is_in_flight = any(
+            transfer.src == self.server and transfer.sent <= self.acknowledged for transfer in self.way.sent
+        )
         is_readable = bool(self.copies) and all(
-            is_text(each.data) and len(each.data) == each.size for each in forwarded
+            is_text(copy.data) and len(copy.data) == copy.size for copy in forwarded
         )
         return len(self.servers) > 1 and (not forwarded or is_in_flight or is_readable)
 
     def _reached(self, time: int) -> list[str]:
-        return [each.dst for each in self.copies if each.arrived <= time and each not in self._lost]
+        return [copy.dst for copy in self.copies if copy.arrived <= time and copy not in self._lost]
 
     def _synced_at(self, time: int) -> list[str]:
-        return [each for each in self.servers if self.has_synced(each, time)]
+        return [server for server in self.servers if self.has_synced(server, time)]
 
     def _writes(self, server: str) -> list[FileCall]:
         """Return the server's writes of the value. Matches before the value reached the server are coincidental."""
-        server_writes = [each for each in self.way.stored if each.server == server]
+        server_writes = [call for call in self.way.stored if call.server == server]
         if server == self.server or not self.copies:
             return server_writes
-        return [each for each in server_writes if server in self._reached(each.time)]
+        return [call for call in server_writes if server in self._reached(call.time)]
 
     @cached_property
     def _between_servers(self) -> list[Transfer]:
         """The transfers that arrived during the write."""
-        during = (each for each in self.traffic.transfers if self.write.invoked <= each.arrived <= self.acknowledged)
-        return [each for each in during if each.src in self.servers and each.dst in self.servers]
+        during = (
+            transfer
+            for transfer in self.traffic.transfers
+            if self.write.invoked <= transfer.arrived <= self.acknowledged
+        )
+        return [transfer for transfer in during if transfer.src in self.servers and transfer.dst in self.servers]
 
     @cached_property
     def _requests(self) -> list[Transfer]:
-        from_client = (each for each in self.traffic.transfers if each.src == self.write.node)
-        return [each for each in from_client if self.write.invoked <= each.sent <= self.acknowledged]
+        from_client = (transfer for transfer in self.traffic.transfers if transfer.src == self.write.node)
+        return [transfer for transfer in from_client if self.write.invoked <= transfer.sent <= self.acknowledged]
 
     @cached_property
     def _received(self) -> int:
         """No server can have had the value before this time."""
-        return min((each.arrived for each in self._requests), default=self.write.invoked)
+        return min((transfer.arrived for transfer in self._requests), default=self.write.invoked)
 
     @cached_property
     def _lost(self) -> set[Transfer]:

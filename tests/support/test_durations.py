@@ -9,7 +9,8 @@ import pytest
 
 import splitbrain as sb
 from splitbrain import SECOND, Fault, Test, Trigger, UsageError
-from splitbrain.nemesis.schedule_file import load_schedule, require_sense
+from splitbrain.nemesis.schedule_file import load_schedule
+from splitbrain.nemesis.schedule_validation import require_sense
 from splitbrain.support.units import length_of, nanoseconds
 
 KILL = {"family": "kill", "on": "leader", "at": "1s", "lasts": "2s"}

@@ -77,7 +77,8 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     record, history = run.record, run.history
     clock = format_of(history, record.started_at)
     times = [record.started_at, record.ended_at, *(event.time for event in trace.events)]
-    start, end = min(times), max(times)
+    start = min(times)
+    end = max(times)
 
     all_operations = history.operations
     window = _window(run, [operation.invoked for operation in all_operations], MOST_OPERATIONS)
@@ -128,7 +129,7 @@ def _window(run: CheckedRun, times: Sequence[int], limit: int) -> slice:
 def _unresolved(earlier: Sequence[Operation], counterexample: Evidence | None) -> list[Operation]:
     """Return earlier operations on the counterexample's keys that got no response, so they may still take effect."""
     keys = {operation.key for operation in counterexample.operations} if counterexample else set()
-    return [each for each in earlier if each.outcome == "info" and each.key in keys][-MOST_UNRESOLVED:]
+    return [op for op in earlier if op.outcome == "info" and op.key in keys][-MOST_UNRESOLVED:]
 
 
 def _operation_rows(run: CheckedRun, operations: Sequence[Operation]) -> list[OperationRow]:

@@ -106,7 +106,8 @@ def _verdict(verdict: Verdict) -> Verdict:
 
 
 def _counterexample(evidence: Evidence) -> Evidence:
-    operations, relaxed = tuple(map(_shared, evidence.operations)), tuple(map(_shared, evidence.relaxed))
+    operations = tuple(map(_shared, evidence.operations))
+    relaxed = tuple(map(_shared, evidence.relaxed))
     return dataclasses.replace(evidence, operations=operations, relaxed=relaxed, stuck=None)
 
 

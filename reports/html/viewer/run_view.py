@@ -87,7 +87,7 @@ class RunView:
     def counterexample(self) -> Evidence | None:
         """The counterexample of the headline."""
         culprit = self.run.violation and self.run.violation.operation
-        matching = (each for verdict in self.run.verdicts for each in verdict.evidence if each.culprit == culprit)
+        matching = (proof for verdict in self.run.verdicts for proof in verdict.evidence if proof.culprit == culprit)
         return next(matching, None)
 
     @cached_property
@@ -95,7 +95,7 @@ class RunView:
         """The formatted counterexamples, starting with the one in the headline."""
         explained: list[Explanation] = []
         for verdict in sorted(self.run.verdicts, key=lambda verdict: self.counterexample not in verdict.evidence):
-            ordered = sorted(verdict.evidence, key=lambda each: each is not self.counterexample)
+            ordered = sorted(verdict.evidence, key=lambda proof: proof is not self.counterexample)
             truncated = replace(verdict, evidence=tuple(ordered[:MOST_COUNTEREXAMPLES]))
             explained += explanations(truncated, self.run.history, self.run.record.started_at)
         return explained
@@ -109,11 +109,11 @@ class RunView:
         """The counterexample, and the concurrent operations on its keys."""
         assert self.counterexample is not None
         operations = self.counterexample.operations
-        first = min((each.invoked for each in operations), default=0)
-        last = max((each.completed or each.invoked for each in operations), default=0)
-        keys = {each.key for each in operations}
-        begun = (each for each in self.run.history.operations if each.key in keys and each.invoked <= last)
-        concurrent = [each for each in begun if (each.completed or each.invoked) >= first]
+        first = min((op.invoked for op in operations), default=0)
+        last = max((op.completed or op.invoked for op in operations), default=0)
+        keys = {op.key for op in operations}
+        begun = (op for op in self.run.history.operations if op.key in keys and op.invoked <= last)
+        concurrent = [op for op in begun if (op.completed or op.invoked) >= first]
         axis = replace(self.axis, first=first, last=last)
         return self._timeline(axis, concurrent, cycle=bool(self.counterexample.cycle))
 
@@ -159,7 +159,7 @@ class RunView:
 
     @property
     def assertions(self) -> list[Assertion]:
-        return sorted(self.run.record.assertions, key=lambda each: (each.met or not each.is_wanted, each.message))
+        return sorted(self.run.record.assertions, key=lambda item: (item.met or not item.is_wanted, item.message))
 
     @property
     def warnings(self) -> tuple[str, ...]:
@@ -167,10 +167,8 @@ class RunView:
 
     def _timeline(self, axis: Axis, operations: Sequence[Operation], *, cycle: bool) -> Markup:
         history = self.run.history
-        names, faults = (
-            client_names(history.operations, history.labels),
-            spans(history.nemesis, self.run.record.effects),
-        )
+        names = client_names(history.operations, history.labels)
+        faults = spans(history.nemesis, self.run.record.effects)
         return timeline(
             axis,
             operations,

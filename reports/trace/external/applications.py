@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from statistics import median_low
 from typing import Final
 
+from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import KILLS
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
@@ -45,13 +46,7 @@ def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights 
         for index, fault in enumerate(faults)
     ]
     selected += _requests(observed, selection)
-    decoded = {
-        selection.chains.operation(each) for each in selection.chosen if each.client not in observed.servers.names
-    }
-    for operation in (each for each in operations if each not in decoded):
-        is_complete = refs.outcome(operation).time <= failed.time
-        ref = refs.outcome(operation) if is_complete else refs.invocation(operation)
-        selected.append((ref, KeyEventReason("named by the check", IMPORTANT)))
+    selected += _undecoded_operations(observed, selection, operations, failed.time)
 
     fields = list(_fields(selection))
     lines = list(_lines_with(observed, value, since, has_requests=bool(selection.work)))
@@ -62,21 +57,22 @@ def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights 
     return Highlights(
         selected=selected + lines,
         fields=fields,
-        focus=median_low(each.sent for each in selection.work) if selection.work else None,
+        focus=median_low(exchange.sent for exchange in selection.work) if selection.work else None,
         routine=_routine(observed, selection) if selection.chosen else (),
         words=selection.words,
     )
 
 
 def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
-    operations = [each for each in observed.operations.values() if each.invoked <= failed.time]
+    operations = [op for op in observed.operations.values() if op.invoked <= failed.time]
     if failed.is_assertion:  # If a test program made the assertion, its latest run is treated as the check.
         checker = failed.node
-        since = max((each.invoked for each in operations if each.node == checker), default=failed.time)
+        since = max((op.invoked for op in operations if op.node == checker), default=failed.time)
     else:
-        checker, since = "", max((each.completed or each.invoked for each in operations), default=0)
+        checker = ""
+        since = max((op.completed or op.invoked for op in operations), default=0)
     started = observed.run.record.started_at
-    exchanges = [each for each in observed.network.exchanges if started <= each.sent <= failed.time]
+    exchanges = [exchange for exchange in observed.network.exchanges if started <= exchange.sent <= failed.time]
     chains = Chains(exchanges, operations, observed.servers.names)
     return Selection(chains, failed.sentence, named_by(failed.sentence, operations), since, checker)
 
@@ -84,9 +80,12 @@ def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
 def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
     """Select the chosen requests and their responses. An immediate response is part of its request's row."""
     network = observed.network
-    side_effects = [each for each in selection.work if each.client in observed.servers.names and _may_write(each)]
+    side_effects = [
+        exchange for exchange in selection.work if exchange.client in observed.servers.names and _may_write(exchange)
+    ]
     # Without an id, the selection starts with the statements that race, and their reads matter as much.
-    important = list(dict.fromkeys((*(side_effects if selection.named else ()), *selection.chosen)))[:MOST_IMPORTANT]
+    preferred = side_effects if selection.named else []
+    important = list(dict.fromkeys((*preferred, *selection.chosen)))[:MOST_IMPORTANT]
     for exchange in selection.chosen:
         reason = "related request" if exchange in selection.work else "read by the check"
         key = KeyEventReason(reason, IMPORTANT if exchange in important else RELEVANT)
@@ -98,6 +97,19 @@ def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
             yield from ((ref, key) for ref in network.refs_of(responses[0]))
 
 
+def _undecoded_operations(
+    observed: ExternalTimeline, selection: Selection, operations: Sequence[Operation], failed_at: int
+) -> Selected:
+    """Select the operations that no chosen request already shows."""
+    client_requests = (exchange for exchange in selection.chosen if exchange.client not in observed.servers.names)
+    decoded = set(map(selection.chains.operation, client_requests))
+    for operation in operations:
+        if operation not in decoded:
+            is_complete = refs.outcome(operation).time <= failed_at
+            ref = refs.outcome(operation) if is_complete else refs.invocation(operation)
+            yield ref, KeyEventReason("named by the check", IMPORTANT)
+
+
 def _may_write(exchange: Exchange) -> bool:
     if exchange.request and exchange.is_http:
         return exchange.request.verb not in ("GET", "HEAD")
@@ -105,11 +117,13 @@ def _may_write(exchange: Exchange) -> bool:
 
 
 def _fields(selection: Selection) -> Iterator[Field]:
-    open_transactions = [each for each in selection.chosen if each.is_left_open]
+    open_transactions = [exchange for exchange in selection.chosen if exchange.is_left_open]
     if open_transactions:
         yield Field(
             "No commit recorded",
-            ", ".join(f"{each.client} → {each.server} #{each.connection}" for each in open_transactions),
+            ", ".join(
+                f"{exchange.client} → {exchange.server} #{exchange.connection}" for exchange in open_transactions
+            ),
         )
     for exchange in selection.chosen:
         if exchange.request and (repeats := selection.repeats(exchange)):
@@ -119,17 +133,20 @@ def _fields(selection: Selection) -> Iterator[Field]:
 def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[InjectedFault]:
     """Return the faults that delayed or cut off a related request, and the kills of the services involved."""
     work = selection.work
-    nodes = {node for each in work for node in (each.client, each.server)}
+    nodes = {node for exchange in work for node in (exchange.client, exchange.server)}
     faults = [fault for fault in faults if nodes.intersection(fault.targets)]
     blocking: list[InjectedFault] = []
-    for each in sorted((each for each in work if each.is_disturbed), key=lambda each: each.sent):
-        meanwhile = active(faults, each.sent, each.returned or each.end + REACTION)
+    disturbed = [exchange for exchange in work if exchange.is_disturbed]
+    for exchange in sorted(disturbed, key=lambda exchange: exchange.sent):
+        meanwhile = active(faults, exchange.sent, exchange.returned or exchange.end + REACTION)
         blocking += (fault for fault in meanwhile if fault.family in BLOCKING)
-    first, last = min(each.sent for each in work), max(each.end for each in work)
-    kills = [each for each in faults if each.family in KILLS and each.start >= first]
-    during = [each for each in kills if each.start <= last]
-    losses = [each for each in kills if each.harms_files]
-    return list(dict.fromkeys((*blocking[:2], *kills[:1], *blocking, *during, *losses[:1])))[:MOST_FAULTS]
+    first = min(exchange.sent for exchange in work)
+    last = max(exchange.end for exchange in work)
+    kills = [fault for fault in faults if fault.family in KILLS and fault.start >= first]
+    during = [kill for kill in kills if kill.start <= last]
+    losses = [kill for kill in kills if kill.harms_files]
+    by_priority = (*blocking[:2], *kills[:1], *blocking, *during, *losses[:1])
+    return list(dict.fromkeys(by_priority))[:MOST_FAULTS]
 
 
 def _nearest(faults: Sequence[InjectedFault], time: int) -> list[InjectedFault]:
@@ -162,7 +179,7 @@ def _last_lines(observed: ExternalTimeline, faults: Sequence[InjectedFault]) -> 
 def _routine(observed: ExternalTimeline, selection: Selection) -> set[object]:
     """Return the least relevant traffic: handshakes, the check's retries, and the file system calls of databases."""
     exchanges = observed.network.exchanges
-    routine = {*selection.retries, *(each for each in exchanges if each.is_handshake)}
-    transfers = {transfer for each in routine for transfer in each.transfers}
-    transfers -= {transfer for each in exchanges if each not in routine for transfer in each.transfers}
+    routine = {*selection.retries, *(exchange for exchange in exchanges if exchange.is_handshake)}
+    transfers = {transfer for exchange in routine for transfer in exchange.transfers}
+    transfers -= {transfer for exchange in exchanges if exchange not in routine for transfer in exchange.transfers}
     return {*transfers, *(call for call in observed.traffic.file_calls if call.server in observed.databases)}

@@ -51,8 +51,11 @@ class Highlights:
 
 
 class TraceBuilder:
+    """Converts the key events and their context into `Event`s. An event's id is its index in the timeline."""
+
     def __init__(self, observed: ExternalTimeline, highlights: Highlights) -> None:
-        self._observed, self._highlights = observed, highlights
+        self._observed = observed
+        self._highlights = highlights
         self._clients = client_names(observed.run.history.operations, observed.run.history.labels)
         self._keys = key_events(observed, highlights.selected)
         key_ids = [id for id, ref in enumerate(observed.timeline) if ref in self._keys]
@@ -62,7 +65,9 @@ class TraceBuilder:
         self._ids = {observed.timeline[id]: id for id in self._events}
 
     def trace(self) -> Trace:
-        observed, window, violation = self._observed, self._context.window, self._observed.run.violation
+        observed = self._observed
+        window = self._context.window
+        violation = self._observed.run.violation
         failure = self._ids.get(observed.failure_ref) if observed.failure_ref else None
         causes = dict(self._causes())
         nearby = set() if failure is None else self._nearby(failure, causes)
@@ -118,12 +123,12 @@ class TraceBuilder:
         match subject := ref.subject:
             case int():
                 operation = observed.operations[subject]
-                client, server = self._clients[operation.process], observed.server_of(operation)
+                client = self._clients[operation.process]
+                server = observed.server_of(operation)
                 if ref.stage == "invoke":
                     return invocation_event(operation, client, server)
-                is_silent = observed.contacts.is_unanswered(operation) or (operation.error or "").startswith(
-                    NO_CONNECTION
-                )
+                never_connected = (operation.error or "").startswith(NO_CONNECTION)
+                is_silent = observed.contacts.is_unanswered(operation) or never_connected
                 return completion_event(self._observed.run, operation, client, "" if is_silent else server)
             case Transfer():
                 return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)
@@ -176,7 +181,7 @@ class TraceBuilder:
 
     def _nodes(self, events: Iterable[Event]) -> Iterator[Node]:
         observed = self._observed
-        named = {name for event in events for name in (event.node, event.sender, *(each.to for each in event.sends))}
+        named = {name for event in events for name in (event.node, event.sender, *(send.to for send in event.sends))}
         servers = dict.fromkeys((*observed.servers.names, *observed.servers.asked.values()))
         for client in sorted(named - {"", *servers}, key=lambda name: (len(name), name)):
             yield Node(client, "client")

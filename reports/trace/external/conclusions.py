@@ -26,14 +26,14 @@ def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses:
     if observed.is_minimal:
         # Shrinking keeps a later fault if removing it changes the failure's name, but such a fault is not a cause.
         until = record.ended_at if failure.kind == "liveness" else failure.time
-        required = [each for each in record.effects if each.started is not None and each.started <= until]
-        required.sort(key=lambda each: each.started or 0)
+        required = [effect for effect in record.effects if effect.started is not None and effect.started <= until]
+        required.sort(key=lambda effect: effect.started or 0)
         starts = {fault.unit: fault.start for fault in observed.faults}
-        retimed = (replace(each, started=starts.get(each.unit, each.started)) for each in required)
+        retimed = (replace(effect, started=starts.get(effect.unit, effect.started)) for effect in required)
         fields.append(faults_field(retimed, record.started_at))
     return Conclusions(
         fields=(*fields, *analyses, *_responses_without_peers(observed, ids), *_missing_data(observed)),
-        required_faults=tuple(each.unit for each in required),
+        required_faults=tuple(effect.unit for effect in required),
         needs_no_fault=observed.is_minimal and not required,
     )
 
@@ -53,7 +53,8 @@ def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int])
     for operation in map(observed.operations.get, (violation.contradicts, violation.operation)):
         if operation is None or operation.outcome != "ok" or not (server := observed.server_of(operation)):
             continue
-        request, outcome = f"{keyed_request(operation)} at {server}", refs.outcome(operation)
+        request = f"{keyed_request(operation)} at {server}"
+        outcome = refs.outcome(operation)
         if operation.index in observed.servers.unconfirmed:
             yield Field("Faster than a quorum round trip", request, ids.get(outcome))
         elif (last_peer_message_at := observed.contacts.unheard_since(server, operation)) is not None:

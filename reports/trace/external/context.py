@@ -32,7 +32,9 @@ class Context:
     def __init__(
         self, observed: ExternalTimeline, key_ids: Collection[int], focus: int, routine: Collection[object]
     ) -> None:
-        self._observed, self._timeline, self._key_ids = observed, observed.timeline, sorted(key_ids)
+        self._observed = observed
+        self._timeline = observed.timeline
+        self._key_ids = sorted(key_ids)
         self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)
         first = max(0, min(self._focus - WINDOW * 7 // 8, len(self._timeline) - WINDOW))
         self.window = range(first, min(first + WINDOW, len(self._timeline)))
@@ -40,8 +42,9 @@ class Context:
         """Transfers and file system calls, the most relevant first."""
 
     def kept(self) -> set[int]:
-        all_ids, culprit = range(len(self._timeline)), self._observed.run.culprit
-        on_key = {each.index for each in self._observed.operations.values() if culprit and each.key == culprit.key}
+        all_ids = range(len(self._timeline))
+        culprit = self._observed.run.culprit
+        on_key = {op.index for op in self._observed.operations.values() if culprit and op.key == culprit.key}
         operations = [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in on_key]
         return {
             *self.window,
@@ -65,29 +68,30 @@ class Context:
     def _faults(self) -> list[int]:
         return self._ids("network fault", "disk stall", "server fault", "fault end")
 
-    def _nearest(self, ids: Sequence[int], most: int) -> Iterator[int]:
-        return islice(_around(ids, self._focus, before=3), most)
+    def _nearest(self, ids: Sequence[int], limit: int) -> Iterator[int]:
+        return islice(_around(ids, self._focus, before=3), limit)
 
-    def _log_lines(self, most: int) -> Iterator[int]:
+    def _log_lines(self, limit: int) -> Iterator[int]:
         """Return the nearest lines, and each pattern's last earlier line, so that noise cannot hide a rare line."""
         ids = self._ids("log", "report")
         last_of_pattern = {}
         for id in ids[: bisect_left(ids, self._focus)]:
             if isinstance(line := self._timeline[id].subject, LogLine):
                 last_of_pattern[line.server, pattern_of(line)] = id
-        return chain(self._nearest(ids, most // 2), sorted(last_of_pattern.values())[-most // 2 :])
+        return chain(self._nearest(ids, limit // 2), sorted(last_of_pattern.values())[-limit // 2 :])
 
     def _ranked_traffic(self, routine: Collection[object]) -> list[int]:
         """Rank traffic by interleaving four sources: near the focus, near key operations, rare, and near faults."""
         ids = list(self._without_repetitions(routine))
         operations = [id for id in self._key_ids if self._timeline[id].stage in ("invoke", "complete")]
         faults = [id for id in reversed(self._faults()) if id < self._focus]
-        candidates = _in_turn(
-            (_around(ids, self._focus, before=3), 4),
-            (_in_turn(*((_around(ids, id), 1) for id in reversed(operations))), 5),
-            (self._rare(ids[: bisect_left(ids, self._focus)]), 3),
-            (chain.from_iterable(islice(_around(ids, id), 24) for id in faults), 2),
-        )
+
+        near_focus = _around(ids, self._focus, before=3)
+        near_operations = _in_turn(*((_around(ids, id), 1) for id in reversed(operations)))
+        rare = self._rare(ids[: bisect_left(ids, self._focus)])
+        near_faults = chain.from_iterable(islice(_around(ids, id), 24) for id in faults)
+        candidates = _in_turn((near_focus, 4), (near_operations, 5), (rare, 3), (near_faults, 2))
+
         ranked = dict.fromkeys(
             id for id in self._key_ids if isinstance(self._timeline[id].subject, Transfer | FileCall)
         )

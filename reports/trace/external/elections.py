@@ -32,7 +32,7 @@ def last_election(observed: ExternalTimeline, reader: str, written: int, read: i
         if is_candidate and transfer.src not in latest.get(peer, ()) and _is_vote(observed, functions, transfer):
             latest.setdefault(peer, {})[transfer.src] = transfer
     # Votes that a partition held back arrive long after the election that they belong to.
-    exchanges = sorted(latest.values(), key=lambda exchange: any(each.is_late for each in exchange.values()))
+    exchanges = sorted(latest.values(), key=lambda exchange: any(vote.is_late for vote in exchange.values()))
     for index, exchange in enumerate(exchanges[:MAX_PEERS]):
         for transfer in exchange.values():
             rank = IMPORTANT if index == 0 and transfer.arrived >= written else RELEVANT

@@ -25,7 +25,7 @@ MOST_LOSSES: Final = 20
 class InjectedFault(Span):
     """A fault that had targets. A power failure starts when the power fails, `disk_stall` after its injection.
 
-    `place` is its crash point or suspension point. `is_blamed` means that reruns localized the failure to that point.
+    `location` is its crash point or suspension point. `is_localized` means that reruns traced the failure to it.
     """
 
     disk_stall: int = 0
@@ -155,13 +155,15 @@ def _details(fault: InjectedFault) -> Iterator[tuple[str, str]]:
         yield "location", f"{point.server}{' (recovering)' if point.in_recovery else ''}: {point.words}"
     for loss in fault.losses[:MOST_LOSSES]:
         yield f"lost in {loss.server}/{loss.path}", loss_text(loss)
-    if fault.losses[MOST_LOSSES:]:
+    if len(fault.losses) > MOST_LOSSES:
         yield "other files with losses", f"{len(fault.losses) - MOST_LOSSES:,}"
 
 
 def _last_holder(fault: InjectedFault, server: str, later_stops: Sequence[InjectedFault]) -> InjectedFault:
     """Return the fault whose end lets a stopped server run again. A later kill or pause supersedes an earlier one."""
-    for later in (each for each in later_stops if server in each.targets):
+    for later in later_stops:
+        if server not in later.targets:
+            continue
         if fault.stop is not None and later.injected >= fault.stop:
             break
         if fault.family == "pause" and later.disk_stall:  # The server runs while its disk stalls.
@@ -172,5 +174,5 @@ def _last_holder(fault: InjectedFault, server: str, later_stops: Sequence[Inject
 
 def _is_preempted(fault: InjectedFault, faults: Sequence[InjectedFault]) -> bool:
     """Return whether other faults stopped all targets during the disk stall, so that the power never failed."""
-    during = (each for each in faults if each.family in STOPS and fault.injected < each.injected < fault.start)
-    return bool(fault.disk_stall) and {name for each in during for name in each.targets}.issuperset(fault.targets)
+    during = (other for other in faults if other.family in STOPS and fault.injected < other.injected < fault.start)
+    return bool(fault.disk_stall) and {name for other in during for name in other.targets}.issuperset(fault.targets)

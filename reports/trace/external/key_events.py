@@ -60,7 +60,7 @@ def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEven
 
 
 def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Collection[InjectedFault]) -> Selected:
-    indexes = {each.index for each in evidence.operations}
+    indexes = {op.index for op in evidence.operations}
     if evidence.anomaly == ANOTHER_KEY and (write := write_to_another_key(observed.run.history, evidence)):
         indexes.add(write.index)
     contradicted = observed.run.violation and observed.run.violation.contradicts
@@ -68,7 +68,7 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
     def importance(operation: Operation) -> tuple[bool, ...]:
         return operation.index == evidence.culprit, operation.index == contradicted, operation.outcome == "ok"
 
-    recorded = (each for each in observed.operations.values() if each.index in indexes)
+    recorded = (op for op in observed.operations.values() if op.index in indexes)
     operations = sorted(recorded, key=importance)[-MOST_OPERATIONS:]
     if not operations:
         return
@@ -100,11 +100,11 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
 
     For example, a read that fills a cache too late returns a valid result, so no counterexample contains it.
     """
-    on_key = [each for each in observed.operations.values() if each.key == culprit.key]
+    on_key = [op for op in observed.operations.values() if op.key == culprit.key]
     for stall in observed.faults:
         if stall.family == "stall" and stall.is_blamed and stall.stop and stall.start <= observed.failed_at:
             halfway = (stall.start + stall.stop) // 2
-            pending = [each for each in on_key if each.invoked <= stall.start and (each.completed or 0) > halfway]
+            pending = [op for op in on_key if op.invoked <= stall.start and (op.completed or 0) > halfway]
             for operation in pending[-1:]:
                 key = KeyEventReason("pending while the thread was suspended", IMPORTANT)
                 yield from ((refs.invocation(operation), key), (refs.outcome(operation), key))
@@ -112,29 +112,39 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
 
 def _unserved_requests(observed: ExternalTimeline, since: int) -> Selected:
     """Select the first failed request, last faults and elections for the server at which clients waited longest."""
-    failed = [each for each in observed.operations.values() if each.invoked >= since and each.outcome != "ok"]
+    failed = [op for op in observed.operations.values() if op.invoked >= since and op.outcome != "ok"]
+    if not failed:
+        return
+    failed = [op for op in failed if observed.server_of(op)] or failed
+
     waited: Counter[str] = Counter()
-    for operation in [each for each in failed if observed.server_of(each)] or failed:
+    for operation in failed:
         waited[observed.server_of(operation)] += refs.outcome(operation).time - operation.invoked
-    for server, _ in waited.most_common(1):
-        first = next(each for each in failed if observed.server_of(each) == server)
-        key = KeyEventReason("first request that was not served", ESSENTIAL)
-        yield from ((refs.invocation(first), key), (refs.outcome(first), key))
-        faults = [each for each in active(observed.faults, 0, first.invoked) if server in each.targets or not server]
-        yield from _last_faults(faults)
-        began = faults[-1].start if faults else first.invoked
-        for leader in [each for each in elections(observed, [server]) if began <= each.start <= first.invoked][-3:]:
-            yield refs.role(leader), KeyEventReason("leader change", RELEVANT)
+    [(server, _)] = waited.most_common(1)
+
+    first = next(op for op in failed if observed.server_of(op) == server)
+    key = KeyEventReason("first request that was not served", ESSENTIAL)
+    yield refs.invocation(first), key
+    yield refs.outcome(first), key
+
+    faults = [fault for fault in active(observed.faults, 0, first.invoked) if server in fault.targets or not server]
+    yield from _last_faults(faults)
+
+    began = faults[-1].start if faults else first.invoked
+    new_leaders = [span for span in elections(observed, [server]) if began <= span.start <= first.invoked]
+    for leader in new_leaders[-3:]:
+        yield refs.role(leader), KeyEventReason("leader change", RELEVANT)
 
 
 def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     server = crash.node or crash.server
-    faults = [each for each in active(observed.faults, 0, crash.time) if server in each.targets]
-    kills = [each for each in faults if each.family in KILLS]
+    faults = [fault for fault in active(observed.faults, 0, crash.time) if server in fault.targets]
+    kills = [fault for fault in faults if fault.family in KILLS]
     yield from _last_faults(kills)
     if kills:
         yield from _calls_around(observed, kills[-1], server)
-    for line in [each for each in observed.servers.logs if each.server == server and each.time <= crash.time][-3:]:
+    output = [line for line in observed.servers.logs if line.server == server and line.time <= crash.time]
+    for line in output[-3:]:
         yield refs.log(line), KeyEventReason("last output", CONTEXT)
     yield from _last_requests(observed, server, crash.time, since=(faults[-1].stop or 0) if faults else 0)
 
@@ -142,28 +152,30 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
 def _before_assertion(observed: ExternalTimeline, broken: Finding) -> Selected:
     for fault in observed.effective_faults(broken.time)[-2:]:
         yield fault.ref, KeyEventReason("last fault", IMPORTANT)
-    reported = [each for each in observed.servers.events if each.server == broken.node and each.time <= broken.time]
+    reported = [line for line in observed.servers.events if line.server == broken.node and line.time <= broken.time]
     for line in reported[-3:]:
         yield refs.report(line), KeyEventReason("last event of the server", IMPORTANT)
     yield from _last_requests(observed, broken.node, broken.time)
 
 
 def _last_requests(observed: ExternalTimeline, server: str, until: int, since: int = 0) -> Selected:
-    recent = (each for each in observed.operations.values() if since <= each.invoked <= until)
-    for operation in [each for each in recent if observed.server_of(each) == server][-2:]:
+    recent = (op for op in observed.operations.values() if since <= op.invoked <= until)
+    requests = [op for op in recent if observed.server_of(op) == server]
+    for operation in requests[-2:]:
         yield refs.invocation(operation), KeyEventReason("last request to the server", RELEVANT)
 
 
 def _last_faults(faults: list[InjectedFault]) -> Selected:
-    for fault in [each for each in faults if each.harms_files][-1:]:
-        yield fault.ref, KeyEventReason("last data loss of the server", IMPORTANT)
-    for fault in faults[-1:]:
-        yield fault.ref, KeyEventReason("last fault on the server", IMPORTANT)
+    if data_losses := [fault for fault in faults if fault.harms_files]:
+        yield data_losses[-1].ref, KeyEventReason("last data loss of the server", IMPORTANT)
+    if faults:
+        yield faults[-1].ref, KeyEventReason("last fault on the server", IMPORTANT)
 
 
 def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
     faults = active(observed.faults, 0, until)
-    for fault in (each for each in faults if each.is_blamed):
+    localized = [fault for fault in faults if fault.is_blamed]
+    for fault in localized:
         yield fault.ref, KeyEventReason("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
         if fault.family in KILLS and fault.place:
             yield from _calls_around(observed, fault, fault.place.server)

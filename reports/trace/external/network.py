@@ -67,9 +67,8 @@ class Network:
         if transfer in self._undelivered:
             return [refs.drop(transfer)]
         in_flight = transfer.sent, transfer.arrived - 1
-        is_overtaken = _any_between(self._fault_times, *in_flight) or _any_between(
-            self._file_times[transfer.src], *in_flight
-        )
+        file_times = self._file_times[transfer.src]
+        is_overtaken = _any_between(self._fault_times, *in_flight) or _any_between(file_times, *in_flight)
         if is_overtaken or transfer.arrived - transfer.sent >= LATE:
             return [refs.send(transfer), refs.delivery(transfer)]
         return [refs.delivery(transfer)]
@@ -77,7 +76,7 @@ class Network:
     def immediate_response(self, request: Transfer) -> Transfer | None:
         """Return the response to a decoded request, if it was the server's next message and was not delayed."""
         exchanges = self._decoded.get(request, ())
-        if not exchanges or any(each.client != request.src or each.is_disturbed for each in exchanges):
+        if not exchanges or any(exchange.client != request.src or exchange.is_disturbed for exchange in exchanges):
             return None
         response = exchanges[0].last_pieces[-1]
         if self._decoded[response] != exchanges or len(self.refs_of(response)) > 1:
@@ -88,13 +87,15 @@ class Network:
 
     def event(self, ref: Ref, transfer: Transfer, offset: int, words: Collection[str]) -> Event:
         """Build an event. Shorten a long payload around `offset`, and a result set to rows with one of the `words`."""
-        message, details = self._message(transfer, offset, words), dict(self._details(transfer))
+        message = self._message(transfer, offset, words)
+        details = dict(self._details(transfer))
         if ref.stage == "send":
             sends = (Send(transfer.dst, message),)
             if transfer.is_late:
                 details["delayed by a fault"] = duration(transfer.arrived - transfer.sent)
             return Event(id=0, time=ref.time, kind="send", node=transfer.src, sends=sends, details=details)
-        response, delay = self.immediate_response(transfer), ref.time - transfer.sent
+        response = self.immediate_response(transfer)
+        delay = ref.time - transfer.sent
         return Event(
             id=0,
             time=ref.time,
@@ -115,7 +116,8 @@ class Network:
                 return _rpc_message(self.messages.decoded[transfer], connection)
             data = self.messages.payload(transfer)
             whole = transfer if data == transfer.data else replace(transfer, data=data, size=len(data))
-            offset += max(0, whole.size - transfer.size) if offset else 0
+            if offset:  # It refers to the last piece.
+                offset += max(0, whole.size - transfer.size)
             return Message(data=_payload(whole, offset), size=whole.size, connection=connection)
         texts = []
         for exchange in self._decoded[transfer]:
@@ -128,7 +130,7 @@ class Network:
         )
 
     def _details(self, transfer: Transfer) -> Iterator[tuple[str, str]]:
-        arrived = [each for each in self.messages.earlier_pieces.get(transfer, ()) if each not in self._undelivered]
+        arrived = [piece for piece in self.messages.earlier_pieces.get(transfer, ()) if piece not in self._undelivered]
         if arrived and transfer in self._undelivered:
             yield "delivered", "only in part"
         elif arrived and transfer.is_late and arrived[0].arrived < transfer.arrived:
@@ -192,7 +194,7 @@ def _rpc_message(decoded: Sequence[Decoded], connection: str) -> Message:
         encoded = {printable(encodable(field)): encode(value) for field, value in _shortened(fields).items()}
         messages.append(Message(printable(truncate_text(name, LONGEST)), encoded, connection=connection))
     first, *others = messages
-    later = "; ".join(f"{each.type} {message_text(each)}".strip() for each in others)
+    later = "; ".join(f"{other.type} {message_text(other)}".strip() for other in others)
     return replace(first, data=truncate_text(f"and {len(decoded) - 1} more: {later}", LONGEST)) if others else first
 
 

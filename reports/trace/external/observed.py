@@ -121,8 +121,8 @@ class ExternalTimeline:
     def _refs(self) -> Iterator[Ref]:
         history, record = self.run.history, self.run.record
         yield from map(refs.invocation, history.operations)
-        yield from (refs.outcome(each) for each in history.operations if each.completed is not None)
-        yield from (Ref(each.time, "fault end", each) for each in history.nemesis if each.what in ("heal", "lost"))
+        yield from (refs.outcome(op) for op in history.operations if op.completed is not None)
+        yield from (Ref(event.time, "fault end", event) for event in history.nemesis if event.what in ("heal", "lost"))
         yield from (Ref(fault.injected, "disk stall", fault) for fault in self.faults if fault.disk_stall)
         yield from (fault.ref for fault in self.faults)
         yield from dict.fromkeys(end for ends in self.fault_ends.values() for end in ends)
@@ -132,9 +132,9 @@ class ExternalTimeline:
         yield from map(refs.report, self.servers.events)
         yield from (ref for ref in self.network.refs() if ref.time >= 0)
         # Only for a run that was stored without a trace.
-        yield from (Ref(each.time, "file", each) for each in self.servers.excerpt)
-        yield from (Ref(each.time, "other", each) for each in record.findings)
-        yield from (Ref(each.time, "other", each) for each in record.crashes)
+        yield from (Ref(entry.time, "file", entry) for entry in self.servers.excerpt)
+        yield from (Ref(finding.time, "other", finding) for finding in record.findings)
+        yield from (Ref(crash.time, "other", crash) for crash in record.crashes)
         if self.failure_ref and self.failure_ref.subject is self.run.violation:
             yield self.failure_ref
 

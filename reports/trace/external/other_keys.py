@@ -18,8 +18,8 @@ class OtherKeys:
         key = None if evidence is None or evidence.anomaly == ANOTHER_KEY else evidence.key
         self._key = _words(str(key))
         operations = () if key is None else observed.operations.values()
-        self._operations = [each for each in operations if each.key not in (key, None)]
-        writes = (_words(f"{each.key} {written(each)}") for each in self._operations if written(each) is not None)
+        self._operations = [op for op in operations if op.key not in (key, None)]
+        writes = (_words(f"{op.key} {written(op)}") for op in self._operations if written(op) is not None)
         self._writes = set(filter(None, writes))
 
     def has(self, subject: object) -> bool:
@@ -37,7 +37,7 @@ class OtherKeys:
 
     def _is_pending(self, client: str, time: int) -> bool:
         """The instant of a completion belongs to the client's next operation."""
-        return any(each.node == client and each.invoked <= time < (each.completed or 0) for each in self._operations)
+        return any(op.node == client and op.invoked <= time < (op.completed or 0) for op in self._operations)
 
 
 def _words(text: str) -> frozenset[str]:

@@ -25,7 +25,7 @@ def faults_and_failovers(
     observed: ExternalTimeline, operations: Sequence[Operation], involved: Collection[InjectedFault]
 ) -> Selected:
     """Select the suspects for a counterexample. The last of the `operations` must have the invalid result."""
-    failovers = _failovers(observed, [observed.server_of(each) for each in operations], *_extent(operations))
+    failovers = _failovers(observed, [observed.server_of(op) for op in operations], *_extent(operations))
     for index, fault in enumerate(_suspects(observed, operations, failovers, involved)):
         yield fault.ref, KeyEventReason("fault near the counterexample", RELEVANT if index else IMPORTANT)
     for leader in failovers:
@@ -38,9 +38,11 @@ def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSp
     """Return the new leaders in the groups of these servers. A leader that resumes after a pause is not new."""
     groups = {observed.groups.get(server) for server in servers if server}
     kills = [fault for fault in observed.faults if fault.family in KILLS]
-    leaders, last_seen = [], dict[str, int]()
+    leaders = []
+    last_seen = dict[str, int]()
     for span, previous in observed.previous_roles.items():
-        since, last_seen[span.server] = last_seen.get(span.server, 0), span.end
+        since = last_seen.get(span.server, 0)
+        last_seen[span.server] = span.end
         if span.role in PRIMARY_ROLES and (not groups or observed.groups.get(span.server) in groups):
             has_restarted = any(span.server in kill.targets for kill in active(kills, since, span.start))
             if previous != span.role or has_restarted:
@@ -51,10 +53,10 @@ def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSp
 def _failovers(observed: ExternalTimeline, servers: Sequence[str], first: int, last: int) -> list[RoleSpan]:
     """Return the first and last election in the period, or else the last earlier one during an overlapping fault."""
     leaders = elections(observed, servers)
-    between = [each for each in leaders if first < each.start <= last]
-    between = [each for each in between if each is not leaders[0]] or between
+    between = [span for span in leaders if first < span.start <= last]
+    between = [span for span in between if span is not leaders[0]] or between
     during = active(observed.faults, first, last)
-    before = [each for each in leaders if any(fault.start <= each.start <= first for fault in during)]
+    before = [span for span in leaders if any(fault.start <= span.start <= first for fault in during)]
     return [*between[:1], *between[-1:]] or before[-1:]
 
 
@@ -66,7 +68,9 @@ def _deposing(observed: ExternalTimeline, leader: RoleSpan) -> list[InjectedFaul
     if not earlier:
         return []
     recent = active(observed.faults, min(earlier[-1].end, leader.start) - ELECTION, leader.start)
-    return _by_weight([each for each in recent if earlier[-1].server in each.targets and each.family in BLOCKING])[:1]
+    return _by_weight([fault for fault in recent if earlier[-1].server in fault.targets and fault.family in BLOCKING])[
+        :1
+    ]
 
 
 def _suspects(
@@ -83,28 +87,35 @@ def _suspects(
     *others, culprit = operations
     first, last = _extent(operations)
     server = observed.server_of(culprit)
-    contradicted_at = min(culprit.invoked, max((each.invoked for each in others), default=culprit.invoked))
-    earlier, during, recent = (active(observed.faults, since, last) for since in (0, first, contradicted_at))
+    contradicted_at = min(culprit.invoked, max((op.invoked for op in others), default=culprit.invoked))
+    earlier = active(observed.faults, 0, last)
+    during = active(observed.faults, first, last)
+    recent = active(observed.faults, contradicted_at, last)
 
-    losses = [each for each in earlier if each.corrupts_files or (each.harms_files and each in recent)]
-    losses[1:] = sorted(losses[1:], key=lambda each: "(torn" not in each.detail)[:1]
-    stops = [each for each in recent if each.family in STOPS and server in each.targets]
+    # Keep the first data loss and one other, preferably a torn write.
+
+    losses = [fault for fault in earlier if fault.corrupts_files or (fault.harms_files and fault in recent)]
+    losses[1:] = sorted(losses[1:], key=lambda fault: "(torn" not in fault.detail)[:1]
+    stops = [fault for fault in recent if fault.family in STOPS and server in fault.targets]
     at_failover = [fault for leader in failovers[-1:] for fault in active(during, leader.start, leader.start)]
-    implicated = [each for each in earlier if each.is_blamed or each in involved]
+    implicated = [fault for fault in earlier if fault.is_blamed or fault in involved]
     likely = list(dict.fromkeys((*implicated, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
     if len(likely) >= FEWEST_FAULTS:
         return likely[: max(MOST_SUSPECTS, len(implicated) + 1)]
 
-    kills = [each for each in earlier if each.family in KILLS and (server in each.targets or not server)]
+    # Too few are likely, so fill up with other faults from that time.
+    kills = [fault for fault in earlier if fault.family in KILLS and (server in fault.targets or not server)]
     last_kill = [] if others and during else kills[-1:]
     possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(during))
     return list(dict.fromkeys(possible))[:FEWEST_FAULTS]
 
 
 def _extent(operations: Sequence[Operation]) -> tuple[int, int]:
-    return min(each.invoked for each in operations), max(refs.outcome(each).time for each in operations)
+    return min(op.invoked for op in operations), max(refs.outcome(op).time for op in operations)
 
 
 def _by_weight(faults: Sequence[InjectedFault]) -> list[InjectedFault]:
     """Sort stops and partitions first, then other faults on servers. Within each class, the latest comes first."""
-    return sorted(faults, key=lambda each: (each.family not in (*STOPS, "partition"), not each.targets, -each.start))
+    return sorted(
+        faults, key=lambda fault: (fault.family not in (*STOPS, "partition"), not fault.targets, -fault.start)
+    )

@@ -32,7 +32,9 @@ class WrittenValues:
     """Follows the write that the `culprit` missed, and the write whose value it returned instead."""
 
     def __init__(self, observed: ExternalTimeline, culprit: Operation, links: CutLinks) -> None:
-        self._observed, self._culprit, self._links = observed, culprit, links
+        self._observed = observed
+        self._culprit = culprit
+        self._links = links
         self._reader = observed.server_of(culprit)
         self._responded = observed.contacts.answered_at(self._reader, culprit) or observed.failed_at
         self._kills = [fault for fault in observed.faults if fault.family in KILLS]
@@ -54,13 +56,13 @@ class WrittenValues:
     def followed(self) -> list[tuple[ValueFlow, list[Sighting]]]:
         culprit, observed = self._culprit, self._observed
         seen = culprit.input[0] if culprit.f == "cas" and isinstance(culprit.input, tuple) else culprit.output
-        earlier = (each for each in observed.operations.values() if each.invoked <= observed.failed_at)
-        sources = [each for each in earlier if written(each) == seen][-1:]
+        earlier = (op for op in observed.operations.values() if op.invoked <= observed.failed_at)
+        sources = [op for op in earlier if written(op) == seen][-1:]
         counterexample = observed.failure.operations if observed.failure else ()
-        others = (observed.operations.get(each.index) for each in reversed(counterexample))
+        others = (observed.operations.get(op.index) for op in reversed(counterexample))
         candidates = filter(None, (self._contradicted, *sources, *others))
-        writes = {each.index: each for each in candidates if written(each) is not None and each != culprit}
-        trails = (self._follower.follow(each, each.node or "") for each in list(writes.values())[:MOST_FOLLOWED])
+        writes = {op.index: op for op in candidates if written(op) is not None and op != culprit}
+        trails = (self._follower.follow(op, op.node or "") for op in list(writes.values())[:MOST_FOLLOWED])
         return list(filter(None, trails))
 
     def blocking_faults(self) -> Iterator[InjectedFault]:
@@ -74,21 +76,13 @@ class WrittenValues:
                     yield fault
 
     def selected(self) -> Selected:
-        network, missed = self._observed.network, self._missed
+        missed = self._missed
         if missed is not None:
             yield from self._copies(missed)
             yield from last_election(self._observed, self._reader, missed.write.invoked, self._responded)
             if not missed.was_copied:
                 yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
-            for transfer in self._observed.traffic.transfers:
-                if (transfer.sent, transfer.src, transfer.dst) == (
-                    missed.acknowledged,
-                    missed.server,
-                    missed.write.node,
-                ):
-                    yield from (
-                        (send, KeyEventReason("acknowledgement", IMPORTANT)) for send in network.refs_of(transfer)[:-1]
-                    )
+            yield from self._acknowledgement(missed)
         if self._responded - self._culprit.invoked >= LATE:
             yield from self._last_peer_message(self._reader, self._culprit.invoked, self._responded)
 
@@ -125,27 +119,42 @@ class WrittenValues:
         matches = self._follower.way(write, write.node or "")
         return Whereabouts(observed.traffic, matches, write, server, observed.servers.names, acknowledged)
 
+    def _acknowledgement(self, missed: Whereabouts) -> Selected:
+        """Select the sending of the write's acknowledgement, if that is a separate event."""
+        for transfer in self._observed.traffic.transfers:
+            if (transfer.sent, transfer.src, transfer.dst) == (missed.acknowledged, missed.server, missed.write.node):
+                *sends, _ = self._observed.network.refs_of(transfer)
+                yield from ((send, KeyEventReason("acknowledgement", IMPORTANT)) for send in sends)
+
     def _copies(self, missed: Whereabouts) -> Selected:
         """Select the first transfer of the value to each server, and each server's first write and sync of it."""
         reason = f"contains the bytes of {missed.value}"
         for copy in missed.copies:
             key = KeyEventReason(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)
             yield from ((ref, key) for ref in self._observed.network.refs_of(copy))
+
+        later_kills = [kill for kill in self._kills if kill.start >= missed.write.invoked]
         for server in missed.servers:
-            kills = (
-                kill.start for kill in self._kills if server in kill.targets and kill.start >= missed.write.invoked
-            )
-            until = min((self._responded, *kills))
+            kill_times = [kill.start for kill in later_kills if server in kill.targets]
+            until = min([self._responded, *kill_times])
+            files = missed.files(server, until)
+            if not files:
+                continue
+
             rank = RELEVANT if until < self._responded else CONTEXT
-            for path, write in list(missed.files(server, until).items())[:1]:
-                yield refs.file_call(write), KeyEventReason(reason, rank)
-                later = (call for call in missed.calls(server, until) if call.time >= write.time)
-                for sync in [call for call in later if call.call == "sync" and call.path in (path, write.path, "")][:1]:
-                    yield refs.file_call(sync), KeyEventReason("next sync of the file", rank)
+            path, write = next(iter(files.items()))
+            yield refs.file_call(write), KeyEventReason(reason, rank)
+            later = (call for call in missed.calls(server, until) if call.time >= write.time)
+            if syncs := [call for call in later if call.call == "sync" and call.path in (path, write.path, "")]:
+                yield refs.file_call(syncs[0]), KeyEventReason("next sync of the file", rank)
 
     def _last_peer_message(self, server: str, first: int, last: int) -> Selected:
-        arrivals = (each for each in reversed(self._observed.traffic.transfers) if first <= each.arrived <= last)
-        from_peers = (each for each in arrivals if each.dst == server and each.src in self._observed.servers.names)
+        arrivals = (
+            transfer for transfer in reversed(self._observed.traffic.transfers) if first <= transfer.arrived <= last
+        )
+        from_peers = (
+            transfer for transfer in arrivals if transfer.dst == server and transfer.src in self._observed.servers.names
+        )
         if message := next(filter(self._observed.network.is_message, from_peers), None):
             yield (
                 self._observed.network.refs_of(message)[-1],

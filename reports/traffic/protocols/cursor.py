@@ -10,7 +10,7 @@ class TooShortError(UndecodableError):
 
 
 class Cursor:
-    """`place` is the number of bytes that have been read."""
+    """`position` is the number of bytes that have been read."""
 
     def __init__(self, data: bytes | bytearray, order: Literal["big", "little"] = "big") -> None:
         self.place = 0

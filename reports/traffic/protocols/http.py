@@ -34,7 +34,7 @@ class Http:
         for head, body, is_whole in self._requests.feed(data):
             if is_whole and isinstance(head, h11.Request):
                 self._methods.append(head.method)
-                headers = [b"%b: %b" % each for each in head.headers if not _ROUTINE.fullmatch(each[0])]
+                headers = [b"%b: %b" % (name, value) for name, value in head.headers if not _ROUTINE.fullmatch(name)]
                 parameters = map(text_of, filter(None, (*headers, body)))
                 yield Request("http", text_of(b"%b %b" % (head.method, head.target)), tuple(parameters))
 
@@ -75,7 +75,9 @@ class _Direction:
             if not is_whole:
                 return
             data, _ = parser.trailing_data
-            self._parser, self._head, self._body = None, None, b""
+            self._parser = None
+            self._head = None
+            self._body = b""
 
     def _read(self, parser: h11.Connection) -> bool:
         """Consume the parser's events, and return whether the message has ended."""

@@ -16,7 +16,12 @@ _Reader: TypeAlias = Generator[None, bytes, T]
 """A coroutine that receives the packets of one response, and returns the decoded result."""
 
 # Capability flags. MariaDB's extensions begin at bit 32.
-_COMPRESS, _TLS, _NO_EOF, _ZSTD, _ATTRIBUTES, _CACHED_COLUMNS = (1 << bit for bit in (5, 11, 24, 26, 27, 36))
+_COMPRESS = 1 << 5
+_TLS = 1 << 11
+_NO_EOF = 1 << 24
+_ZSTD = 1 << 26
+_ATTRIBUTES = 1 << 27
+_CACHED_COLUMNS = 1 << 36
 # Commands
 _QUIT, _QUERY, _PREPARE, _EXECUTE, _LONG_DATA, _CLOSE = 0x01, 0x03, 0x16, 0x17, 0x18, 0x19
 _HANDSHAKES: Final = {0x02: "use", 0x0E: "ping", 0x1A: "reset", 0x1B: "set option", 0x1F: "reset"}
@@ -42,7 +47,8 @@ class Mysql:
     OPENING: Final = re.compile(rb"..\0\0\x0a\d+\.\d", re.DOTALL)
 
     def __init__(self) -> None:
-        self._from_client, self._from_server = bytearray(), bytearray()
+        self._from_client = bytearray()
+        self._from_server = bytearray()
         self._capabilities = 0
         self._is_greeted = self._has_logged_in = False
         self._statements: dict[int, _Statement] = {}
@@ -72,7 +78,9 @@ class Mysql:
                     yield replace(done.value, in_transaction=bool(self._status & _IN_TRANSACTION))
 
     def _greet(self, body: Cursor) -> None:
-        _version, fields = body.until(), body.take(31)
+        _version = body.until()
+        fields = body.take(31)
+        # The flags have three parts: the lower half, the upper half, and MariaDB's extensions.
         self._capabilities = int.from_bytes(fields[13:15] + fields[18:20] + fields[27:31], "little")
         self._is_greeted = True
 
@@ -99,13 +107,16 @@ class Mysql:
             self._await(self._preparation(prepared))
             yield handshake("sql", f"prepare {sql}")
         elif command == _EXECUTE:
-            prepared, flags, _iterations = self._prepared(body), body.number(1), body.take(4)
+            prepared = self._prepared(body)
+            flags = body.number(1)
+            _iterations = body.take(4)
             has_count = self._capabilities & _ATTRIBUTES and (prepared.parameters or flags & 8)
             parameters = self._parameters(body, prepared, length(body) if has_count else prepared.parameters)
             self._await(self._results(prepared, is_binary=True))
             yield statement(prepared.sql, parameters)
         elif command == _LONG_DATA:
-            parts, index = self._prepared(body).long_data, body.number(2)
+            parts = self._prepared(body).long_data
+            index = body.number(2)
             parts[index] = parts.get(index, b"") + body.rest()
         elif command in _HANDSHAKES:
             self._await(self._acceptance((_OK, _END, _ERROR)))
@@ -123,7 +134,8 @@ class Mysql:
             return ()
         known = nulls(body, count) | {index: text_of(data) for index, data in prepared.long_data.items()}
         prepared.long_data.clear()
-        if body.number(1):
+        has_new_types = body.number(1)
+        if has_new_types:
             prepared.types = parameter_types(body, count, has_names=bool(self._capabilities & _ATTRIBUTES))
         return binary_row(body, prepared.types, known)
 
@@ -140,7 +152,9 @@ class Mysql:
         if (packet := (yield)).startswith(_ERROR):
             return _error(packet)
         body = Cursor(packet[1:], "little")
-        number, columns, prepared.parameters = body.number(4, signed=True), body.number(2), body.number(2)
+        number = body.number(4, signed=True)
+        columns = body.number(2)
+        prepared.parameters = body.number(2)
         self._statements[number] = prepared
         if prepared.parameters:
             yield from self._columns(prepared.parameters)
@@ -173,7 +187,7 @@ class Mysql:
             self._ok(packet)
         else:
             self._status = int.from_bytes(packet[3:5], "little")
-        return Reply(rows=tuple(rows), columns=tuple(each.name for each in query.columns))
+        return Reply(rows=tuple(rows), columns=tuple(column.name for column in query.columns))
 
     def _columns(self, count: int) -> _Reader[list[Column]]:
         columns: list[Column] = []
@@ -185,8 +199,10 @@ class Mysql:
 
     def _ok(self, packet: bytes) -> str:
         body = Cursor(packet[1:], "little")
-        affected, new_id, self._status = length(body), length(body), body.number(2)
-        return f"OK, {affected} affected" + f", id {new_id}" * bool(new_id)
+        affected = length(body)
+        new_id = length(body)
+        self._status = body.number(2)
+        return f"OK, {affected} affected" + (f", id {new_id}" if new_id else "")
 
 
 def _error(packet: bytes) -> Reply:
@@ -199,6 +215,7 @@ def _packets(buffer: bytearray) -> Iterator[tuple[int, bytes]]:
     while len(buffer) >= 4 + (size := int.from_bytes(buffer[:3], "little")):
         if size == _LONGEST:
             raise UndecodableError("a message of 16 MB or more")
-        number, packet = buffer[3], bytes(buffer[4 : 4 + size])
+        number = buffer[3]
+        packet = bytes(buffer[4 : 4 + size])
         del buffer[: 4 + size]
         yield number, packet

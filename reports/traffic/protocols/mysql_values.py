@@ -53,8 +53,8 @@ def text_row(body: Cursor, count: int) -> Row:
 
 
 def binary_row(body: Cursor, columns: Sequence[Column], given: Mapping[int, Cell]) -> Row:
-    """Read a prepared statement's parameters or row. `given` has the values that the body omits, by index."""
-    return tuple(given[index] if index in given else _binary(body, each) for index, each in enumerate(columns))
+    """Read a prepared statement's parameters or row. `known` has the values that the body omits, by index."""
+    return tuple(given[index] if index in given else _binary(body, column) for index, column in enumerate(columns))
 
 
 def _binary(body: Cursor, column: Column) -> Cell:
@@ -74,12 +74,12 @@ def _binary(body: Cursor, column: Column) -> Cell:
         return ("-" if is_negative else "") + _clock(24 * days + hours, *rest)
     if column.type in (_DATE, _DATETIME, _TIMESTAMP):
         year, month, day, *time = struct.unpack_from("<HBBBBBI", padded)
-        return f"{year:04}-{month:02}-{day:02}" + f" {_clock(*time)}" * (column.type != _DATE)
+        return f"{year:04}-{month:02}-{day:02}" + (f" {_clock(*time)}" if column.type != _DATE else "")
     return text_of(data)
 
 
 def _clock(hours: int, minutes: int, seconds: int, microseconds: int) -> str:
-    return f"{hours:02}:{minutes:02}:{seconds:02}" + f".{microseconds:06}" * bool(microseconds)
+    return f"{hours:02}:{minutes:02}:{seconds:02}" + (f".{microseconds:06}" if microseconds else "")
 
 
 def _string(body: Cursor) -> bytes:
@@ -88,5 +88,7 @@ def _string(body: Cursor) -> bytes:
 
 def _length_or_null(body: Cursor) -> int | None:
     first = body.number(1)
+    if first == 0xFB:
+        return None
     size = {0xFC: 2, 0xFD: 3, 0xFE: 8}.get(first)
-    return None if first == 0xFB else first if size is None else body.number(size)
+    return first if size is None else body.number(size)

@@ -42,7 +42,8 @@ class Postgres:
     OPENING: Final = re.compile(rb"\0\0..(\0\x03\0.|\x04\xd2\x16[\x2f\x30])", re.DOTALL)
 
     def __init__(self) -> None:
-        self._from_client, self._from_server = bytearray(), bytearray()
+        self._from_client = bytearray()
+        self._from_server = bytearray()
         self._has_started = False
         self._statements: dict[bytes, _Statement] = {}
         self._portals: dict[bytes, _Portal] = {}
@@ -70,60 +71,61 @@ class Postgres:
     def _request(self, kind: bytes, body: Cursor) -> Iterator[Request]:
         unknown = _Portal(_Statement())
         match kind:
-            case b"":
+            case b"":  # A startup message has no type.
                 self._has_started = body.number(4) not in _ENCRYPTION
                 self._awaited.append(("query" if self._has_started else "encryption", unknown))
                 yield handshake("sql", "log in" if self._has_started else "ask for encryption")
-            case b"Q":
+            case b"Q":  # Query
                 sql = text_of(body.until())
                 self._awaited.append(("query", _Portal(_Statement(sql))))
                 yield statement(sql)
-            case b"P":
+            case b"P":  # Parse
                 name = body.until()
                 self._statements[name] = _Statement(text_of(body.until()), _numbers(body, 4))
-            case b"B":
-                name, prepared = body.until(), self._statements.get(body.until(), unknown.statement)
+            case b"B":  # Bind
+                name = body.until()
+                prepared = self._statements.get(body.until(), unknown.statement)
                 parameters = _row(body, _numbers(body, 2), prepared.parameter_types)
                 self._portals[name] = _Portal(prepared, parameters, _numbers(body, 2))
-            case b"D" if body.take(1) == b"S":
+            case b"D" if body.take(1) == b"S":  # Describe a statement
                 self._awaited.append(("describe", _Portal(self._statements.get(body.until(), unknown.statement))))
-            case b"D":
+            case b"D":  # Describe a portal
                 self._awaited.append(("describe", self._portals.get(body.until(), unknown)))
-            case b"E":
+            case b"E":  # Execute
                 portal = self._portals.get(body.until(), unknown)
                 self._awaited.append(("execute", portal))
                 yield statement(portal.statement.sql, portal.parameters)
-            case b"S":
+            case b"S":  # Sync
                 self._awaited.append(("sync", unknown))
-            case b"c" | b"f":  # The server has ignored each Sync during this COPY.
+            case b"c" | b"f":  # CopyDone, CopyFail. The server has ignored each Sync during this COPY.
                 while self._awaited and self._awaited[-1][0] == "sync":
                     self._awaited.pop()
-            case _ if kind not in b"CHXdp":
+            case _ if kind not in b"CHXdp":  # Close, Flush, Terminate, CopyData, authentication
                 raise UndecodableError("an unknown request")
 
     def _response(self, kind: bytes, body: Cursor) -> Iterator[Reply]:
         portal = self._awaited[0][1] if self._awaited else _Portal(_Statement())
         match kind:
-            case b"t":
+            case b"t":  # ParameterDescription
                 portal.statement.parameter_types = _numbers(body, 4)
-            case b"T" | b"n":
+            case b"T" | b"n":  # RowDescription, NoData
                 columns = [_column(body) for _ in range(body.number(2) if kind == b"T" else 0)]
                 portal.statement.columns = [name for name, _ in columns]
                 portal.statement.column_types = [type_ for _, type_ in columns]
                 if self._awaits("describe"):
                     self._awaited.popleft()
-            case b"D":
+            case b"D":  # DataRow
                 self._rows.append(_row(body, portal.formats, portal.statement.column_types))
-            case b"C" | b"I" | b"s":
+            case b"C" | b"I" | b"s":  # CommandComplete, EmptyQueryResponse, PortalSuspended
                 self._complete(text_of(body.rest().rstrip(b"\0")), portal.statement.sql)
                 if self._awaits("execute"):
                     yield self._reply()
-            case b"E":
-                yield from self._failure({each[:1]: text_of(each[1:]) for each in body.rest().split(b"\0")})
-            case b"Z":
+            case b"E":  # ErrorResponse
+                yield from self._failure({part[:1]: text_of(part[1:]) for part in body.rest().split(b"\0")})
+            case b"Z":  # ReadyForQuery
                 self._in_transaction = body.take(1) != b"I"
                 yield from self._ready()
-            case b"A":
+            case b"A":  # NotificationResponse
                 body.take(4)
                 yield Reply("NOTIFY", ((text_of(body.until()), text_of(body.until())),), is_pushed=True)
             case _ if kind not in b"123GHKNRScdv":  # Replication begins with W.
@@ -162,8 +164,10 @@ class Postgres:
 
     def _reply(self) -> Reply:
         _, portal = self._awaited.popleft()
-        status, rows = self._error or "; ".join(self._tags), tuple(self._rows)
-        self._rows, self._tags = [], []
+        status = self._error or "; ".join(self._tags)
+        rows = tuple(self._rows)
+        self._rows = []
+        self._tags = []
         return Reply(status, rows, tuple(portal.statement.columns), bool(self._error), self._in_transaction)
 
 
@@ -185,7 +189,10 @@ def _numbers(body: Cursor, size: int) -> list[int]:
 
 
 def _column(body: Cursor) -> tuple[str, int]:
-    name, _origin, type_, _layout = body.until(), body.take(6), body.number(4), body.take(8)
+    name = body.until()
+    _origin = body.take(6)
+    type_ = body.number(4)
+    _layout = body.take(8)
     return text_of(name), type_
 
 

@@ -38,7 +38,8 @@ def _numeric(data: bytes) -> str:
     if sign not in (0, 0x4000):
         return {0xD000: "Infinity", 0xF000: "-Infinity"}.get(sign, "NaN")
     digits = "".join(f"{digit:04}" for digit in struct.unpack_from(f"!{count}H", data, 8))
-    number = Decimal(f"{'-' * bool(sign)}0{digits}E{4 * (weight + 1 - count)}")
+    minus = "-" if sign else ""
+    number = Decimal(f"{minus}0{digits}E{4 * (weight + 1 - count)}")
     return f"{number:.{scale}f}"
 
 
@@ -46,18 +47,19 @@ def _array(data: bytes) -> str:
     body = Cursor(data)
     dimensions, _has_null, type_ = (body.number(4) for _ in range(3))
     lengths = [body.number(4) for _ in range(2 * dimensions)][::2]  # Each is followed by its lowest index.
-    elements = [field(body) for _ in range(prod(lengths) if lengths else 0)]
-    texts = ("NULL" if each is None else str(_SCALARS.get(type_, text_of)(each)) for each in elements)
+    count = prod(lengths) if lengths else 0
+    elements = [field(body) for _ in range(count)]
+    texts = ("NULL" if element is None else str(_SCALARS.get(type_, text_of)(element)) for element in elements)
     return f"{{{','.join(texts)}}}"
 
 
 _SCALARS: Final[Mapping[int, Callable[[bytes], object]]] = {
-    16: lambda data: "t" if any(data) else "f",
-    **dict.fromkeys((20, 21, 23, 26), _integer),
-    700: lambda data: f"{struct.unpack('!f', data)[0]:.7g}",
-    701: lambda data: str(struct.unpack("!d", data)[0]).removesuffix(".0"),
-    1082: lambda data: (_EPOCH + timedelta(days=_integer(data))).date(),
-    **dict.fromkeys((1114, 1184), lambda data: _EPOCH + timedelta(microseconds=_integer(data))),
+    16: lambda data: "t" if any(data) else "f",  # bool
+    **dict.fromkeys((20, 21, 23, 26), _integer),  # integers
+    700: lambda data: f"{struct.unpack('!f', data)[0]:.7g}",  # float4
+    701: lambda data: str(struct.unpack("!d", data)[0]).removesuffix(".0"),  # float8
+    1082: lambda data: (_EPOCH + timedelta(days=_integer(data))).date(),  # date
+    **dict.fromkeys((1114, 1184), lambda data: _EPOCH + timedelta(microseconds=_integer(data))),  # timestamps
     1700: _numeric,
     2950: lambda data: UUID(bytes=data),
     3802: lambda data: text_of(data[1:]),  # jsonb, after its version

@@ -20,7 +20,8 @@ class Redis:
     OPENING: Final = re.compile(rb"\*\d+\r\n\$")
 
     def __init__(self) -> None:
-        self._from_client, self._from_server = _Stream(), _Stream()
+        self._from_client = _Stream()
+        self._from_server = _Stream()
         self._waiting: deque[str] = deque()
         self._has_subscribed = False
         self._in_transaction = False
@@ -38,7 +39,8 @@ class Redis:
     def replies(self, data: bytes) -> Iterator[Reply]:
         for kind, elements in self._from_server.values(data):
             cells = tuple(chain(*elements))
-            first, rows = str(next(iter(cells), "")), (cells,) if cells else ()
+            first = str(next(iter(cells), ""))
+            rows = (cells,) if cells else ()
             is_published = kind == b">" or (kind == b"*" and self._has_subscribed and _PUBLISHED.fullmatch(first))
             if not self._waiting or (is_published and first.upper() != self._waiting[0]):
                 yield Reply(rows=rows, is_pushed=True)
@@ -46,7 +48,7 @@ class Redis:
             name = self._waiting.popleft()
             if name in ("WATCH", "MULTI", "EXEC", "DISCARD", "UNWATCH"):
                 self._in_transaction = name in ("WATCH", "MULTI")
-            if kind in b"+-!":
+            if kind in b"+-!":  # A status or an error.
                 yield Reply(first, is_error=kind != b"+", in_transaction=self._in_transaction)
             else:
                 yield Reply(rows=elements if name == "EXEC" else rows, in_transaction=self._in_transaction)
@@ -83,7 +85,8 @@ class _Stream:
 
     def _add(self, kind: bytes, cells: Row, children: int) -> None:
         if self._is_complete:
-            self._kind, self._rows = kind, []
+            self._kind = kind
+            self._rows = []
             if kind == b"*" and not cells:
                 self._missing_rows = children
                 return
@@ -98,16 +101,17 @@ class _Stream:
 
 def _item(cursor: Cursor) -> tuple[bytes, Row, int]:
     """Read an item. Return its type byte, its cell if it is a scalar, and its number of children."""
-    kind, line = cursor.take(1), cursor.until(b"\r\n")
-    if kind in b"+-:,#(":
+    kind = cursor.take(1)
+    line = cursor.until(b"\r\n")
+    if kind in b"+-:,#(":  # Simple string, error, integer, double, boolean, big number.
         return kind, (text_of(line),), 0
     if kind == b"_" or int(line) < 0:
         return kind, (None,), 0
-    if kind in b"$=!":
+    if kind in b"$=!":  # Bulk string, verbatim string, bulk error.
         text = cursor.take(int(line))
         if cursor.take(2) != b"\r\n":
             raise UndecodableError("a string exceeds its declared length")
         return kind, (text_of(text),), 0
-    if kind in b"*~>%|":
+    if kind in b"*~>%|":  # Array, set, push, map, attributes.
         return kind, (), int(line) * (2 if kind in b"%|" else 1)
     raise UndecodableError("an unknown type")

@@ -39,7 +39,7 @@ def pool_of(paths: Iterable[str]) -> Any:
         if file is None:
             return
         # gogo/protobuf registers `kv.proto`, but imports it as `etcd/mvcc/mvccpb/kv.proto`.
-        imports = [each if each in files else by_basename.get(basename(each)) for each in file.dependency]
+        imports = [path if path in files else by_basename.get(basename(path)) for path in file.dependency]
         file.dependency[:] = list(filter(None, imports))
         for dependency in file.dependency:
             add(dependency)

@@ -90,7 +90,8 @@ class Gob:
         self.unread += data
         with suppress(_IncompleteError):
             while self.unread:
-                self._cursor, self._end = Cursor(self.unread), 0
+                self._cursor = Cursor(self.unread)
+                self._end = 0
                 self._open_chunk()
                 type_id = self._type_id(0)
                 value = self._top_level(type_id, 0)
@@ -138,7 +139,8 @@ class Gob:
 
     def _value(self, type_id: int, depth: int) -> Any:
         self._budget.spend(depth=depth)
-        type_, depth = self._type(type_id), depth + 1
+        type_ = self._type(type_id)
+        depth = depth + 1
         match type_.kind:
             case "basic":
                 return self._interface(depth) if type_id == _INTERFACE else self._scalar(type_id)

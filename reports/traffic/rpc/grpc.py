@@ -46,7 +46,9 @@ class Grpc:
     def feed(self, data: bytes) -> Iterator[Decoded]:
         self._unread += data
         for header, payload in self._split(self._unread, _FRAME_HEADER_BYTES, length=slice(0, 3)):
-            kind, flags, stream = header[3], header[4], int.from_bytes(header[5:])
+            kind = header[3]
+            flags = header[4]
+            stream = int.from_bytes(header[5:])
             if kind == _DATA:
                 yield from self._data(stream, _unpadded(payload, flags))
             elif kind in (_HEADERS, _CONTINUATION):

@@ -37,8 +37,8 @@ class RpcStreams:
 
     def decode(self, transfers: Sequence[Transfer]) -> Iterator[Completed]:
         """Decode one connection's transfers, given in the order of sending. Each direction stops at its first error."""
-        requests = [each for each in transfers if each.src == each.dialler]
-        responses = [each for each in transfers if each.src != each.dialler]
+        requests = [piece for piece in transfers if piece.src == piece.dialler]
+        responses = [piece for piece in transfers if piece.src != piece.dialler]
         for decoder, direction in zip(self._decoders(_opening(requests)), (requests, responses), strict=False):
             with suppress(ValueError):
                 yield from self._decode_direction(decoder, direction)
@@ -96,7 +96,7 @@ class RpcStreams:
 
 
 def _opening(transfers: Sequence[Transfer]) -> bytes:
-    return b"".join(each.data[:_OPENING_BYTES] for each in transfers[:_OPENING_BYTES])[:_OPENING_BYTES]
+    return b"".join(piece.data[:_OPENING_BYTES] for piece in transfers[:_OPENING_BYTES])[:_OPENING_BYTES]
 
 
 def _preface_size(opening: bytes) -> int:

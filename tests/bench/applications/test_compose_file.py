@@ -15,7 +15,7 @@ from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.nemesis.schedule_file import require_sense
+from splitbrain.nemesis.schedule_validation import require_sense
 from splitbrain.systems.running.compose import split_extension
 
 EVERYTHING = {

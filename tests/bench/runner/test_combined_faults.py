@@ -8,7 +8,7 @@ import pytest
 from splitbrain import Fault, Test, Trigger, UsageError, run
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.shrinking.pinned_test import chosen
-from splitbrain.nemesis.schedule_file import require_sense
+from splitbrain.nemesis.schedule_validation import require_sense
 from splitbrain.support.units import MILLISECOND, SECOND
 
 SLOW = "slow_raft:system"

@@ -19,7 +19,7 @@ from splitbrain.bench.storage.run_directory import read_plan
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.planning.outages import Target
 from splitbrain.nemesis.planning.scenarios import scenarios
-from splitbrain.nemesis.schedule_file import require_sense
+from splitbrain.nemesis.schedule_validation import require_sense
 from splitbrain.nemesis.selection import allowed
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import FaultModel

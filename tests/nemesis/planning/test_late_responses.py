@@ -16,7 +16,7 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.injection.cluster_state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.planning.schedule import plan
-from splitbrain.nemesis.schedule_file import require_sense
+from splitbrain.nemesis.schedule_validation import require_sense
 from splitbrain.systems.raft.bugs import PLANTED
 from splitbrain.systems.raft.forwarding import Forwarder
 

@@ -16,7 +16,7 @@ from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.planning.schedule import LONGER, OVERTIME, SECTION, plan
 from splitbrain.nemesis.sampling import log_uniform
-from splitbrain.nemesis.schedule_file import AMOUNTS
+from splitbrain.nemesis.schedule_validation import AMOUNTS
 from splitbrain.nemesis.selection import DEMANDS, allowed, limit, parse
 from splitbrain.systems.system import FaultModel, Tolerance, everyone, minority, one_or_minority
 

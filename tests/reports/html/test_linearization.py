@@ -103,7 +103,7 @@ def test_the_report_of_each_model_has_a_witness(name, tmp_path):
 
 def test_a_model_that_raises_costs_only_the_drawing():
     model = Model("tickets", {"next"}, 0, TICKETS.step, describe_state=lambda state: str(1 / state))
-    assert "ZeroDivisionError" in found(build([(0, "next", None, 1, "ok", 0, 1)]), model).excuse
+    assert "ZeroDivisionError" in found(build([(0, "next", None, 1, "ok", 0, 1)]), model).absence_reason
 
 
 @pytest.mark.parametrize("last", [10**7, 10**10])

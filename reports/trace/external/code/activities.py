@@ -72,7 +72,9 @@ class _Grouper:
     def _interrupt(self, step: Step) -> None:
         for activity in self._blocked.values():
             activity.is_cut_off = step.kind == "gap"
-        self._current, self._blocked, self._histories = None, {}, {}
+        self._current = None
+        self._blocked = {}
+        self._histories = {}
         if step.kind == "start":
             self._begin(step).is_start = True
 
@@ -103,6 +105,6 @@ class _Grouper:
         for index, (activity, step) in enumerate(history):
             if step.kind == "send" and step.connection in connections:
                 if activity is not request:
-                    request.continued += (each for owner, each in history[:index] if owner is not request)
-                    activity.handlers[step] = [each for _, each in history[:index]]
+                    request.continued += (earlier for owner, earlier in history[:index] if owner is not request)
+                    activity.handlers[step] = [earlier for _, earlier in history[:index]]
                 return

@@ -38,9 +38,9 @@ def with_code(trace: Trace, timeline: Sequence[Ref], attribution: Attribution) -
         executed = attribution.executed(timeline[event.id])
         if executed is None or not executed.lines:
             continue
-        is_whole = event.kind == "heal" or (
-            event.kind in ("deliver", "timer") and event.node == executed.activity.server
-        )
+        # A wake-up, restart or resumption stands for a whole activity. Other events repeat a part of its lines.
+        is_wake_up = event.kind in ("deliver", "timer") and event.node == executed.activity.server
+        is_whole = is_wake_up or event.kind == "heal"
         if is_whole:
             main_events.setdefault(executed.activity, event.id)
         is_repeated = not is_whole or (executed.burst > 1 and main_events[executed.activity] != event.id)
@@ -67,18 +67,17 @@ class _Annotator:
         """Nearly zero for the lines of a dispatch loop, which every activity executes."""
 
     def annotated(self, event: Event, executed: Executed, *, is_repeated: bool) -> Event:
-        lines: defaultdict[SourceFunction, list[Line]] = defaultdict(list)
-        for line in dict.fromkeys(executed.lines):
-            if function := self._index.function_at(line):
-                lines[function].append(line)
+        """Add the executed functions to the event, most relevant first, unless that exceeds the size limit."""
+        lines = self._lines_by_function(executed)
+        if not lines:
+            return event
+
         ranked = sorted(lines, key=lambda function: self._relevance(function, lines[function]), reverse=True)
-        entries = {
-            function: max(function_lines, key=self._rarity.__getitem__).number
-            for function, function_lines in lines.items()
-        }
         if executed.ends_at_event and (last := self._index.function_at(executed.lines[-1])):
             ranked.sort(key=lambda function: function is not last)
-            entries[last] = executed.lines[-1].number
+            entry = executed.lines[-1]
+        else:
+            entry = max(lines[ranked[0]], key=self._rarity.__getitem__)
 
         unnumbered = [function for function in ranked[:MAX_CALLS] if function not in self._numbers]
         numbers = self._numbers | {function: number for number, function in enumerate(unnumbered, len(self._numbers))}
@@ -87,14 +86,15 @@ class _Annotator:
                 function=numbers[function],
                 lines=tuple(sorted(line.number for line in lines[function])),
                 depth=min(rank, 1),
-                entry=entries[function] if rank == 0 else 0,
+                entry=entry.number if rank == 0 else 0,
                 is_minor=rank >= UNFOLDED_CALLS,
             )
             for rank, function in enumerate(ranked[:MAX_CALLS])
         )
-        if not calls or not self._admits(calls, unnumbered):
+        if not self._admits(calls, unnumbered):
             return event
         self._numbers = numbers
+
         if executed.ends_at_event:
             location = Location(calls[0].function, calls[0].entry)
             event = replace(event, files=tuple(replace(file, at=location) for file in event.files))
@@ -108,7 +108,8 @@ class _Annotator:
             *(call for turn in rounds for call in turn if call),
             *(call for event in events for call in event.code),
         ]
-        by_number, limit = list(self._numbers), _SizeLimit(MAX_SOURCE_BYTES)
+        by_number = list(self._numbers)
+        limit = _SizeLimit(MAX_SOURCE_BYTES)
         functions = {}
         for number in dict.fromkeys(call.function for call in calls):
             function = by_number[number]
@@ -117,6 +118,13 @@ class _Annotator:
             included = source if limit.admits(source) else ()
             functions[number] = Function(function.file.path, function.name, function.first, included)
         return tuple(functions[number] for number in sorted(functions))
+
+    def _lines_by_function(self, executed: Executed) -> dict[SourceFunction, list[Line]]:
+        lines: defaultdict[SourceFunction, list[Line]] = defaultdict(list)
+        for line in dict.fromkeys(executed.lines):
+            if function := self._index.function_at(line):
+                lines[function].append(line)
+        return lines
 
     def _relevance(self, function: SourceFunction, lines: Sequence[Line]) -> tuple[bool, float]:
         is_small = function.last - function.first < SMALL_FUNCTION_LINES
@@ -145,7 +153,8 @@ class _SizeLimit:
 
 
 def _priority(event: Event, failure: int) -> tuple[int, bool, int]:
-    return event.key.rank if event.key else CONTEXT + 1, not event.nearby, abs(failure - event.id)
+    rank = event.key.rank if event.key else CONTEXT + 1
+    return rank, not event.nearby, abs(failure - event.id)
 
 
 def _labeled(event: Event, executed: Executed, omitted: int) -> Event:

@@ -33,7 +33,7 @@ class Executed:
     Attributes:
         activity: The activity that executed them.
         burst: The number of messages that the lines may belong to.
-        scope: Describes the lines if they are not simply those of the event's thread.
+        scope: Describes the lines if they do not simply come from the event's thread.
         ends_at_event: Whether the last line led directly to the event.
     """
 
@@ -60,22 +60,26 @@ class _Position(NamedTuple):
 
 
 class Attribution:
+    """Indexes the servers' activities (activities.py), so that `executed` can look up the lines of any event."""
+
     def __init__(self, observed: "ExternalTimeline") -> None:
         self.activities: list[Activity] = []
         self._observed = observed
         self._messages = observed.network.messages
+
+        # The transfers by (receiver, connection) and by (sender, receiver), and where each ends in its byte stream.
         self._streams: defaultdict[tuple[str, int], list[Transfer]] = defaultdict(list)
         self._links: defaultdict[tuple[str, str], list[Transfer]] = defaultdict(list)
         for transfer in observed.traffic.transfers:
             self._streams[transfer.dst, transfer.connection].append(transfer)
             if transfer not in self._messages.control:
                 self._links[transfer.src, transfer.dst].append(transfer)
-        self._ends = {key: list(accumulate(each.size for each in stream)) for key, stream in self._streams.items()}
+        self._ends = {key: list(accumulate(piece.size for piece in stream)) for key, stream in self._streams.items()}
 
         self._readers: dict[Transfer, list[Activity]] = {}
-        self._sends: dict[tuple[str, int, int], _Position] = {}
-        self._file_calls: dict[tuple[str, int], _Position] = {}
-        self._positions: defaultdict[tuple[str, str], list[_Position]] = defaultdict(list)
+        self._sends: dict[tuple[str, int, int], _Position] = {}  # By server, connection and time.
+        self._file_calls: dict[tuple[str, int], _Position] = {}  # By server and call number.
+        self._positions: defaultdict[tuple[str, str], list[_Position]] = defaultdict(list)  # By server and step kind.
         for server, steps in observed.execution.steps.items():
             accepted = {stream[0].connection for stream in self._streams.values() if stream[0].dialler != server}
             self.activities += activities_of(server, steps, accepted - {0})
@@ -157,7 +161,8 @@ class Attribution:
         """Return the lines of the reading task, and of tasks that read nothing, since it may have delegated to them."""
         if message not in self._readers:
             return None
-        server, activities = message.dst, self._readers[message]
+        server = message.dst
+        activities = self._readers[message]
         reads = [read for activity in activities for read in activity.reads]
         readers = {read.task for read in reads if message in self._messages_of(server, [read])}
         other_readers = {read.task for read in reads if self._count(server, [read])} - readers
@@ -190,11 +195,13 @@ class Attribution:
     def _of_operation(self, index: int, *, is_request: bool) -> Executed | None:
         """Return the lines for the operation's last request message or last response message."""
         operation = self._observed.operations[index]
-        client, server = operation.node or "", self._observed.server_of(operation)
-        start, end = operation.invoked, operation.completed or self._observed.run.record.ended_at
+        client = operation.node or ""
+        server = self._observed.server_of(operation)
+        start = operation.invoked
+        end = operation.completed or self._observed.run.record.ended_at
         link = self._links[client, server] if is_request else self._links[server, client]
         during = link[bisect_left(link, start, key=_arrival) : bisect_right(link, end, key=_arrival)]
-        messages = list(dict.fromkeys(self._messages.last_piece(each) for each in during if each.sent >= start))
+        messages = list(dict.fromkeys(self._messages.last_piece(piece) for piece in during if piece.sent >= start))
         if not messages or (operation.outcome == "info" and not is_request):
             return None
         executed = self._after_read(messages[-1]) if is_request else self._before_send(messages[-1])
@@ -222,9 +229,9 @@ class Attribution:
         return executed and replace(executed, scope=f"the last thread that ran on {server}")
 
     def _startup(self, servers: Sequence[str], killed: int, restarted: int) -> Executed | None:
-        starts = [each for each in self.activities if each.is_start and each.server in servers]
-        starts = [each for each in starts if killed <= each.time <= restarted + MARGIN_NS]
-        start = max(starts, key=lambda each: len(each.steps), default=None)
+        starts = [activity for activity in self.activities if activity.is_start and activity.server in servers]
+        starts = [activity for activity in starts if killed <= activity.time <= restarted + MARGIN_NS]
+        start = max(starts, key=lambda activity: len(activity.steps), default=None)
         return Executed(start, _lines(start.steps), scope=f"the startup of {start.server}") if start else None
 
 

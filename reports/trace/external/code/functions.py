@@ -90,7 +90,7 @@ def _braced_functions(file: SourceFile) -> Iterator[SourceFunction]:
         if signature is not None:
             depth += {"{": 1, "}": -1, ";": 0}[delimiter[0]]
             if depth == 0:
-                first, last = (bisect_left(newlines, each.start()) + 1 for each in (signature, delimiter))
+                first, last = (bisect_left(newlines, match.start()) + 1 for match in (signature, delimiter))
                 yield SourceFunction(file, signature[1], first, last)
                 signature = None
         start = delimiter.end()

@@ -45,6 +45,6 @@ def _downtimes(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
     """Yield the intervals in which the targets of the key faults and of the last faults may restart."""
     faults = [event for event in events if event.kind == "fault"]
     ends = {event.fault: event.time for event in events if event.kind == "heal"}
-    for fault in (*(each for each in faults if each.key), *faults[-LAST_FAULTS:]):
+    for fault in (*(event for event in faults if event.key), *faults[-LAST_FAULTS:]):
         end = ends.get(fault.fault, events[-1].time)
         yield from ((server, fault.time, end + MARGIN_NS) for server in fault.targets)
