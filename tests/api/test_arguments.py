@@ -97,6 +97,8 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     "nanoseconds as a budget": (lambda: sb.Budget(5 * 10**9), "seconds is 5000000000: pass a number of seconds"),
     "less than no time": (lambda: sb.check(STALE, budget=-1), "seconds is -1: pass a number of seconds"),
     "a size as a budget": (lambda: sb.Budget(bytes="2G"), r"Budget\(bytes=2 \* 1024\*\*3\)"),
+    "an infinite budget": (lambda: sb.Budget(configurations=float("inf")), "configurations is inf: pass an integer"),
+    "NaN as a budget": (lambda: sb.Budget(bytes=float("nan")), "bytes is nan: pass an integer"),
     "no name of a model": (
         lambda: sb.Model({"read"}, "tally", 0, _register),
         "a model needs a name and a set of operation names",
