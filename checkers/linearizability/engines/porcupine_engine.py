@@ -19,14 +19,17 @@ _VALIDITY = {"Ok": Validity.VALID, "Illegal": Validity.INVALID, "Unknown": Valid
 
 def decide(problem: Problem, limits: Limits) -> EngineResult:
     """Run `search` on the simplified operations."""
-    return search(problem.model, problem.simplified, Budget(limits.left, limits.configurations, limits.bytes))
+    operations = problem.simplified
+    return search(problem.model, operations, Budget(limits.left, limits.configurations, limits.bytes, limits.stop))
 
 
 def search(model: Model, operations: Sequence[Operation], budget: Budget) -> EngineResult:
     """Decide by searching for a linearization (see porcupine/search.py). Exponential at worst."""
     from ... import porcupine  # Rarely needed, so it should not slow down startup.
 
-    table = _Table(model)
+    if budget.seconds == 0:  # To Porcupine, a timeout of 0 means no limit.
+        return EngineResult(Validity.UNKNOWN, reason=limit_reached(StopReason.TIME, None), limit=StopReason.TIME)
+    table = _Table(model, budget.stop)
     history = [
         # Use one client per operation: a pending operation ends its client, and any operation may be made pending.
         porcupine.Operation(position, table.number(operation), operation.call, None, operation.return_)
@@ -65,6 +68,8 @@ def _most(budget: Budget) -> int | None:
 
 
 def _limit(reason: str | None, budget: Budget) -> StopReason:
+    if budget.cancelled:
+        return StopReason.STOPPED
     if reason is not None and reason.startswith("timeout"):
         return StopReason.TIME
     if _most(budget) != budget.configurations:
@@ -75,8 +80,9 @@ def _limit(reason: str | None, budget: Budget) -> StopReason:
 class _Table:
     """Numbers states and operations, and memoizes steps. Operations that differ only in process and time are merged."""
 
-    def __init__(self, model: Model) -> None:
+    def __init__(self, model: Model, stop: bytearray) -> None:
         self.model = model
+        self.stop = stop
         self.states: list[tuple[State, ...]] = []
         self.state_numbers: dict[Hashable, int] = {}
         self.operations: list[Operation] = []
@@ -94,6 +100,10 @@ class _Table:
         return self.operation_numbers[key]
 
     def step(self, state: int, operation: int, _output: object) -> tuple[bool, int]:
+        if self.stop[0]:
+            from ...porcupine import StepTimeout
+
+            raise StepTimeout  # Ends the search with an unknown result.
         transition = self.steps.get((state, operation))
         if transition is None:
             after = [
