@@ -426,11 +426,14 @@ class _Linearizable(Struct, frozen=True):
         """Yield the verdict. If it is invalid, yield it again with counterexamples."""
         unsettled: Sequence[Value] = ()
         recorded = history
+        remaining = budget
         if has_ties := history.coarse and self.engine is None:
             from .ties import settled
 
+            deadline = Deadline(budget)
             history, unsettled = settled(self.model, history, budget)
-        key_stages = _judged(self.model, history, budget, self.engine)
+            remaining = deadline.left()
+        key_stages = _judged(self.model, history, remaining, self.engine)
         decided = next(key_stages)
         validity, reason = _summary(decided, None)
         if unsettled and not (validity is Validity.INVALID and any(_is_certain(each, unsettled) for each in decided)):

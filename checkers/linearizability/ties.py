@@ -22,6 +22,7 @@ from ..verdict import Validity
 from .engines.choose import decide
 from .engines.engine import EngineResult
 from .prepare import relevant
+from .remaining_budget import Deadline
 
 Event: TypeAlias = tuple[int, int, bool, int]
 """(position, timestamp, is a return, index of the operation within its object)."""
@@ -32,6 +33,7 @@ _OPERATION: Final = 3
 
 def settled(model: Model, history: History, budget: Budget) -> tuple[History, Sequence[Value]]:
     """Reorder ties to make the history linearizable if possible. Also return the keys that remain undecided."""
+    clock = Deadline(budget)
     objects: dict[Value, list[Operation]] = {}
     for operation in history.operations:
         objects.setdefault(model.partition(operation), []).append(operation)
@@ -40,7 +42,7 @@ def settled(model: Model, history: History, budget: Budget) -> tuple[History, Se
     for key, operations in objects.items():
         ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
         if ties:
-            reordered = _explained(model, operations, ties, budget)
+            reordered = _explained(model, operations, ties, clock)
             if reordered is None:
                 undecided.append(key)
             else:
@@ -92,11 +94,14 @@ def remembering(model: Model, before: Mapping[int, int]) -> Model:
 
 
 def _explained(
-    model: Model, operations: Sequence[Operation], ties: Sequence[Sequence[Event]], budget: Budget
+    model: Model, operations: Sequence[Operation], ties: Sequence[Sequence[Event]], clock: Deadline
 ) -> Sequence[Operation] | None:
     """Return the operations with their ties in a linearizable order if one exists. Return None if undecided."""
 
     def check(variant: Model, candidates: Sequence[Operation]) -> EngineResult:
+        budget = clock.left()
+        if budget.seconds is not None:  # Leave time for the other keys, and for the check that follows.
+            budget = replace(budget, seconds=budget.seconds / 2)
         return decide(variant, relevant(variant, candidates), budget)
 
     if check(model, operations).validity is Validity.VALID:

@@ -7,7 +7,9 @@ from random import Random
 
 import pytest
 
-from splitbrain import check
+from splitbrain import Budget, History, check
+from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget, ties
+from splitbrain.checkers.linearizability.engines.engine import EngineResult
 from splitbrain.checkers.models import register
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.store import read
@@ -78,3 +80,39 @@ def test_a_long_run_by_a_coarse_clock(last: int) -> None:
         rows.append(row(client, kind, value, time, time))
     rows.append(row(0, "read", value if last else 1, 90, 91))
     assert verdict(rows) is (Validity.VALID if last else Validity.INVALID)
+
+
+def tied_history(keys: str, *more: Row) -> History:
+    """On each key, the recorded order of a tie is not linearizable, but another order is."""
+    rows = []
+    for number, key in enumerate(keys):
+        a, b, time = 2 * number, 2 * number + 1, 10 * number + 5
+        steps = (
+            row(a, "write", 1, time - 1, time),
+            row(a, "read", 1, time, time + 1),
+            row(b, "read", None, time - 1, time),
+            row(b, "read", None, time, time + 1),
+        )
+        rows += [{**step, "key": key} for step in steps]
+    return read("p", "\n".join(map(json.dumps, (*rows, *more))).encode(), "paired", {})
+
+
+def test_tie_searches_and_the_check_share_one_time_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    allowed_seconds: list[float] = []
+
+    def use_all_time(model, operations, budget):
+        allowed_seconds.append(budget.seconds)
+        return EngineResult(Validity.UNKNOWN)
+
+    def recording_deadline(budget):
+        check_seconds.append(budget.seconds)
+        return remaining_budget.Deadline(budget)
+
+    check_seconds: list[float] = []
+    monkeypatch.setattr(remaining_budget, "monotonic", lambda: sum(allowed_seconds))
+    monkeypatch.setattr(ties, "decide", use_all_time)
+    monkeypatch.setattr(checker, "Deadline", recording_deadline)
+    first = next(linearizable(register()).stages(tied_history("xy"), Budget(seconds=640)))
+    assert first.validity is Validity.UNKNOWN
+    assert len(allowed_seconds) == 6
+    assert 0 < check_seconds[-1] <= 640 - sum(allowed_seconds)
