@@ -434,19 +434,23 @@ class _Linearizable(Struct, frozen=True):
             history, unsettled = settled(self.model, history, budget)
             remaining = deadline.left()
         key_stages = _judged(self.model, history, remaining, self.engine)
-        decided = next(key_stages)
+        decided = _without_uncertain_violations(next(key_stages), unsettled)
         validity, reason = _summary(decided, None)
-        if unsettled and not (validity is Validity.INVALID and any(_is_certain(each, unsettled) for each in decided)):
+        if unsettled and validity is not Validity.INVALID:
             validity = Validity.UNKNOWN
             reason = f"{on_key(unsettled[0])} {UNSETTLED}".lstrip()
         verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
-        for verdicts in key_stages:
+        if validity is not Validity.INVALID:
+            return
+
+        for stage in key_stages:
             from .counterexample.allowed_responses import with_answers_at_ties
             from .counterexample.confirm import when
             from .counterexample.other_keys import with_other_keys
             from .counterexample.witnessed_losses import with_loss_first
 
+            verdicts = _without_uncertain_violations(stage, unsettled)
             evidence = sorted((each.evidence for each in verdicts if each.evidence is not None), key=when)[:REPORTED]
             invalid_keys = [each.key for each in verdicts if each.validity is Validity.INVALID]
             evidence = with_loss_first(self.model, history, invalid_keys, evidence, Deadline(budget).share(PATIENCE))
@@ -465,9 +469,17 @@ class _Streamed(_Linearizable, frozen=True):
         return Streaming(self.model)
 
 
-def _is_certain(verdict: KeyVerdict, unsettled: Sequence[Value]) -> bool:
-    """Return whether the object is invalid for every order of the events that share a timestamp."""
-    return verdict.validity is Validity.INVALID and verdict.key not in unsettled
+def _without_uncertain_violations(verdicts: Sequence[KeyVerdict], unsettled: Sequence[Value]) -> Sequence[KeyVerdict]:
+    """Make invalid keys unknown if their ties are undecided, because another order of the ties may be valid."""
+    if not unsettled:
+        return verdicts
+    uncertain_keys = set(unsettled)
+    corrected = list(verdicts)
+    for index, verdict in enumerate(verdicts):
+        if verdict.validity is Validity.INVALID and verdict.key in uncertain_keys:
+            result = structs.replace(verdict.result, validity=Validity.UNKNOWN)
+            corrected[index] = KeyVerdict(verdict.key, verdict.operations, result, reason=UNSETTLED)
+    return corrected
 
 
 def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None) -> tuple[Validity, str]:

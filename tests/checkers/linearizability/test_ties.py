@@ -116,3 +116,16 @@ def test_tie_searches_and_the_check_share_one_time_limit(monkeypatch: pytest.Mon
     assert first.validity is Validity.UNKNOWN
     assert len(allowed_seconds) == 6
     assert 0 < check_seconds[-1] <= 640 - sum(allowed_seconds)
+
+
+@pytest.mark.parametrize("invalid_keys", [[], ["z"]])
+def test_a_key_with_undecided_ties_gets_no_counterexample(
+    invalid_keys: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert linearizable(register()).check(tied_history("x"), Budget())
+    monkeypatch.setattr(ties, "decide", lambda *_: EngineResult(Validity.UNKNOWN))
+    history = tied_history("x", *({**row(9, "read", 7, 90, 91), "key": key} for key in invalid_keys))
+    result = linearizable(register()).check(history, Budget())
+    assert result.validity is (Validity.INVALID if invalid_keys else Validity.UNKNOWN)
+    assert [evidence.key for evidence in result.evidence] == invalid_keys
+    assert result.details["keys"] == {"valid": 0, "invalid": len(invalid_keys), "unknown": 1}
