@@ -163,8 +163,8 @@ def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], ranks: Mappi
         operation = operations[event[_OPERATION]]
         process = operation.process
         if event[_IS_RETURN]:
-            calls_again = process in last_call and event < last_call[process]
-            if not calls_again:
+            has_later_call = process in last_call and event < last_call[process]
+            if not has_later_call:
                 return inf
             reached[process] = max(reached.get(process, -1), ranks.get(operation.index, -1))
         return reached.get(process, -1)

@@ -92,28 +92,25 @@ class Isolation:
         with without_collector():
             result = judge(transactions, levels, self.level, clock.spent)
             verdict = verdict_of(result, self.level)
-        if (
-            verdict.validity is Validity.UNKNOWN
-            and OK in transactions.outcome
-            and not result.anomalies
-            and not clock.spent()
-        ):
-            verdict = _by_linearizability(history, transactions, verdict, clock.left())
-        if (
-            verdict.validity is Validity.UNKNOWN
-            and transactions.omitted
-            and not transactions.expanded
-            and not clock.spent()
-        ):
+        if verdict.validity is not Validity.UNKNOWN:
+            return result, verdict
+
+        searched = None
+        if OK in transactions.outcome and not result.anomalies and not clock.spent():
+            searched = _by_linearizability(history, result, self.level, clock.left())
+            if searched is not None and searched.validity is not Validity.UNKNOWN:
+                return result, searched
+
+        if transactions.omitted and not transactions.expanded and not clock.spent():
             with without_collector():
                 opened = judge(with_open_reads(history), levels, self.level, clock.spent)
             if opened.levels[self.level].validity is not Validity.UNKNOWN:
-                result = opened
-                verdict = verdict_of(opened, self.level)
-        if (
-            verdict.validity is Validity.UNKNOWN and transactions.omitted and clock.spent()
-        ):  # the slower methods might decide
-            verdict = replace(verdict, reason=verdict.reason.replace(transactions.omitted, "the time ran out"))
+                return opened, verdict_of(opened, self.level)
+
+        if searched is not None:
+            return result, searched
+        if transactions.omitted and clock.spent():  # With more time, the slower methods might decide.
+            return result, verdict_of(result, self.level, limit_reason="the time ran out")
         return result, verdict
 
 
@@ -122,10 +119,15 @@ def isolation(level: str = STRICT) -> Checker:
     return Isolation(level_named(level))
 
 
-def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
-    """Convert the results for all levels to the checker's verdict on one level."""
+def verdict_of(found: IsolationVerdict, level: str, *, limit_reason: str = "") -> Verdict:
+    """Convert the results for all levels to the checker's verdict on one level.
+
+    If the level is unknown only because steps were omitted, `limit_reason` is reported instead of the omission.
+    """
     transactions = found.transactions
     own = found.levels[level]
+    if limit_reason and own.reason == transactions.omitted:
+        own = structs.replace(own, reason=limit_reason)
     count = transactions.outcome.count(OK)
     validity, reason = own.validity, found.headline
     if validity is Validity.VALID:
@@ -135,7 +137,7 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
         if found.weakest_violated:
             reason += f"; {found.levels[found.weakest_violated].clause}, but is not required"
     elif validity is Validity.UNKNOWN or level in OF_ITEMS or found.weakest_violated not in (level, *weaker(level)):
-        reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
+        reason = own.clause + _strongest_suffix(found)
     if not count:
         validity = Validity.UNKNOWN
         reason = "no transaction committed"
@@ -144,6 +146,10 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
     elif validity is Validity.VALID and not transactions.omitted and not _has_reads(transactions):
         reason += ", but none of them read anything, so no violation was possible"
     return Verdict(level, validity, reason, details=_details(found))
+
+
+def _strongest_suffix(result: IsolationVerdict) -> str:
+    return f"; {in_words(result.strongest)} holds" if result.strongest else ""
 
 
 def _has_reads(transactions: Transactions) -> bool:
@@ -164,18 +170,22 @@ def _with_timed_levels(verdict: Verdict) -> Verdict:
     return replace(verdict, details={**verdict.details, "levels": {**levels, **timed}})
 
 
-def _by_linearizability(history: History, transactions: Transactions, unknown: Verdict, budget: Budget) -> Verdict:
-    """Decide by a search through states, which needs no unique values but knows only strict serializability."""
+def _by_linearizability(history: History, undecided: IsolationVerdict, level: str, budget: Budget) -> Verdict | None:
+    """Decide by a search through states, which needs no unique values but knows only strict serializability.
+
+    Return None if the search does not apply, or says nothing about the level.
+    """
     from ..linearizability import linearizable
     from ..models.multi_register import multi_register
 
-    if transactions.expanded:  # the model knows neither deletes nor scans
-        return unknown
+    transactions = undecided.transactions
+    if transactions.expanded:  # The model knows neither deletes nor scans.
+        return None
     operations = []
     for t, operation in enumerate(operations_at(history, transactions.rows)):
         steps = tuple(step[:3] for step in transactions.steps_of(t))
         if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
-            return unknown
+            return None
         operations.append(structs.replace(operation, f="txn", input=steps, output=operation.output and steps))
     model = multi_register()
     proven = without_time(STRICT) if history.labels.times == "none" else STRICT
@@ -184,20 +194,20 @@ def _by_linearizability(history: History, transactions: Transactions, unknown: V
         held = (name for name in LEVELS if name in (proven, *weaker(proven)))
         levels = {name: {"verdict": result.validity, "reason": "", "anomaly": None} for name in held}
         return Verdict(
-            unknown.checker,
+            level,
             result.validity,
             f"{in_words(proven)} holds for {transactions.outcome.count(OK):,} transactions",
             details={"levels": levels},
         )
-    if result.validity is Validity.INVALID and unknown.checker == proven:
-        why = unknown.reason.partition(" because ")[2]
+    if result.validity is Validity.INVALID and level == proven:
+        why = undecided.levels[level].reason + _strongest_suffix(undecided)
         return replace(
             result, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
         )
     if result.validity is Validity.UNKNOWN and transactions.omitted:
         limit = "the search reached its limit: increase --time or --memory, or write each value only once"
-        return replace(unknown, reason=unknown.reason.replace(transactions.omitted, limit))
-    return unknown
+        return verdict_of(undecided, level, limit_reason=limit)
+    return None
 
 
 def _details(result: IsolationVerdict) -> Mapping[str, object]:

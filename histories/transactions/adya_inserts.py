@@ -21,7 +21,8 @@ def as_transactions(history: History) -> History:
         return history
     converted = history.with_operations(map(_transaction, history))
     settled = history.reading and replace(history.reading, questions=(), names={}, answers={})
-    warnings = (each for each in history.warnings if not each.startswith("the file does not"))
+    resolved_warnings = set(map(str, history.reading.questions if history.reading else ()))
+    warnings = (warning for warning in history.warnings if warning not in resolved_warnings)
     return converted.with_source(reading=settled, file=None).with_warnings(warnings)
 
 
