@@ -57,11 +57,14 @@ class DeployedService:
 
 @dataclass
 class Application(Database):
-    """The adapter for a compose project. `parts` maps service names to services.
+    """The adapter for a compose project.
 
-    A job is a service that runs once. `jobs` maps each group to the jobs that run before it; those under "" run after
-    all groups. `disks` maps each named volume to the server that stores it. `within` is the timeout of checks, in
-    seconds.
+    Attributes:
+        services: The services by name. A service that runs once is a *job*.
+        jobs: The jobs that run before each server group starts. Those under "" run after all groups have started.
+        disks: The server that stores each named volume.
+        template: The test programs.
+        check_timeout: The timeout of the final checks, in seconds.
     """
 
     parts: Mapping[str, DeployedService]
@@ -90,9 +93,9 @@ class Application(Database):
 
     def prepare(self, site: Site) -> None:
         if site.first:
-            for part in self.parts.values():
-                for name in part.names:
-                    part.container.create(name, self.disks)
+            for service in self.parts.values():
+                for name in service.names:
+                    service.container.create(name, self.disks)
             if self.follows_antithesis:
                 STOP_FAULTS.write_text(STOP_FAULTS_SCRIPT)
                 STOP_FAULTS.chmod(0o755)
@@ -111,14 +114,14 @@ class Application(Database):
 
     def ready(self, site: Site) -> bool:
         """Check the first start only. The test programs verify recovery from faults."""
-        part, was_ready = self._part(site), mark(site.name, "ready")
-        if was_ready.exists():
+        service, ready_marker = self._part(site), mark(site.name, "ready")
+        if ready_marker.exists():
             return True
         # The health check of a database may pass while its entry point sets it up, and it has no port yet.
-        may_lack_port = bool(part.container.health) and self._healthy_for(part, site) > PORT_TIME
-        if part.ports and not may_lack_port and not any(_listens(site, port) for port in part.ports):
-            raise Unknown(f"nothing listens at its port {part.ports[0]}")
-        was_ready.touch()
+        may_lack_port = bool(service.container.health) and self._healthy_for(service, site) > PORT_TIME
+        if service.ports and not may_lack_port and not any(_listens(site, port) for port in service.ports):
+            raise Unknown(f"nothing listens at its port {service.ports[0]}")
+        ready_marker.touch()
         return True
 
     def set_up(self, site: Site) -> None:
@@ -135,8 +138,8 @@ class Application(Database):
 
     def checks(self) -> Sequence[Check]:
         def check(name: str) -> Check:
-            is_repeated = name.startswith(EVENTUALLY) and not self._is_for_antithesis(name)
-            within, timeout = f"{self.within if is_repeated else 0}s", f"{self.within}s"
+            is_retried = name.startswith(EVENTUALLY) and not self._is_for_antithesis(name)
+            within, timeout = f"{self.within if is_retried else 0}s", f"{self.within}s"
             return Check(name, partial(self._check, name), within, timeout, name.startswith(FINALLY))
 
         return [check(name) for name in named(self.template, EVENTUALLY, FINALLY)]
@@ -144,62 +147,76 @@ class Application(Database):
     def run_test(self, name: str, number: object, site: Site, seconds: float | None = None) -> Ending:
         """Run a test program, with this number in `$ID`."""
         program = self.template[name]
-        part = self.parts[program.service]
-        variables = {**self._variables(part, part.names[0], site), "ID": str(number)}
-        words = part.container.words(part.names[0], [program.path])
+        service = self.parts[program.service]
+        variables = {**self._variables(service, service.names[0], site), "ID": str(number)}
+        command = service.container.words(service.names[0], [program.path])
         seconds = SHARE * site.timeout if seconds is None else seconds
         must_pass = name.startswith(ANYTIME) and self._is_for_antithesis(name)
-        return _logged(name, execute(name, words, variables, seconds, must_pass=must_pass))
+        return _logged(name, execute(name, command, variables, seconds, must_pass=must_pass))
 
     def _is_for_antithesis(self, name: str) -> bool:
         """Return whether the test follows the Antithesis convention of handling faults and retries itself."""
         return self.follows_antithesis and self.template[name].service != ON_THIS_MACHINE
 
-    def _variables(self, part: DeployedService, name: str, site: Site) -> dict[str, str]:
-        hostname = (part.group and self.groups[part.group].hostname) or name
+    def _variables(self, service: DeployedService, name: str, site: Site) -> dict[str, str]:
+        hostname = (service.group and self.groups[service.group].hostname) or name
         quiet = {"ANTITHESIS_STOP_FAULTS": str(STOP_FAULTS)} if self.follows_antithesis else {}
-        return part.container.variables(hostname, site.binaries) | quiet
+        return service.container.variables(hostname, site.binaries) | quiet
 
     def _part(self, site: Site) -> DeployedService:
-        return next(part for part in self.parts.values() if part.group == site.group)
+        return next(service for service in self.parts.values() if service.group == site.group)
 
     def _check(self, name: str, site: Site) -> str:
-        ending = self.run_test(name, 0, site)
-        if ending.missing:
-            raise ContractError(f"missing program: {ending.missing}")
-        return "" if ending.code == 0 else (ending.code and ending.output.strip()) or ending.sentence
+        """Run a final test program. Return its error, or "" if it passes."""
+        result = self.run_test(name, 0, site)
+        if result.missing:
+            raise ContractError(f"missing program: {result.missing}")
+        if result.code == 0:
+            return ""
+        if result.code is None:
+            return result.sentence
+        return result.output.strip() or result.sentence
 
-    def _healthy_for(self, part: DeployedService, site: Site) -> float:
+    def _healthy_for(self, service: DeployedService, site: Site) -> float:
         """Return the seconds since the health check first passed. Raises Unknown until it passes."""
-        container, passed = part.container, mark(site.name, "healthy")
-        if not passed.exists():
+        container, healthy_marker = service.container, mark(site.name, "healthy")
+        if not healthy_marker.exists():
             words, variables = (
                 container.words(site.name, container.health),
-                self._variables(part, site.name, site),
+                self._variables(service, site.name, site),
             )
             if (ending := execute("healthcheck", words, variables, HEALTH_TIME)).code != 0:
                 time.sleep(HEALTH_PAUSE)
                 raise Unknown(f"its healthcheck fails: {ending.sentence}")
-            passed.touch()
-        return time.time() - passed.stat().st_mtime
+            healthy_marker.touch()
+        return time.time() - healthy_marker.stat().st_mtime
 
     def _run_jobs(self, group: str, site: Site) -> None:
         for job in self.jobs.get(group, ()):
-            part = self.parts[job]
-            for name in (each for each in part.names if not mark(each, "done").exists()):
-                words = part.container.words(name, part.container.command)
-                lifeline = WORKSPACE / JOB_FILE if part.may_be_killed else None
-                if lifeline is not None:
-                    lifeline.write_text(job)
-                variables = self._variables(part, name, site)
-                ending = _logged(job, execute(job, words, variables, site.timeout, lifeline=lifeline))
-                if lifeline is not None:
-                    if not lifeline.exists():
-                        raise Unknown(f"a fault has killed {job}")
-                    lifeline.unlink()
-                if ending.code != 0:
-                    raise (Unknown if part.is_repeated else ContractError)(f"{job} failed: {ending.sentence}")
-                mark(name, "done").touch()
+            for replica in self.parts[job].names:
+                done_marker = mark(replica, "done")
+                if not done_marker.exists():
+                    self._run_job(job, replica, site)
+                    done_marker.touch()
+
+    def _run_job(self, job: str, replica: str, site: Site) -> None:
+        """Run one replica of a job. A fault kills it by deleting the `lifeline` file."""
+        service = self.parts[job]
+        command = service.container.words(replica, service.container.command)
+        lifeline = WORKSPACE / JOB_FILE if service.may_be_killed else None
+        if lifeline is not None:
+            lifeline.write_text(job)
+
+        variables = self._variables(service, replica, site)
+        result = _logged(job, execute(job, command, variables, site.timeout, lifeline=lifeline))
+
+        if lifeline is not None:
+            if not lifeline.exists():
+                raise Unknown(f"a fault has killed {job}")
+            lifeline.unlink()
+        if result.code != 0:
+            error_type = Unknown if service.is_repeated else ContractError
+            raise error_type(f"{job} failed: {result.sentence}")
 
 
 class Driver:
@@ -212,13 +229,14 @@ class Driver:
         self._site = site
 
     def invoke(self, op: Invocation) -> None:
-        end = time.monotonic() + SHARE * self._site.timeout
+        deadline = time.monotonic() + SHARE * self._site.timeout
         with _turn(op.f):
-            ending = self._application.run_test(op.f, op.input, self._site, end - time.monotonic())
-        if ending.code != 0 or ending.missing:
-            advice = BY_NAME if re.search(r"localhost|127\.0\.0\.1", ending.output) else ""
-            advice += " (raise --timeout)" * (ending.code is None and self._application.follows_antithesis)
-            raise Unknown(f"{ending.missing or ending.sentence}{advice}")
+            result = self._application.run_test(op.f, op.input, self._site, deadline - time.monotonic())
+        if result.code != 0 or result.missing:
+            advice = BY_NAME if re.search(r"localhost|127\.0\.0\.1", result.output) else ""
+            if result.code is None and self._application.follows_antithesis:
+                advice += " (raise --timeout)"
+            raise Unknown(f"{result.missing or result.sentence}{advice}")
 
     def close(self) -> None:
         """Do nothing: no resources are held between operations."""
@@ -243,7 +261,7 @@ def _listens(site: Site, port: int) -> bool:
 
 
 def _wait_for_setup() -> None:
-    """Wait for a service to report `setup_complete`, as Antithesis tests expect, or for `SETUP_TIME`."""
+    """Wait until a service reports `setup_complete`, as Antithesis tests expect, or until the timeout."""
     end = time.monotonic() + SETUP_TIME
     while time.monotonic() < end:
         files = WORKSPACE.glob(f"{folder_of('', WORKSPACE).name}*/*")

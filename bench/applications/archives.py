@@ -41,13 +41,18 @@ class _Manifest(msgspec.Struct):
 
 def entries_of(archive: tarfile.TarFile) -> dict[str, Entry]:
     """Return the images by config digest. Archives from Docker 25 and later list them in both formats."""
+    listed: list[Entry] = []
     has_index = _has(archive, "index.json")
-    listed = _decoded(archive, "manifest.json", list[Entry]) if _has(archive, "manifest.json") or not has_index else []
-    listed += _indexed(archive, "index.json", []) if has_index else ()
+    if _has(archive, "manifest.json") or not has_index:
+        listed += _decoded(archive, "manifest.json", list[Entry])
+    if has_index:
+        listed += _indexed(archive, "index.json", [])
+
     entries: dict[str, Entry] = {}
-    for each in listed:
-        first = entries.setdefault(hashlib.sha256(file_in(archive, each.config).read()).hexdigest(), each)
-        first.repo_tags = [*(first.repo_tags or ()), *(each.repo_tags or ())]
+    for entry in listed:
+        digest = hashlib.sha256(file_in(archive, entry.config).read()).hexdigest()
+        merged = entries.setdefault(digest, entry)
+        merged.repo_tags = [*(merged.repo_tags or ()), *(entry.repo_tags or ())]
     return entries
 
 
@@ -78,9 +83,9 @@ def _indexed(archive: tarfile.TarFile, path: str, names: list[str]) -> Iterator[
     """Yield the images of an OCI index. It may list attestations and other platforms that the archive omits."""
     manifest = _decoded(archive, path, _Manifest)
     if manifest.config is not None and _has(archive, manifest.config.path):
-        yield Entry(manifest.config.path, [each.path for each in manifest.layers], names)
-    present = [each for each in manifest.manifests if _has(archive, each.path)]
-    runnable = [each for each in present if each.platform.get("architecture", "amd64") == "amd64"]
-    for each in runnable or present[:1]:
-        own = [each.annotations[key] for key in NAMES if key in each.annotations][:1]
-        yield from _indexed(archive, each.path, [*names, *own, f"@{each.digest}"])
+        yield Entry(manifest.config.path, [descriptor.path for descriptor in manifest.layers], names)
+    present = [descriptor for descriptor in manifest.manifests if _has(archive, descriptor.path)]
+    runnable = [descriptor for descriptor in present if descriptor.platform.get("architecture", "amd64") == "amd64"]
+    for descriptor in runnable or present[:1]:
+        annotated_name = [descriptor.annotations[key] for key in NAMES if key in descriptor.annotations][:1]
+        yield from _indexed(archive, descriptor.path, [*names, *annotated_name, f"@{descriptor.digest}"])

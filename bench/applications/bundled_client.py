@@ -55,20 +55,18 @@ def client_for(workload: str, services: Mapping[str, Service], choice: str) -> t
     """Return the client that supports the workload, and its services. `choice` selects among several databases."""
     candidates: dict[str, list[str]] = {}
     for name, service in services.items():
-        image = re.split("[:@]", service.image.partition("@")[0].rpartition("/")[2])[0]
-        clients = (
-            each for each in CLIENTS if not missing_driver(each) and re.fullmatch(client_named(each).images, image)
-        )
-        if image and (client := next(clients, None)) and workload in client_named(client).system.workloads:
+        client = _client_for_image(service.image)
+        if client and workload in client_named(client).system.workloads:
             candidates.setdefault(client, []).append(name)
+
     if choice in services:
         candidates = {client: [choice] for client, names in candidates.items() if choice in names}
     elif choice:
         candidates = {client: names for client, names in candidates.items() if client == choice}
     if not candidates:
-        raise UsageError(
-            f"no service{choice and f' named {choice}'} is a database that supports the workload {workload}"
-        )
+        qualifier = f" named {choice}" if choice else ""
+        raise UsageError(f"no service{qualifier} is a database that supports the workload {workload}")
+
     client, names = next(iter(candidates.items()))
     is_ambiguous = len(candidates) > 1 or (len(names) > 1 and not choice)
     if is_ambiguous:
@@ -77,6 +75,16 @@ def client_for(workload: str, services: Mapping[str, Service], choice: str) -> t
             f"compose.yaml#{names[0]}, or append #{client} for all servers of a cluster"
         )
     return client, names
+
+
+def _client_for_image(image: str) -> str | None:
+    """Return the name of an installed client for an image such as `docker.io/library/redis:7`."""
+    name_and_tag = image.partition("@")[0].rpartition("/")[2]
+    name = name_and_tag.partition(":")[0]
+    if not name:
+        return None
+    installed = (client for client in CLIENTS if not missing_driver(client))
+    return next((client for client in installed if re.fullmatch(client_named(client).images, name)), None)
 
 
 def _login(client: ClusterClient, container: Container) -> dict[str, str]:

@@ -63,32 +63,30 @@ class Project:
 def read(path: Path, options: Mapping[str, str]) -> Project:
     """Read a project. `options` sets the variables that the file declares as options.
 
-    Raises UsageError, naming the key, for a file-level error. Errors in a single service are collected in `obstacles`.
+    Raises UsageError, naming the key, for a file-level error. Errors in a single service go to `setup_errors`.
     """
     read_text(path)  # Fail early, so that the error shows the path as the user wrote it.
     files = files_of(path, _variables(path.absolute().parent, {}))
-    folder, texts = files[0].parent, tuple((file, read_text(file)) for file in files)
+    folder = files[0].parent
+    texts = tuple((file, read_text(file)) for file in files)
     data = merged(_documents(texts, path))
+
     declared = _settings_of(data).options
     variables = _variables(folder, {name: options.get(name, values[0]) for name, values in declared.items() if values})
-    usual_name = filled(data.get("name"), variables) or re.sub(r"[^a-z0-9_-]", "", folder.name.lower()).lstrip("_-")
-    name = str(variables.get(PROJECT_NAME) or usual_name)
+    default_name = filled(data.get("name"), variables) or re.sub(r"[^a-z0-9_-]", "", folder.name.lower()).lstrip("_-")
+    name = str(variables.get(PROJECT_NAME) or default_name)
+
     if compose := _compose(os.environ.get("PATH")):
         data = merged(documents_in(_config(compose, texts, tuple(variables.items()))))
     variables[PROJECT_NAME] = name
     data = filled(data, variables)
-    for key in data:
-        if key not in TOP_KEYS and not str(key).startswith("x-"):
-            reason = (
-                ONLY_BY_COMPOSE
-                if key == "include"
-                else "is not a valid top-level key: services belong under `services`"
-            )
-            raise UsageError(f"{key} {reason}")
+    _check_top_level_keys(data)
+
     settings = _settings_of(data)
-    obstacles = Obstacles([each.strip() for each in options.get(WITHOUT, "").split(",") if each.strip()])
-    services = _in_order(_with_jobs(_services(data, folder, variables, obstacles)))
-    return Project(name, folder, services, settings, environment_of(settings.environment, variables), files, obstacles)
+    excluded = [service.strip() for service in options.get(WITHOUT, "").split(",") if service.strip()]
+    errors = Obstacles(excluded)
+    services = _in_order(_with_jobs(_services(data, folder, variables, errors)))
+    return Project(name, folder, services, settings, environment_of(settings.environment, variables), files, errors)
 
 
 @contextmanager
@@ -98,6 +96,14 @@ def at_key(key: str) -> Iterator[None]:
         yield
     except UsageError as error:
         raise UsageError(f"{key}: {error}") from None
+
+
+def _check_top_level_keys(data: Mapping[str, Any]) -> None:
+    for key in data:
+        if key == "include":
+            raise UsageError(f"{key} {ONLY_BY_COMPOSE}")
+        if key not in TOP_KEYS and not str(key).startswith("x-"):
+            raise UsageError(f"{key} is not a valid top-level key: services belong under `services`")
 
 
 def _variables(folder: Path, chosen: Mapping[str, str]) -> dict[str, str]:
@@ -138,29 +144,29 @@ def _config(
 
 
 def _services(
-    data: Mapping[str, Any], folder: Path, variables: Mapping[str, str], obstacles: Obstacles
+    data: Mapping[str, Any], folder: Path, variables: Mapping[str, str], errors: Obstacles
 ) -> dict[str, Service]:
     """Return the services that `docker compose up` would start.
 
     They are sorted, as in Compose's output, so that a run does not depend on whether Compose is installed.
     """
-    active = set(variables.get("COMPOSE_PROFILES", "").split(","))
+    active_profiles = set(variables.get("COMPOSE_PROFILES", "").split(","))
     with at_key("services"):
         definitions = converted(data.get("services") or {}, dict[str, dict[str, Any]])
-    if unknown := [name for name in obstacles.left_out if name not in definitions]:
+    if unknown := [name for name in errors.left_out if name not in definitions]:
         raise UsageError(f"-o {WITHOUT}: unknown service {unknown[0]}: choose from {', '.join(sorted(definitions))}")
     services, excluded = {}, set(definitions)
-    for name in sorted(definitions.keys() - obstacles.left_out):
-        with obstacles.of(name):
+    for name in sorted(definitions.keys() - errors.left_out):
+        with errors.of(name):
             profiles = converted(definitions[name].get("profiles") or [], list[str])
-            if not profiles or active & {"*", *profiles}:
+            if not profiles or active_profiles & {"*", *profiles}:
                 service = service_of(name, definitions[name], data, folder, variables)
                 if service.replicas:
                     services[name] = service
-                    obstacles.add(name, *service.obstacles)
+                    errors.add(name, *service.obstacles)
             excluded.remove(name)
     if not services:
-        obstacles.require_none()
+        errors.require_none()
     return {name: _without(each, excluded) for name, each in services.items()}
 
 
@@ -177,7 +183,8 @@ def _with_jobs(services: Mapping[str, Service]) -> dict[str, Service]:
 
 def _as_job(service: Service) -> Service:
     """Convert a service to a job. Jobs have no dedicated machine, so `hostname` is not applied."""
-    return replace(service, runs_once=True, not_applied=service.not_applied + ("hostname",) * bool(service.hostname))
+    not_applied = (*service.not_applied, "hostname") if service.hostname else service.not_applied
+    return replace(service, runs_once=True, not_applied=not_applied)
 
 
 def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:

@@ -79,11 +79,14 @@ def merged(documents: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
 
 
 def _merge(old: Any, new: Any, path: tuple[str, ...]) -> Any:
+    """Merge two values at `path`, which is a sequence of keys such as `("services", "api", "environment")`."""
     if isinstance(new, _Tagged):
         return _merge(None, new.value, path)
     if new is None:
-        return None if path[-1] in REPLACED or path[-2:-1] == ("environment",) else old
-    if old is not None and len(path) == 3 and path[0] == "services":
+        is_variable = path[-2:-1] == ("environment",)
+        return None if path[-1] in REPLACED or is_variable else old
+    is_service_key = len(path) == 3 and path[0] == "services"
+    if old is not None and is_service_key:
         old, new = _long_form(path[-1], old), _long_form(path[-1], new)
     if isinstance(new, dict):
         earlier = old if isinstance(old, dict) else {}

@@ -62,11 +62,15 @@ class Container:
         (_home(name) / "mounts").write_text("".join(f"{text}\0" for text in fields))
 
     def forget(self, name: str) -> None:
-        """Empty the container's tmpfs mounts."""
-        for mount in (each for each in self.mounts if each.kind == "memory"):
+        for mount in self.mounts:
+            if mount.kind != "memory":
+                continue
             for entry in sorted(_place(name, mount, {}).iterdir()):
                 with suppress(OSError):  # The entry may be a mount point.
-                    shutil.rmtree(entry) if entry.is_dir() and not entry.is_symlink() else entry.unlink()
+                    if entry.is_dir() and not entry.is_symlink():
+                        shutil.rmtree(entry)
+                    else:
+                        entry.unlink()
 
     def words(self, name: str, command: Sequence[str]) -> list[str]:
         """Wrap `command` so that it runs in the container."""
@@ -89,7 +93,7 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
     Raises UsageError for an unknown user or an unreadable volume.
     """
     entrypoint = image.entrypoint if service.entrypoint is None else service.entrypoint
-    usual = image.command if service.entrypoint is None else ()
+    default_command = image.command if service.entrypoint is None else ()
     working_dir = os.path.normpath(os.path.join("/", service.working_dir or image.working_dir))
     user, group, home = _account(image, service.user or image.user)
     base = {**IN_IMAGES, "HOME": home} if image.root else of_program(os.environ, ["sh"])
@@ -99,7 +103,7 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
     except OSError as error:
         raise UsageError(f"volumes: {error.filename} cannot be read: {error.strerror}") from None
     return Container(
-        command=(*entrypoint, *(usual if service.command is None else service.command)),
+        command=(*entrypoint, *(default_command if service.command is None else service.command)),
         health=image.health if service.health is None else service.health,
         environment=environment,
         mounts=mounts,
@@ -147,15 +151,21 @@ def _unshare() -> str:
     raise UsageError("unshare not found: install util-linux")
 
 
-def _account(image: Image, written: str) -> tuple[int, int, str]:
+def _account(image: Image, spec: str) -> tuple[int, int, str]:
     """Resolve a `USER` value such as `redis`, `1000` or `app:staff` to (uid, gid, home folder)."""
-    user, _, group = written.partition(":")
-    account = _row(image, "passwd", user or "0") or ["", "", user or "0", "0", "", "/"]
-    ids = account[2], (_row(image, "group", group) or ["", "", group])[2] if group else account[3]
-    if image.root and not all(map(str.isdecimal, ids)):
-        raise UsageError(f"user: the image has no user {written}: use a numeric user ID")
-    user_id, group_id = (int(each) if each.isdecimal() else NOBODY for each in ids)
-    return user_id, group_id, "".join(account[5:6])
+    user, _, group = spec.partition(":")
+    uid, gid, home = user or "0", "0", "/"
+    if entry := _row(image, "passwd", uid):  # name:password:uid:gid:comment:home:shell
+        uid, gid = entry[2:4]
+        home = entry[5] if len(entry) > 5 else ""
+    if group:
+        entry = _row(image, "group", group)  # name:password:gid:members
+        gid = entry[2] if entry else group
+
+    if image.root and not (uid.isdecimal() and gid.isdecimal()):
+        raise UsageError(f"user: the image has no user {spec}: use a numeric user ID")
+    user_id, group_id = (int(text) if text.isdecimal() else NOBODY for text in (uid, gid))
+    return user_id, group_id, home
 
 
 def _row(image: Image, table: str, name_or_id: str) -> list[str]:

@@ -170,42 +170,66 @@ def _system(found: _Found, application: Application, notes: Iterable[str] = (), 
 
 
 def _application(found: _Found, template: Template) -> Application:
-    services = found.project.services
-    needed = {name for each in services.values() for name in each.needs}
-    parts = {ON_THIS_MACHINE: DeployedService(found.containers[ON_THIS_MACHINE], ["tests+"])}
-    groups: dict[str, Group] = {}
-    jobs: dict[str, list[str]] = {"": []}
-    turn: list[str] = []  # the services that start together
-    for name, service in services.items():
-        container, image, numbers = found.containers[name], found.images[name], range(1, service.replicas + 1)
-        if service.runs_once:
-            parts[name] = DeployedService(
-                container,
-                [f"{name}+{each}" for each in numbers],
-                is_repeated=service.restart != "no",
-                may_be_killed="kill" in service.faults,
-            )
-            jobs[""].append(name)
-            continue
-        # An image may expose ports that this service never opens, for example if it is a worker.
-        is_server = image.server or (name in needed and service.build is None)
-        group = _group_name(name, services)
-        ports = service.ports or (image.ports if is_server else ())
-        parts[name] = DeployedService(container, [server_name(group, each) for each in numbers], ports, group)
-        jobs[group], jobs[""] = jobs[""], []
-        waits = bool(jobs[group]) or any(each in service.needs for each in turn)
-        turn = [name] if waits else [*turn, name]
-        groups[group] = _group(service, image, waits)
+    services = {ON_THIS_MACHINE: DeployedService(found.containers[ON_THIS_MACHINE], ["tests+"])}
+    services |= {name: _deploy(found, name) for name in found.project.services}
+    groups, jobs = _plan_startup(found, services)
     if not groups:
         raise UsageError("services: every service is a one-off job, so there is nothing to inject faults into")
-    servers = {server: part.container.mounts for part in parts.values() if part.group for server in part.names}
+
+    long_running = [service for service in services.values() if service.group]
+    disks = disks_of({server: service.container.mounts for service in long_running for server in service.names})
     with at_key("x-splitbrain"):
-        within = seconds_of("within", found.project.settings.within)
-    programs = {each.server: program_of(each.server) for each in found.images.values() if each.server}
-    application = Application(parts, jobs, disks_of(servers), template, within, groups, programs)
-    slowest = max(each.starts_within + found.images[name].starts_within for name, each in services.items())
-    is_slow = slowest > seconds_of("starts_within", application.starts_within)
-    return replace(application, starts_within=f"{slowest:.0f}s") if is_slow else application
+        check_timeout = seconds_of("within", found.project.settings.within)
+    programs = {image.server: program_of(image.server) for image in found.images.values() if image.server}
+    application = Application(services, jobs, disks, template, check_timeout, groups, programs)
+
+    slowest_start = max(
+        service.starts_within + found.images[name].starts_within for name, service in found.project.services.items()
+    )
+    if slowest_start > seconds_of("starts_within", application.starts_within):
+        return replace(application, starts_within=f"{slowest_start:.0f}s")
+    return application
+
+
+def _deploy(found: _Found, name: str) -> DeployedService:
+    services = found.project.services
+    service = services[name]
+    container = found.containers[name]
+    numbers = range(1, service.replicas + 1)
+    if service.runs_once:
+        names = [f"{name}+{number}" for number in numbers]
+        return DeployedService(
+            container, names, is_repeated=service.restart != "no", may_be_killed="kill" in service.faults
+        )
+
+    # An image may expose ports that this service never opens, for example if it is a worker.
+    image = found.images[name]
+    is_dependency = any(name in other.needs for other in services.values())
+    is_server = image.server or (is_dependency and service.build is None)
+    ports = service.ports or (image.ports if is_server else ())
+    group = _group_name(name, services)
+    return DeployedService(container, [server_name(group, number) for number in numbers], ports, group)
+
+
+def _plan_startup(
+    found: _Found, deployed: Mapping[str, DeployedService]
+) -> tuple[dict[str, Group], dict[str, list[str]]]:
+    """Return the server groups in start order, and the jobs that run before each. See `Application.jobs`."""
+    groups: dict[str, Group] = {}
+    jobs: dict[str, list[str]] = {}
+    pending_jobs: list[str] = []
+    batch: list[str] = []  # the services that start together
+    for name, service in found.project.services.items():
+        if service.runs_once:
+            pending_jobs.append(name)
+            continue
+        waits = bool(pending_jobs) or any(other in service.needs for other in batch)
+        batch = [name] if waits else [*batch, name]
+        group = deployed[name].group
+        groups[group] = _group(service, found.images[name], waits)
+        jobs[group] = pending_jobs
+        pending_jobs = []
+    return groups, {"": pending_jobs, **jobs}
 
 
 def _group_name(service: str, services: Collection[str]) -> str:
@@ -219,7 +243,7 @@ def _group_name(service: str, services: Collection[str]) -> str:
 
 
 def _group(service: Service, image: Image, waits: bool) -> Group:
-    kill, pause, power = (service.replicas * (fault in service.faults) for fault in ("kill", "pause", "power"))
+    kill, pause, power = (service.replicas if fault in service.faults else 0 for fault in ("kill", "pause", "power"))
     tolerance = Tolerance(
         kill=kill,
         pause=pause,
@@ -247,7 +271,9 @@ def _limits(found: _Found) -> Iterator[str]:
     by_origin: dict[str, list[str]] = {}
     for name, image in found.images.items():
         by_origin.setdefault(image.origin, []).append(name)
-    yield from (f"{', '.join(names)} run{'s' * (len(names) == 1)} {origin}" for origin, names in by_origin.items())
+    for origin, names in by_origin.items():
+        verb = "runs" if len(names) == 1 else "run"
+        yield f"{', '.join(names)} {verb} {origin}"
     yield from (
         f"not applied to {name}: {', '.join(each.not_applied)}" for name, each in services.items() if each.not_applied
     )

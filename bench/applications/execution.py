@@ -27,7 +27,7 @@ VIOLATION: Final = "VIOLATION"
 LOOK: Final = 0.1
 """Seconds between checks that the `lifeline` file still exists."""
 LONGEST: Final = 1 << 16
-"""Output is truncated to its last `LONGEST` characters."""
+"""Longer output is truncated at the start."""
 _NOT_FOUND: Final = re.compile(r"^\S+: (line )?\d+: \S+: (command )?not found$", re.MULTILINE)
 """The shell's error for a missing program. In a pipeline, the exit code may not reveal it."""
 
@@ -49,8 +49,9 @@ class Ending:
     @property
     def sentence(self) -> str:
         """The exit status and the last lines of output."""
-        how = CUT_SHORT if self.code is None else f"exit code {self.code}"
-        return ": ".join(filter(None, (how, " | ".join(self.output.strip().splitlines()[-3:])[-300:])))
+        status = CUT_SHORT if self.code is None else f"exit code {self.code}"
+        tail = " | ".join(self.output.strip().splitlines()[-3:])[-300:]
+        return f"{status}: {tail}" if tail else status
 
 
 def execute(
@@ -73,25 +74,25 @@ def execute(
     code, output = _run(words, {**variables, **files}, seconds, lifeline)
     lines = [line for file in sorted(folder.glob("*")) for line in _whole_lines(file)]
     shutil.rmtree(folder)
-    ending = Ending(code, output[-LONGEST:])
-    failure = [f"{VIOLATION} {ending.sentence}"] if must_pass and code and not ending.missing else []
+    result = Ending(code, output[-LONGEST:])
+    failure = [f"{VIOLATION} {result.sentence}"] if must_pass and code and not result.missing else []
     for line in (*output.splitlines(), *failure):
         if line.startswith(VIOLATION):
             details = line.removeprefix(VIOLATION).strip(": ")
-            broken = {"assert_type": "always", "message": name, "condition": False, "details": details}
-            lines.append(json.dumps({ASSERTION: broken}).encode() + b"\n")
+            assertion = {"assert_type": "always", "message": name, "condition": False, "details": details}
+            lines.append(json.dumps({ASSERTION: assertion}).encode() + b"\n")
     if lines:
         with open(os.environ[VARIABLE], "ab", buffering=0) as file:
             file.write(b"".join(lines))
-    return ending
+    return result
 
 
 def _run(
-    words: Sequence[str], variables: Mapping[str, str], seconds: float, lifeline: Path | None
+    command: Sequence[str], variables: Mapping[str, str], seconds: float, lifeline: Path | None
 ) -> tuple[int | None, str]:
     """Return the exit code and output. Child processes keep running unless the program has to be killed."""
     process = subprocess.Popen(
-        words,
+        command,
         env=variables,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
@@ -99,28 +100,29 @@ def _run(
         process_group=0,
     )
     assert process.stdout is not None
-    pipe, ended = process.stdout.fileno(), pidfd_open(process.pid)
-    output, end, watched = bytearray(), time.monotonic() + seconds, [pipe, ended]
+    pipe, pidfd = process.stdout.fileno(), pidfd_open(process.pid)
+    output, deadline, watched = bytearray(), time.monotonic() + seconds, [pipe, pidfd]
     with process:
-        while pipe in (ready := _ready(watched, end, lifeline)):
-            output += (data := os.read(pipe, LONGEST))
+        while pipe in (ready := _ready(watched, deadline, lifeline)):
+            data = os.read(pipe, LONGEST)
+            output += data
             if not data:
                 watched.remove(pipe)
-            if time.monotonic() > end:
+            if time.monotonic() > deadline:
                 break
-        os.close(ended)
-        if ended not in ready:
+        os.close(pidfd)
+        if pidfd not in ready:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
-    return process.returncode if ended in ready else None, output.decode(errors="replace")
+    return process.returncode if pidfd in ready else None, output.decode(errors="replace")
 
 
-def _ready(watched: list[int], end: float, lifeline: Path | None) -> list[int]:
+def _ready(watched: list[int], deadline: float, lifeline: Path | None) -> list[int]:
     """Wait for readable descriptors. Return [] on timeout or if `lifeline` was deleted."""
     while lifeline is None or lifeline.exists():
-        left = max(0.0, end - time.monotonic())
-        wait = left if lifeline is None else min(left, LOOK)
-        if (ready := select.select(watched, [], [], wait)[0]) or wait == left:
+        remaining = max(0.0, deadline - time.monotonic())
+        wait = remaining if lifeline is None else min(remaining, LOOK)
+        if (ready := select.select(watched, [], [], wait)[0]) or wait == remaining:
             return ready
     return []
 

@@ -63,8 +63,8 @@ def stand_in(service: Service) -> Image:
 
 def program_of(server: str) -> Program:
     """Return the search locations and installation hint for a fallback server."""
-    places = [f"/usr/lib/postgresql/{version}/bin/{server}" for version in range(20, 9, -1) if server == "postgres"]
-    return Program(install="install it, or get its image with `docker compose pull`", places=places)
+    paths = [f"/usr/lib/postgresql/{version}/bin/{server}" for version in range(20, 9, -1) if server == "postgres"]
+    return Program(install="install it, or get its image with `docker compose pull`", places=paths)
 
 
 def _project(build: Build, working_dir: str) -> Image:
@@ -75,7 +75,7 @@ def _project(build: Build, working_dir: str) -> Image:
         )
     file = Path(build.context, build.dockerfile)
     text = build.dockerfile_inline or (file.read_text("utf-8-sig", "replace") if file.is_file() else "")
-    plain = image = Image(origin="host programs, because no image was built")
+    base = image = Image(origin="host programs, because no image was built")
     stages: dict[str, Image] = {}
     stage = ""
     for instruction, argument in _instructions(text):
@@ -83,7 +83,7 @@ def _project(build: Build, working_dir: str) -> Image:
             if stage and stage == build.target:
                 break
             parent, *others = [word for word in argument.split() if not word.startswith("--")] or [""]
-            image, stage = stages.get(parent, plain), "".join(others[1:])
+            image, stage = stages.get(parent, base), "".join(others[1:])
         else:
             image = stages[stage] = _after(image, instruction, argument, build.context)
     home = next((each for each in (image.working_dir, working_dir) if each not in ("", "/")), build.context)
@@ -113,16 +113,18 @@ def _after(image: Image, instruction: str, argument: str, context: str) -> Image
             case "COPY" if "--from" not in argument:
                 return replace(image, copies={**image.copies, **dict(_copies(image, filled(argument, known), context))})
             case "ENV":
-                words = shlex.split(argument)
-                pairs = (
-                    [each.partition("=")[::2] for each in words]
-                    if "=" in words[0]
-                    else [(words[0], " ".join(words[1:]))]
-                )
-                return replace(image, environment={**image.environment, **filled(dict(pairs), known)})
+                return replace(image, environment={**image.environment, **filled(_parse_env(argument), known)})
     except ValueError as error:
         raise UsageError(f"build: `{instruction} {argument}` cannot be read ({error}): build the image") from None
     return image
+
+
+def _parse_env(argument: str) -> dict[str, str]:
+    """Parse the argument of ENV: `A=1 B=2`, or the older form `A 1`."""
+    words = shlex.split(argument)
+    if "=" not in words[0]:
+        return {words[0]: " ".join(words[1:])}
+    return {name: value for name, _, value in (word.partition("=") for word in words)}
 
 
 def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, str]]:
@@ -138,10 +140,10 @@ def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, st
             for name in sorted(os.listdir(source)):
                 yield from placed(os.path.join(source, name), os.path.join(target, name))
 
-    *sources, written = re.findall(r'[^\s",\[\]]+', re.sub(r"(?<!\S)--\S+", "", argument)) or ["."]
-    target = os.path.normpath(os.path.join("/", image.working_dir, written))
+    *sources, destination = re.findall(r'[^\s",\[\]]+', re.sub(r"(?<!\S)--\S+", "", argument)) or ["."]
+    target = os.path.normpath(os.path.join("/", image.working_dir, destination))
     for source in (os.path.normpath(f"{context}/{each}") for each in sources):
-        keeps_name = os.path.isfile(source) and (written.endswith("/") or is_there(target))
+        keeps_name = os.path.isfile(source) and (destination.endswith("/") or is_there(target))
         yield from placed(source, os.path.join(target, os.path.basename(source)) if keeps_name else target)
 
 

@@ -168,7 +168,9 @@ def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str], list[str]]:
     """Return the simulated keys, the names of ignored keys, and an error message for each rejected key."""
     non_null = {key: value for key, value in written.items() if value is not None}
     keys, not_applied, refusals = converted(non_null, Keys), [], []
-    for key in (each for each in _other_keys(non_null) if not READ_ELSEWHERE.fullmatch(each)):
+    for key in _other_keys(non_null):
+        if READ_ELSEWHERE.fullmatch(key):
+            continue
         if NOT_APPLIED.fullmatch(key) or non_null.get(key) in OWN_NAMESPACES.get(key, ()):
             not_applied.append(key)
         else:
@@ -177,6 +179,6 @@ def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str], list[str]]:
     return keys, not_applied, refusals
 
 
-def _other_keys(written: Mapping[str, Any]) -> Iterator[str]:
-    yield from (str(key) for key in written if key not in Keys.__struct_encode_fields__)
-    yield from (f"deploy.{key}" for key in written.get("deploy") or () if key not in Deploy.__struct_fields__)
+def _other_keys(definition: Mapping[str, Any]) -> Iterator[str]:
+    yield from (str(key) for key in definition if key not in Keys.__struct_encode_fields__)
+    yield from (f"deploy.{key}" for key in definition.get("deploy") or () if key not in Deploy.__struct_fields__)

@@ -119,7 +119,10 @@ def _of_the_run() -> Iterator[Mount]:
 
 
 def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
-    """Mount the host's folders, as copies or else read-only, leaving room for the requested mounts."""
+    """Mount the host's folders, as copies or else read-only, leaving room for the requested mounts.
+
+    If the host lacks a mount point such as /srv/app, the entries of /srv are mounted one by one instead of /srv itself.
+    """
     temporary = [each for each in ("/tmp", "/var/tmp") if os.path.realpath(each) == each and os.path.isdir(each)]
     covered = [*OF_THE_RUN, "/run", *temporary]
     covers = [*covered, *(each.target for each in requested if each.kind != "folder")]

@@ -95,17 +95,14 @@ class Service:
 def service_of(
     name: str, written: Mapping[str, Any], top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]
 ) -> Service:
-    """Parse the service keys `written`. `top` is the whole compose document. Raises UsageError that names the key."""
-    keys, not_applied, obstacles = keys_of(written)
+    """Parse a service's definition. Raises UsageError that names the invalid key."""
+    keys, not_applied, errors = keys_of(written)
     if not keys.image and keys.build is None:
-        raise UsageError("; ".join(obstacles) or "the service has neither `image` nor `build`: add one")
+        raise UsageError("; ".join(errors) or "the service has neither `image` nor `build`: add one")
     if keys.platform and not re.match(r"linux(/(amd64|x86_64)|$)", keys.platform):
-        obstacles.append(f"platform {keys.platform} is not simulated: use linux/amd64")
-    policy = keys.deploy.restart_policy
-    restart, _, attempts = (policy.condition if policy else keys.restart).partition(":")
-    if restart not in RESTARTS:
-        raise UsageError(f"restart must be no, always, on-failure or unless-stopped, not {restart!r}")
-    if attempts or (policy and policy.max_attempts):
+        errors.append(f"platform {keys.platform} is not simulated: use linux/amd64")
+    restart, has_restart_limit = _restart_policy(keys)
+    if has_restart_limit:
         not_applied.append("the restart limit")
     replicas = keys.scale if keys.deploy.replicas is None else keys.deploy.replicas
     if replicas < 0:
@@ -116,7 +113,7 @@ def service_of(
     environment = environment_of(keys.environment, variables, _from_files(keys, folder, variables))
     volumes = {each.target: each for each in (*_volumes(keys, folder), *_secrets(keys, top, folder, variables))}
     refused = {target: reason for target, each in volumes.items() if (reason := _obstacle_of(each))}
-    obstacles += refused.values()
+    errors += refused.values()
     health = keys.healthcheck
     if _seconds("timeout", health.timeout) > HEALTH_TIME:
         not_applied.append(f"healthcheck.timeout above {HEALTH_TIME:g} s")
@@ -134,7 +131,7 @@ def service_of(
         user=keys.user,
         environment=dict(sorted(environment.items())),
         needs=dict(sorted(needs.items())),
-        restart=RESTARTS[restart],
+        restart=restart,
         replicas=replicas,
         volumes=tuple(each for each in volumes.values() if each.target not in refused),
         ports=tuple(dict.fromkeys(port for each in (*keys.ports, *keys.expose) for port in tcp_ports(each))),
@@ -144,7 +141,7 @@ def service_of(
         faults=tuple(keys.extension.faults),
         runs_once=keys.extension.once,
         not_applied=tuple(sorted(not_applied)),
-        obstacles=tuple(sorted(obstacles)),
+        obstacles=tuple(sorted(errors)),
         hostname=keys.hostname,
         stop_signal=signal_of(keys.stop_signal),
         grace=_seconds("stop_grace_period", keys.stop_grace_period),
@@ -188,28 +185,39 @@ def signal_of(written: str) -> int:
     """The number of a signal such as `SIGQUIT`, `QUIT` or `3`; 0 for none."""
     name, _, above = written.upper().removeprefix("SIG").partition("+")
     try:
-        return int(written or 0) if written.isdecimal() or not written else Signals[f"SIG{name}"] + int(above or 0)
+        if written.isdecimal() or not written:
+            return int(written or 0)
+        return Signals[f"SIG{name}"] + int(above or 0)
     except (KeyError, ValueError):
         raise UsageError(f"stop_signal: {written!r} is not a valid signal: use a name such as SIGTERM") from None
 
 
-def _seconds(key: str, written: str) -> float:
+def _restart_policy(keys: Keys) -> tuple[Restart, bool]:
+    """Return the restart policy, and whether it limits the number of attempts."""
+    policy = keys.deploy.restart_policy
+    restart, _, attempts = (policy.condition if policy else keys.restart).partition(":")
+    if restart not in RESTARTS:
+        raise UsageError(f"restart must be no, always, on-failure or unless-stopped, not {restart!r}")
+    return RESTARTS[restart], bool(attempts or (policy and policy.max_attempts))
+
+
+def _seconds(key: str, text: str) -> float:
     """Parse a Go duration such as `1m30s`."""
     part = rf"(\d+\.?\d*|\.\d+)({'|'.join(UNITS)})"
-    if not re.fullmatch(f"0|({part})+", written):
-        raise UsageError(f"{key}: {written!r} is not a valid duration: use a form such as 1m30s")
-    return sum(float(number) * UNITS[unit] for number, unit in re.findall(part, written))
+    if not re.fullmatch(f"0|({part})+", text):
+        raise UsageError(f"{key}: {text!r} is not a valid duration: use a form such as 1m30s")
+    return sum(float(number) * UNITS[unit] for number, unit in re.findall(part, text))
 
 
-def _words(key: str, written: Words) -> tuple[str, ...] | None:
+def _words(key: str, command: Words) -> tuple[str, ...] | None:
     try:
-        return None if written is None else tuple(shlex.split(written) if isinstance(written, str) else written)
+        return None if command is None else tuple(shlex.split(command) if isinstance(command, str) else command)
     except ValueError as error:
         raise UsageError(f"{key}: {str(error).lower()}: check its quotes") from None
 
 
-def _path(written: str, folder: Path) -> str:
-    return os.path.normpath(folder / os.path.expanduser(written))
+def _path(path: str, folder: Path) -> str:
+    return os.path.normpath(folder / os.path.expanduser(path))
 
 
 def _from_files(keys: Keys, folder: Path, variables: Mapping[str, str]) -> dict[str, str]:
@@ -261,7 +269,8 @@ def _mounted(text: str) -> Mounted:
 def _secrets(keys: Keys, top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]) -> Iterator[Volume]:
     for key, granted, home in (("secrets", keys.secrets, "/run/secrets"), ("configs", keys.configs, "/")):
         defined = converted(top.get(key) or {}, dict[str, Secret | None]) if granted else {}
-        for each in (Granted(each) if isinstance(each, str) else each for each in granted):
+        for entry in granted:
+            each = Granted(entry) if isinstance(entry, str) else entry
             secret, target = defined.get(each.source) or Secret(), posixpath.join(home, each.target or each.source)
             text = variables.get(secret.environment) if secret.environment else secret.content
             if secret.file and os.path.exists(_path(secret.file, folder)):

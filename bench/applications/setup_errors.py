@@ -11,7 +11,7 @@ WITHOUT: Final = "without"
 
 
 class Obstacles:
-    """Setup errors by service. `left_out` lists the services that the user has already excluded."""
+    """Setup errors by service. `excluded` lists the services that the user has already excluded."""
 
     def __init__(self, left_out: list[str]) -> None:
         self.left_out = left_out

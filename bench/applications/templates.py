@@ -41,10 +41,11 @@ def templates_of(folder: Path, containers: Mapping[str, Container]) -> dict[str,
     The folder may be a template itself. Raises UsageError for a test program that cannot be run.
     """
     templates: dict[str, dict[str, TestProgram]] = {}
-    for template, program in (
-        *_in_folder(folder),
-        *(each for name in containers for each in _in_service(name, containers)),
-    ):
+    found = list(_in_folder(folder))
+    for service in containers:
+        found += _in_service(service, containers)
+
+    for template, program in found:
         name = PurePosixPath(program.path).name
         if not os.access(program.file, os.X_OK):
             raise UsageError(f"the test {program.path} cannot be run: make it executable with `chmod +x`")

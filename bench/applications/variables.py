@@ -37,7 +37,7 @@ def filled(data: Any, variables: Mapping[str, str]) -> Any:
 
 
 def defined_in(path: Path, known: Mapping[str, str], *, is_raw: bool = False) -> dict[str, str]:
-    """The variables of a file such as `.env`. Its values may use the `known` variables, and those of earlier lines."""
+    """Read a file such as `.env`. Its values may refer to the `known` variables and to earlier lines."""
     try:
         text = path.read_text(encoding="utf-8-sig")
     except (OSError, UnicodeError) as error:
@@ -74,10 +74,10 @@ def _value_of(inner: str, variables: Mapping[str, str]) -> str:
     parts = _BRACED.fullmatch(inner)
     if parts is None:
         raise UsageError(f"${{{inner}}} is not a valid variable: write $$ for a dollar sign")
-    name, sign = parts["name"], parts["sign"]
+    name, operator = parts["name"], parts["sign"]
     is_set = bool(variables.get(name)) if parts["colon"] else name in variables
-    if sign == ("+" if is_set else "-"):
+    if operator == ("+" if is_set else "-"):
         return str(filled(parts["word"], variables))
-    if sign == "?" and not is_set:
+    if operator == "?" and not is_set:
         raise UsageError(f"set the variable {name} in the environment or in .env")
     return variables.get(name, "")

@@ -48,7 +48,9 @@ class Successes:
 def workload_of(template: Template) -> Workload:
     """A run has either one singleton driver, or parallel and serial drivers. `anytime_` programs run beside both."""
     # Only `eventually_` tests wait for recovery. Some runs must end normally, for the `finally_` tests.
-    sudden_ends = 0 if not named(template, EVENTUALLY) else 1 / 2 if named(template, FINALLY) else 1
+    sudden_ends: float = 0
+    if named(template, EVENTUALLY):
+        sudden_ends = 1 / 2 if named(template, FINALLY) else 1
     return Workload(
         TESTS,
         "the application's test programs",
@@ -59,24 +61,24 @@ def workload_of(template: Template) -> Workload:
     )
 
 
-def _calls(template: Template, test: Test, draw: random.Random) -> Calls:
-    taken = (each.input for each in test.requests if isinstance(each.input, int))
-    numbers = count(1 + max(taken, default=BEFORE_IDS if test.rules.has_large_ids else 0))
-    anytime, singleton = named(template, ANYTIME), _singleton(template, draw)
-    others = anytime if singleton else [*named(template, PARALLEL, SERIAL), *anytime]
-    requests: Generator = Repeat(lambda: _request(draw.choice(others), numbers))
+def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
+    used_ids = (each.input for each in test.requests if isinstance(each.input, int))
+    ids = count(1 + max(used_ids, default=BEFORE_IDS if test.rules.has_large_ids else 0))
+    anytime, singleton = named(template, ANYTIME), _singleton(template, rng)
+    repeated = anytime if singleton else [*named(template, PARALLEL, SERIAL), *anytime]
+    requests: Generator = Repeat(lambda: _request(rng.choice(repeated), ids))
     if singleton:
-        once = Each([_request(singleton, numbers)])
+        once = Each([_request(singleton, ids)])
         requests = Reserve((1, once), rest=requests) if anytime else once
-    probes = tuple(partial(_request, name, numbers) for name in others)
-    once_more = Each(probe() for probe in probes) if test.rules.tests_after_recovery else ()
-    return Calls(requests, probes, once_more, warms_up=not singleton)
+    probes = tuple(partial(_request, name, ids) for name in repeated)
+    final_requests = Each(probe() for probe in probes) if test.rules.tests_after_recovery else ()
+    return Calls(requests, probes, final_requests, warms_up=not singleton)
 
 
-def _singleton(template: Template, draw: random.Random) -> str:
+def _singleton(template: Template, rng: random.Random) -> str:
     """The singleton driver of a run; "" if it has the other drivers."""
     repeated, singletons = named(template, PARALLEL, SERIAL), named(template, SINGLETON)
-    return draw.choice(singletons) if singletons and (not repeated or draw.random() < 0.5) else ""
+    return rng.choice(singletons) if singletons and (not repeated or rng.random() < 0.5) else ""
 
 
 def _suite_alone(template: Template, test: Test) -> Test | None:

@@ -18,7 +18,7 @@ NEEDED: Final = ("task.md", "solution.py", "cases.py")
 
 @dataclass(frozen=True)
 class Lab:
-    """The public cases of a lab, and the folder with its task and its skeleton. `own` is true for a teacher's own."""
+    """A lab's public cases, and the folder with its task and skeleton. A custom lab is one that a teacher wrote."""
 
     name: str
     folder: Path

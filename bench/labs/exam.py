@@ -30,12 +30,12 @@ class Exam:
 
     def __reduce__(self) -> tuple[object, ...]:
         """Cases are code, so another process reads their files again."""
-        own = self.lab.folder if self.lab.own else None
-        return _read_again, (self.lab.name, own, self.secret, self.seeds, self.trusted)
+        custom_folder = self.lab.folder if self.lab.own else None
+        return _read_again, (self.lab.name, custom_folder, self.secret, self.seeds, self.trusted)
 
 
 def lab_named(name: str, own: Lab | None, where: Path) -> Lab:
-    """Look up the lab named in the file `where`. Raises UsageError unless it is `own`, or bundled if `own` is None."""
+    """Look up the lab that `file` names: `custom` if it is passed, or else a bundled lab. Raises UsageError."""
     if own is not None and own.name != name:
         raise UsageError(f"{where} is for the lab {name!r}, but --lab specifies {own.name!r}")
     if own is None and name not in LABS:
@@ -47,17 +47,19 @@ def read_secret(file: Path, own: Lab | None = None) -> Exam:
     """Run the teacher's Python file, which sets LAB and SEEDS and may define more cases. Raises UsageError."""
     module = catalogue.execute(file, "secret_cases")
     name, seeds = getattr(module, "LAB", None), getattr(module, "SEEDS", None)
-    numbers = isinstance(seeds, list | tuple | range) and all(type(seed) is int and 0 <= seed < 2**63 for seed in seeds)
-    if not isinstance(name, str) or not numbers or not seeds:
+    are_valid_seeds = isinstance(seeds, list | tuple | range) and all(
+        type(seed) is int and 0 <= seed < 2**63 for seed in seeds
+    )
+    if not isinstance(name, str) or not are_valid_seeds or not seeds:
         raise UsageError(f'{file} must set LAB and SEEDS, as in LAB = "raft" and SEEDS = [5839201746, 9120384757]')
     lab, hidden = lab_named(name, own, file), cases_in(module)
-    for each in hidden:
-        if all(each.part is not known.part for known in lab.cases):
-            raise UsageError(f"{file}: the case {each.name} is for {each.part.name}, which is not a part of {name}")
+    for case in hidden:
+        if all(case.part is not known.part for known in lab.cases):
+            raise UsageError(f"{file}: the case {case.name} is for {case.part.name}, which is not a part of {name}")
     return Exam(lab, seeds, hidden, file)
 
 
 def _read_again(name: str, folder: Path | None, secret: Path | None, seeds: Sequence[int], trusted: bool) -> Exam:
-    own = catalogue.from_folder(folder) if folder else None
-    exam = read_secret(secret, own) if secret else Exam(own or catalogue.bundled(name))
+    custom = catalogue.from_folder(folder) if folder else None
+    exam = read_secret(secret, custom) if secret else Exam(custom or catalogue.bundled(name))
     return replace(exam, seeds=seeds, trusted=trusted)

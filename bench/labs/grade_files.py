@@ -40,22 +40,23 @@ def heading(mark: Mark) -> str:
 def _csv(exam: Exam, grades: Sequence[Grade]) -> bytes:
     text = io.StringIO()
     writer = csv.writer(text)
-    writer.writerow(["submission", "points", "possible", *(each.name for each in exam.cases), "reason"])
-    for each in grades:
-        points = (case.points for case in each.cases)
-        writer.writerow([_cell(each.submission), each.points, each.possible, *points, _cell(each.reason)])
+    writer.writerow(["submission", "points", "possible", *(case.name for case in exam.cases), "reason"])
+    for row in grades:
+        points = (case.points for case in row.cases)
+        writer.writerow([_cell(row.submission), row.points, row.possible, *points, _cell(row.reason)])
     return text.getvalue().encode()
 
 
 def _cell(text: str) -> str:
     text = printable(text)
-    return "'" * text.lstrip().startswith(tuple("=+-@")) + text  # A spreadsheet would run a formula.
+    is_formula = text.lstrip().startswith(tuple("=+-@"))
+    return f"'{text}" if is_formula else text  # A spreadsheet would run a formula.
 
 
 def _text(exam: Exam, grade: Grade) -> bytes:
     lines = [f"{printable(grade.submission)}: {grade.points} of {grade.possible} points in the lab {exam.lab.name}", ""]
-    for each in grade.cases:
-        lines += [heading(each), *(f"          {line}" for line in _advice(exam, each))]
+    for result in grade.cases:
+        lines += [heading(result), *(f"          {line}" for line in _advice(exam, result))]
     return "\n".join((*lines, "")).encode()
 
 
@@ -63,39 +64,39 @@ def _gradescope(exam: Exam, grade: Grade) -> bytes:
     """The results.json of an autograder. The output of `grade` itself may reveal paths, so it is hidden."""
     tests = [
         {
-            "number": str(each.number),
-            "name": each.case,
-            "score": each.points,
-            "max_score": each.possible,
-            "status": "failed" if each.reason else "passed",
-            "output": "\n".join(_advice(exam, each)),
+            "number": str(result.number),
+            "name": result.case,
+            "score": result.points,
+            "max_score": result.possible,
+            "status": "failed" if result.reason else "passed",
+            "output": "\n".join(_advice(exam, result)),
             "output_format": "text",
         }
-        for each in grade.cases
+        for result in grade.cases
     ]
-    whole = {"score": grade.points, "output": printable(grade.reason), "output_format": "text"}
-    return _json({**whole, "stdout_visibility": "hidden", "tests": tests})
+    summary = {"score": grade.points, "output": printable(grade.reason), "output_format": "text"}
+    return _json({**summary, "stdout_visibility": "hidden", "tests": tests})
 
 
 def _junit(exam: Exam, grade: Grade) -> bytes:
-    counts = {"tests": str(len(grade.cases)), "failures": str(sum(bool(each.reason) for each in grade.cases))}
+    counts = {"tests": str(len(grade.cases)), "failures": str(sum(bool(result.reason) for result in grade.cases))}
     root = Element("testsuites")
     suite = SubElement(root, "testsuite", counts, name=printable(grade.submission), errors="0", skipped="0")
-    for each in grade.cases:
-        case = SubElement(suite, "testcase", classname=printable(exam.lab.name), name=each.case)
-        if each.reason:
-            SubElement(case, "failure", message=printable(each.reason)).text = "\n".join(_advice(exam, each))
+    for result in grade.cases:
+        case = SubElement(suite, "testcase", classname=printable(exam.lab.name), name=result.case)
+        if result.reason:
+            SubElement(case, "failure", message=printable(result.reason)).text = "\n".join(_advice(exam, result))
     indent(root)
     return bytes(tostring(root, "utf-8", xml_declaration=True)) + b"\n"
 
 
-def _advice(exam: Exam, mark: Mark) -> list[str]:
+def _advice(exam: Exam, result: Mark) -> list[str]:
     """The lines for a student about a failed case."""
-    if mark.seed is None:
-        return [printable(mark.reason)] if mark.reason else []
-    lines = [f"Case: {exam.cases[mark.number - 1].summary}", f"Failure: {mark.reason}"]
-    if mark.number <= len(exam.lab.cases):
-        lines.append(f"To find a failing seed, run `splitbrain lab check` with --case {mark.number} --seeds 100")
+    if result.seed is None:
+        return [printable(result.reason)] if result.reason else []
+    lines = [f"Case: {exam.cases[result.number - 1].summary}", f"Failure: {result.reason}"]
+    if result.number <= len(exam.lab.cases):
+        lines.append(f"To find a failing seed, run `splitbrain lab check` with --case {result.number} --seeds 100")
     return [printable(line) for line in lines]
 
 

@@ -61,7 +61,7 @@ def with_page(exam: Exam, marked: Mark, folder: Path, runs: Path) -> Mark:
         saved = run(test, run_path(runs, "labs", test), recording=Recording(None, marked.command), trials=False)
     except RunDirectoryError:
         raise
-    except Exception:  # The mark is still valid without a report.
+    except Exception:  # The score is still valid without a report.
         return marked
     if saved.interrupted:
         raise KeyboardInterrupt
@@ -74,10 +74,12 @@ def mark_with_page(exam: Exam, number: int, folder: Path, runs: Path) -> Mark:
 
 
 def grade(name: str, marks: Iterable[Mark]) -> Grade:
-    """The sum of the marks of a submission."""
+    """Sum the case results of a submission."""
     cases = tuple(marks)
-    points, possible = sum(each.points for each in cases), sum(each.possible for each in cases)
-    return Grade(name, points, possible, cases, "" if points else next((m.reason for m in cases if m.reason), ""))
+    points = sum(case.points for case in cases)
+    possible = sum(case.possible for case in cases)
+    first_reason = next((case.reason for case in cases if case.reason), "")
+    return Grade(name, points, possible, cases, "" if points else first_reason)
 
 
 def refused(exam: Exam, name: str, reason: str) -> Grade:
@@ -113,8 +115,13 @@ def _attempt(test: Test) -> str:
 
 def _command(exam: Exam, number: int, folder: Path, seed: int) -> str:
     words = ["splitbrain", "lab", "check", str(folder), "--case", str(number), "--seed", str(seed)]
-    words += ["--lab", str(exam.lab.folder)] * exam.lab.own + ["--trusted"] * exam.trusted
-    return " ".join(map(_quoted, words + (["--secret", str(exam.secret)] if exam.secret else [])))
+    if exam.lab.own:
+        words += ["--lab", str(exam.lab.folder)]
+    if exam.trusted:
+        words.append("--trusted")
+    if exam.secret:
+        words += ["--secret", str(exam.secret)]
+    return " ".join(map(_quoted, words))
 
 
 def _quoted(word: str) -> str:

@@ -34,8 +34,8 @@ def start(lab: Lab, folder: Path) -> list[str]:
 def handout(lab: Lab, folder: Path) -> str:
     """The task, the table of the cases, and the rules that all labs share, for a student who works in the folder."""
     rows = [
-        f"| {number} | `{each.name}` | {each.points} | {each.servers} | {each.summary} |"
-        for number, each in enumerate(lab.cases, 1)
+        f"| {number} | `{case.name}` | {case.points} | {case.servers} | {case.summary} |"
+        for number, case in enumerate(lab.cases, 1)
     ]
     table = ["## Cases", "| | case | points | servers | scenario and requirements |", "|---" * 5 + "|", *rows]
     task, rules = (file.read_text("utf-8", "replace") for file in (lab.folder / "task.md", TEMPLATES / "rules.md"))

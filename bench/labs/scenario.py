@@ -25,7 +25,6 @@ from ..runtimes.runtime import Runtime
 from ..runtimes.simulated.runtime import Simulation
 
 PATIENCE: Final = 10_000
-"""The default timeout of an operation, in milliseconds."""
 SLICE: Final = 5
 """The interval at which nodes are polled, in milliseconds."""
 
@@ -47,7 +46,8 @@ def play(
     scenario = Scenario(runner, world, test)
     try:
         scenario.wait(10)
-        scenario.watchers += [rules(scenario)] if rules else []
+        if rules:
+            scenario.watchers.append(rules(scenario))
         script(scenario)
     except _CaseFailedError:
         pass
@@ -58,7 +58,7 @@ class Scenario:
     """A running case. Times are milliseconds of simulated time, and clients are numbered from 0.
 
     The history is checked after the case, so a script need not verify responses. `watchers` are called whenever time
-    advances, at least every SLICE milliseconds.
+    advances, at least every `POLL_INTERVAL_MS`.
     """
 
     def __init__(self, runner: Runner, world: Simulation, test: Test) -> None:
@@ -71,6 +71,7 @@ class Scenario:
         self._runner = runner
         self._open: dict[int, Invocation] = {}
         self._busy: dict[int, tuple[Callable[[int], Request], float, float]] = {}
+        """The `request`, `pause` and `within` arguments of `busy`, by client."""
         self._traffic: dict[int, tuple[int, int]] = {}
         self._next: dict[int, float] = {}
         self._faults: list[int] = []
@@ -211,7 +212,7 @@ class Scenario:
         return fault.unit
 
     def lose_replies(self, *nodes: str) -> int:
-        """Lose all messages from servers to clients, or only those of these nodes."""
+        """Drop replies from servers to clients. If nodes are passed, only their messages are affected."""
         return self.inject("messages.loss", *nodes, shape="replies", rate=1.0)
 
     def duplicate(self, rate: float, ms: int, shape: str = "") -> int:
@@ -278,9 +279,8 @@ class Scenario:
             if isinstance(report, InvariantBroken):
                 raise _CaseFailedError
             if isinstance(report, Completed):
-                op = self._open.pop(
-                    next(client for client, op in self._open.items() if op.operation == report.operation)
-                )
+                client = next(client for client, op in self._open.items() if op.operation == report.operation)
+                op = self._open.pop(client)
                 self.answers[op.operation] = report.output
                 if report.outcome != "ok":
                     self.fail(

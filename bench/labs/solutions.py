@@ -28,23 +28,27 @@ from .trusted import Trusted, print_to_log
 
 def system_name(lab: Lab, part: Part, folder: Path, mode: str = "") -> str:
     """The name of a solution as a system. `mode` is "trusted", "unconfined", or "" for the sandbox."""
-    own = f"lab:{quote(os.fsencode(lab.folder))}:" if lab.own else ""
-    return encodable(f"{mode and f'{mode}:'}{own}{part.name}@{folder}")
+    mode_prefix = f"{mode}:" if mode else ""
+    lab_prefix = f"lab:{quote(os.fsencode(lab.folder))}:" if lab.own else ""
+    return encodable(f"{mode_prefix}{lab_prefix}{part.name}@{folder}")
 
 
 def system_of(name: str) -> System:
     """The system with such a name. Raises UsageError if there is no such part or solution."""
-    named = SOLUTION.fullmatch(name)
-    assert named is not None
-    mode, own, part_name, folder = named.groups("")
+    parsed = SOLUTION.fullmatch(name)
+    assert parsed is not None
+    mode, lab_path, part_name, folder = parsed.groups("")
     labs = (
-        [catalogue.from_folder(Path(unquote(own, errors="surrogateescape")))] if own else map(catalogue.bundled, LABS)
+        [catalogue.from_folder(Path(unquote(lab_path, errors="surrogateescape")))]
+        if lab_path
+        else map(catalogue.bundled, LABS)
     )
-    found = next(((lab, each.part) for lab in labs for each in lab.cases if each.part.name == part_name), None)
+    found = next(((lab, case.part) for lab in labs for case in lab.cases if case.part.name == part_name), None)
     if found is None:
         raise UsageError(f"{name}: there is no lab {part_name!r}: choose from {', '.join(LABS)}")
     lab, part = found
-    folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)  # bytes that are no UTF-8
+    # Restore non-UTF-8 bytes, which `encodable` escaped.
+    folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)
     sources = read_sources(Path(folder), lab.given)
     return System(
         name=name,
@@ -58,14 +62,19 @@ def system_of(name: str) -> System:
     )
 
 
+def _install_importer(sources: Mapping[str, bytes]) -> None:
+    """Make the sources importable in this process, replacing any earlier solution."""
+    for name in sources:
+        if isinstance(getattr(sys.modules.get(name), "__loader__", None), Importer):
+            del sys.modules[name]
+    importer = Importer(sources, print_to_log)
+    sys.meta_path[:] = [importer, *(finder for finder in sys.meta_path if not isinstance(finder, Importer))]
+
+
 def _deploy(part: Part, count: int, sources: Mapping[str, bytes], mode: str) -> Deployment:
     sandbox = None
     if mode:
-        for name in sources:
-            if isinstance(getattr(sys.modules.get(name), "__loader__", None), Importer):
-                del sys.modules[name]
-        importer = Importer(sources, print_to_log)
-        sys.meta_path[:] = [importer, *(each for each in sys.meta_path if not isinstance(each, Importer))]
+        _install_importer(sources)
     elif os.name != "posix":
         raise UsageError("the sandbox needs Linux or macOS: on Windows use `lab check --trusted`, or WSL")
     else:

@@ -29,7 +29,7 @@ vars(CONTRACT).update(
 
 
 def read_sources(folder: Path, given: Iterable[Path]) -> dict[str, bytes]:
-    """The modules of a solution by name, with the lab's `given` files. Raises UsageError if they cannot be used."""
+    """Return a solution's modules by name, including the lab's files. Raises UsageError if they cannot be used."""
     files = sorted(each for each in folder.glob("*.py") if each.stem.isidentifier())
     for file in files:
         if file.is_symlink() or not file.is_file():  # A link could lead to the secret, or to the reference.

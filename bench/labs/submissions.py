@@ -32,10 +32,13 @@ def name_of(entry: Path) -> str:
 
 def is_one(path: Path) -> bool:
     """Whether the path is one submission, and not a folder of them."""
+
+    def is_nested_submission(file: PurePosixPath) -> bool:
+        return file.suffix.lower() == ".zip" or (file.name == SOLUTION and len(file.parts) > 1)
+
     if not path.is_dir():
         return True
-    others = (each for each in _files(path) if each.suffix.lower() == ".zip" or each.parts[1:][-1:] == (SOLUTION,))
-    return os.path.lexists(path / SOLUTION) and not any(others)
+    return os.path.lexists(path / SOLUTION) and not any(map(is_nested_submission, _files(path)))
 
 
 def solution_in(entry: Path, lab: str, unpacked: Path) -> Path:
@@ -154,7 +157,8 @@ def _chosen(files: Collection[PurePosixPath], lab: str, read: Read) -> PurePosix
     """Return the folder of solution.py. Among several, prefer one marked for this lab, then the outermost."""
 
     def rank(folder: PurePosixPath) -> tuple[bool, int]:
-        return folder / MARKER not in files or lab_in(read(folder / MARKER)) != lab, len(folder.parts)
+        is_for_this_lab = folder / MARKER in files and lab_in(read(folder / MARKER)) == lab
+        return not is_for_this_lab, len(folder.parts)
 
     ranks = {each.parent: rank(each.parent) for each in files if each.name == SOLUTION}
     if not ranks:

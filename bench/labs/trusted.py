@@ -19,6 +19,7 @@ class Trusted(Fitting):
     """Makes nodes that draw the same random numbers as in the sandbox, and may send and store only the same values."""
 
     def fit(self, host: Host) -> None:
+        # As in `Proxy.start`, the host's original stream provides one seed for each incarnation.
         seeds = vars(host).setdefault("seeds_of_lives", host.random)
         host.random = stream(seeds.getrandbits(63), "node", host.name)
         host.context = _Context

@@ -62,7 +62,8 @@ def _fixed_hashes() -> Iterator[None]:
         yield
     finally:
         del os.environ[HASHES]
-        os.environ.update({} if before is None else {HASHES: before})
+        if before is not None:
+            os.environ[HASHES] = before
 
 
 def _prepare(parent: int) -> None:

@@ -1,4 +1,11 @@
-"""Breadth-first search over the integer rows of space.py. _native/search.hpp visits the same states."""
+"""Breadth-first search over global states. _native/search.hpp visits the same states.
+
+A state is a `Row` of integers (see space.py). For example, `row[KILLS]` is the number of kills that the bounds still
+allow, `row[NODES + 1]` is the state id of the second node, and `row[space.network:]` are the messages in flight.
+
+A *reduced* search skips two kinds of work: states that another state covers (`MaximalStates`), and the orders of
+deliveries that only send messages (`Successors._finish_step`).
+"""
 
 from bisect import insort
 from collections.abc import Callable, Iterator, Sequence
@@ -52,7 +59,7 @@ Successor = tuple[Row | None, list[Step]]
 
 
 class BfsResult(NamedTuple):
-    """The result of a search. `answered` is the most operations that succeeded in any one trace.
+    """The result of a search. `succeeded` is the most operations that succeeded in any one trace.
 
     All traces of up to `depth` steps were checked, unless the search was reduced. `size` is the peak memory in bytes.
     `path` encodes the trace: each entry is a state's index among its predecessor's successors.
@@ -73,17 +80,20 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> B
     successors = Successors(space)
     parents: dict[Row, tuple[Row, int] | None] = {first: None}
     covering = Covering(space, first) if space.reduced else None
-    level, depth, answered, expanded, size = [first], 0, first[ANSWERED], 0, 0
+    level = [first]
+    succeeded = first[ANSWERED]
+    depth = expanded = size = 0
 
     def result(end: int, last: tuple[Row, int] | None = None) -> BfsResult:
         path = []
         while last is not None:
-            path.append(last[1])
-            last = parents[last[0]]
-        return BfsResult(end, len(parents), depth, answered, size, path[::-1])
+            parent, successor_index = last
+            path.append(successor_index)
+            last = parents[parent]
+        return BfsResult(end, len(parents), depth, succeeded, size, path[::-1])
 
     while True:
-        following = []
+        next_level = []
         for row in level:
             if expanded % EVERY == 0 and not go_on(len(parents), depth, size):
                 return result(STOPPED)
@@ -95,14 +105,14 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> B
                     return result(FAILED, (row, position))
                 if after not in parents and (covering is None or covering.add(after)):
                     parents[after] = (row, position)
-                    following.append(after)
+                    next_level.append(after)
                     size += 200 + 8 * len(after)
-                    answered = max(answered, after[ANSWERED])
+                    succeeded = max(succeeded, after[ANSWERED])
                     if space.milestone and space.reached(after[ANSWERED], *after[NODES : NODES + space.nodes]):
                         return result(REACHED, (row, position))
-        if not following:
+        if not next_level:
             return result(EXHAUSTED)
-        level, depth = following, depth + 1
+        level, depth = next_level, depth + 1
 
 
 def follow(space: Space, row: Row, path: Sequence[int]) -> tuple[Row, list[Step]]:
@@ -141,9 +151,9 @@ class Covering:
     def add(self, row: Row) -> bool:
         """Add a state and drop the states it covers, unless it is covered itself. Return whether it was added."""
         known, own = self._find(row)
-        if any(each.covers(own) for each in known):
+        if any(other.covers(own) for other in known):
             return False
-        known[:] = [own, *(each for each in known if not own.covers(each))]
+        known[:] = [own, *(other for other in known if not own.covers(other))]
         return True
 
     def has(self, row: Row) -> bool:
@@ -168,9 +178,11 @@ class Successors:
         space = self._space
         killable = self._killable(*row[NODES : NODES + space.servers]) if row[KILLS] else 0
         if row[STALLED]:
-            if killable >> row[STALLED] - 1 & 1:
-                yield from self._event(row, row[STALLED] - 1, RESTART)
+            stalled_node = row[STALLED] - 1
+            if killable >> stalled_node & 1:
+                yield from self._event(row, stalled_node, RESTART)
             return
+        # `head` is the first message of the current rank. On a lossy FIFO link, a delivery drops the earlier messages.
         head = space.network
         for index in range(space.network, len(row)):
             if space.rank(row[index]) != space.rank(row[head]):
@@ -183,11 +195,14 @@ class Successors:
                 yield from self._event(row, node, FIRE)
             if killable >> node & 1:
                 yield from self._event(row, node, RESTART)
+            # Symmetry reduction: of the unused clients, only the first may invoke an operation.
             if row[OPERATIONS] and 0 <= node - space.servers <= row[CLIENTS]:
                 yield from self._event(row, node, INVOKE, row[INVOKED])
 
-    def _event(self, row: Row, node: int, kind: int, argument: int = 0, gone: slice = slice(0)) -> Iterator[Successor]:
-        """Yield the successors for one event, now and after a wait. A delivery deletes `row[gone]`."""
+    def _event(
+        self, row: Row, node: int, kind: int, argument: int = 0, consumed: slice = slice(0)
+    ) -> Iterator[Successor]:
+        """Yield the successors for one event, now and after a wait. A delivery deletes `row[consumed]`."""
         space = self._space
         for wait in (0, 1):
             transitions = space.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)
@@ -207,7 +222,7 @@ class Successors:
                     duplicated[DUPLICATES] -= 1
                     yield self._sent(duplicated, node, transition)
                 if not space.lasting:
-                    del after[gone]
+                    del after[consumed]
                 yield self._sent(after, node, transition)
             if not row[WAITS] or not any(transition.timed for transition in transitions):
                 return
@@ -217,10 +232,10 @@ class Successors:
         row[NODES + node] = transition.state
         row[ANSWERED] += transition.answers
         row[STALLED] = node + 1 if transition.stalls else 0
-        inputs, judges = transition.inputs, NODES + self._space.nodes
-        for judge, seen in zip(inputs[::2], inputs[1::2], strict=True):
-            row[judges + judge] = self._space.judge(judge, row[judges + judge], seen)
-            if row[judges + judge] == BROKEN:
+        inputs, first = transition.inputs, NODES + self._space.nodes
+        for automaton, input_id in zip(inputs[::2], inputs[1::2], strict=True):
+            row[first + automaton] = self._space.judge(automaton, row[first + automaton], input_id)
+            if row[first + automaton] == BROKEN:
                 return False
         return transition.state != BROKEN
 
@@ -246,10 +261,10 @@ class Successors:
             while waiting and len(steps) <= MOST_EAGER:
                 message = waiting.pop()
                 receiver = message % space.nodes
-                for each in space.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK]):
-                    if self._adds(row, each) and self._same(row, receiver, each):
-                        waiting += self._add(row, each)
-                        steps.append(each.step)
+                for delivery in space.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK]):
+                    if self._adds(row, delivery) and self._same(row, receiver, delivery):
+                        waiting += self._add(row, delivery)
+                        steps.append(delivery.step)
         return tuple(row), steps
 
     def _same(self, row: Sequence[int], node: int, transition: Transition) -> bool:
@@ -258,7 +273,10 @@ class Successors:
             return False
         states, inputs = row[NODES + self._space.nodes :], transition.inputs
         pairs = zip(inputs[::2], inputs[1::2], strict=True)
-        return all(self._space.judge(judge, states[judge], seen) == states[judge] for judge, seen in pairs)
+        return all(
+            self._space.judge(automaton, states[automaton], input_id) == states[automaton]
+            for automaton, input_id in pairs
+        )
 
     def _is_new(self, row: Sequence[int], message: int) -> bool:
         return not self._space.lasting or message not in row[self._space.network :]
@@ -267,7 +285,7 @@ class Successors:
         return any(self._is_new(row, message) for message in transition.sends)
 
     def _add(self, row: list[int], transition: Transition) -> list[int]:
-        """Put the messages of the transition into the network. Returns those that were added."""
+        """Put the transition's messages into the network, and return the new ones."""
         space, added = self._space, []
         for message in transition.sends:
             if self._is_new(row, message):

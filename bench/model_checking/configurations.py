@@ -66,7 +66,7 @@ class Configurations:
         self, model: Model, name: Hashable, waiting: list[Configuration], response: Completed
     ) -> Iterator[Configuration]:
         """Linearize open operations in every order up to the completed one, and yield the consistent results."""
-        concurrent = [each for each in self.open.values() if canonical(model.partition(each)) == name]
+        concurrent = [op for op in self.open.values() if canonical(model.partition(op)) == name]
         seen = set()
         while waiting:
             state, outputs = waiting.pop()
@@ -79,8 +79,8 @@ class Configurations:
             for operation in concurrent:
                 if operation.index in done:
                     continue
-                for output, following in model.step(state, operation):
-                    reached = (following, tuple(sorted((*outputs, (operation.index, output)))))
+                for output, next_state in model.step(state, operation):
+                    reached = (next_state, tuple(sorted((*outputs, (operation.index, output)))))
                     if (key := canonical(reached)) not in seen:
                         seen.add(key)
                         waiting.append(Configuration(*reached))

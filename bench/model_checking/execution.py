@@ -76,20 +76,23 @@ class Execution:
 
         If `punctual`, the clocks advance to the deadline of each timer that fires.
         """
-        numbers = {0: 0}
+        new_numbers = {0: 0}
         for number, step in steps:
             if self.failure:
                 break
-            if possible := self._adapted(step, numbers.get(step.move.sent, -1)):
-                if punctual and (earliest := self._earliest(possible.move)) > possible.move.clock:
-                    possible = possible._replace(move=replace(possible.move, clock=earliest))
-                self.take(possible)
-                numbers[number] = len(self.steps)
+            if adapted := self._adapted(step, new_numbers.get(step.move.sent, -1)):
+                if punctual and (earliest := self._earliest(adapted.move)) > adapted.move.clock:
+                    adapted = adapted._replace(move=replace(adapted.move, clock=earliest))
+                self.take(adapted)
+                new_numbers[number] = len(self.steps)
         return self
 
     def _earliest(self, move: Move) -> int:
         now = self.simulator.clock.shows
-        return max(now, self.simulator.alarms[move.node, move.subject][1]) if move.verb == "fires" else now
+        if move.verb != "fires":
+            return now
+        _, deadline = self.simulator.alarms[move.node, move.subject]
+        return max(now, deadline)
 
     def _adapted(self, step: Step, sent: int) -> Step | None:
         """Adapt a step to this execution, or return None if it is not enabled.

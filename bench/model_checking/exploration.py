@@ -35,11 +35,18 @@ LENGTHS: Final = (40, 150, 150, 400, 400, 1000)
 
 @dataclass(frozen=True)
 class Strategy:
-    """How to explore. Without `bounds`, the breadth-first search raises its bounds step by step, and walks have none.
+    """The options of an exploration.
 
-    `first` are staged goals. `seconds` is processor time, `memory` is in bytes, and `wait` in nanoseconds. `walks` is
-    their maximum number (None: no limit); every third walk uses the `larger` problem if there is one. A trace that was
-    found is shortened for `polish` more seconds at most. `many` is as MANY.
+    Attributes:
+        bounds: If None, the breadth-first search raises its bounds step by step, and random walks are unbounded.
+        breadth: Whether to search breadth-first.
+        walks: The maximum number of random walks, or None for no limit.
+        first: Staged goals, which are reached before the search begins (milestones.py).
+        seconds: The CPU time limit.
+        memory: The memory limit, in bytes.
+        wait: The length of a wait, in nanoseconds.
+        larger: Another problem, which about a third of the random walks use.
+        shrink_seconds: Additional CPU time for shortening a failing trace.
     """
 
     bounds: Bounds | None = None
@@ -80,7 +87,7 @@ class Explored:
 
 
 def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambda _: None) -> Explored:
-    """Search for a trace that violates a property. `say` receives progress messages. Ctrl-C returns a partial result.
+    """Search for a trace that violates a property. Ctrl-C returns a partial result.
 
     Raises UsageError for bounds beyond the fault model, and ContractError if the nodes fail to start or share memory.
     """
@@ -114,28 +121,30 @@ class _Exploration:
         self._end = process_time() + plan.seconds
         self._space = Space(problem, plan.wait)
         self._prefix: list[Step] = []
+        """The steps that reached the staged goals. They lead to the state `_row`."""
         self._row: Row = ()
         self._wider: tuple[Bounds, BfsResult] | None = None
+        """The bounds and the result of `_widen`."""
 
     def run(self) -> None:
-        plan, result = self._plan, self.result
+        strategy, result = self._plan, self.result
         if (started := Execution(self._problem)).failure:
             result.failed = started
             return
         self._row = self._space.first()
-        if not all(map(self._reach, plan.first)):
+        if not all(map(self._reach, strategy.first)):
             return
-        if plan.breadth:
+        if strategy.breadth:
             self._breadth_first()
-        if not result.failed and plan.walks != 0 and result.verdict not in ("exhausted", "vacuous"):
+        if not result.failed and strategy.walks != 0 and result.verdict not in ("exhausted", "vacuous"):
             result.verdict = "out of time"
             self._walk()
-        if result.failed and not result.shortest and plan.polish:
+        if result.failed and not result.shortest and strategy.polish:
             self._polish(result.failed)
 
-    def _say(self, words: str) -> None:
-        self.result.progress = words
-        self._listener(words)
+    def _say(self, text: str) -> None:
+        self.result.progress = text
+        self._listener(text)
 
     def _reach(self, goal: str) -> bool:
         """Advance to the nearest state in which a staged goal holds. Return whether one was found."""
@@ -155,70 +164,81 @@ class _Exploration:
         return True
 
     def _breadth_first(self) -> None:
-        plan, result = self._plan, self.result
-        share = plan.seconds * BREADTH_SHARE
-        end = self._end if plan.walks == 0 else min(self._end, process_time() + share)
+        strategy, result = self._plan, self.result
+        bfs_seconds = strategy.seconds * BREADTH_SHARE
+        deadline = self._end if strategy.walks == 0 else min(self._end, process_time() + bfs_seconds)
         too_large: list[Bounds] = []
-        candidates = [plan.bounds] if plan.bounds else _ladder(self._problem)
+        candidates = [strategy.bounds] if strategy.bounds else _ladder(self._problem)
         for bounds in candidates:
             if any(map(bounds.includes, too_large)):
                 continue
-            searched = self._search(
-                bounds, end if plan.bounds or plan.walks == 0 else min(end, process_time() + share / 4)
-            )
+            if strategy.bounds or strategy.walks == 0:
+                searched = self._search(bounds, deadline)
+            else:
+                searched = self._search(bounds, min(deadline, process_time() + bfs_seconds / 4))
             if self._is_proved:
                 assert self._wider is not None
                 bounds, searched = self._wider
             result.searches.append((bounds, searched))
-            if plan.bounds and searched.end == EXHAUSTED:
+            if strategy.bounds and searched.end == EXHAUSTED:
                 result.verdict = "exhausted" if searched.answered else "vacuous"
-            if result.failed or process_time() >= end:
+            if result.failed or process_time() >= deadline:
                 return
             if searched.end == STOPPED:
                 too_large.append(bounds)
 
-    def _search(self, bounds: Bounds, end: float) -> BfsResult:
-        """Search within the bounds until the processor time `end`, and record a failing trace."""
-        space, plan, result = self._space, self._plan, self.result
+    def _search(self, bounds: Bounds, deadline: float) -> BfsResult:
+        """Search within the bounds until `deadline`, in CPU time, and record a failing trace."""
+        space, strategy, result = self._space, self._plan, self.result
+        may_reduce = strategy.reduce and not result.failed  # A reduced search need not find the shortest trace.
         space.lasting = bounds.duplicates is None
-        space.reduced = space.lasting and plan.reduce and not result.failed
-        may_widen = bounds is plan.bounds and plan.reduce and self._problem.duplicates
-        may_widen = may_widen and not space.lasting and not result.failed
+        space.reduced = space.lasting and may_reduce
+        may_widen = may_reduce and not space.lasting and bounds is strategy.bounds and self._problem.duplicates
         label = f"first {result.unreached}" if result.unreached else str(bounds)
 
-        def go_on(states: int, depth: int, size: int) -> bool:
+        def should_continue(states: int, depth: int, size: int) -> bool:
             self._say(f"{label}: {states:,} states, depth {depth}")
-            full = size + space.size > plan.memory
-            result.verdict = "out of memory" if full else "out of time"
-            deep = result.failed is not None and result.staged + depth >= len(result.failed.steps)
-            if may_widen and states >= plan.many and self._wider is None and not full:
-                self._widen(bounds, end - (end - process_time()) / 4, plan.memory - size)
-            return not full and not deep and not self._is_proved and process_time() < end
+            if size + space.size > strategy.memory:
+                result.verdict = "out of memory"
+                return False
+            result.verdict = "out of time"
+            is_too_deep = result.failed is not None and result.staged + depth >= len(result.failed.steps)
+            if may_widen and states >= strategy.many and self._wider is None:
+                self._widen(bounds, deadline - (deadline - process_time()) / 4, strategy.memory - size)
+            return not is_too_deep and not self._is_proved and process_time() < deadline
 
-        searched = search(space, self._first(bounds), go_on, native=plan.native)
+        searched = search(space, self._first(bounds), should_continue, native=strategy.native)
         if searched.end == FAILED:
-            failed = self._execute([*self._prefix, *follow(space, self._first(bounds), searched.path)[1]])
-            if not failed.failure:
-                raise self._unrepeatable()
-            timed = Execution(self._problem).repeat(enumerate(failed.steps, 1), punctual=True)
-            failed = timed if timed.failure == failed.failure else failed
-            if not result.failed or _cost(failed) <= _cost(result.failed):
-                result.failed, result.shortest = failed, None if space.reduced else bounds
+            self._record_failure(bounds, searched.path)
         return searched
 
-    def _widen(self, bounds: Bounds, end: float, memory: int) -> None:
+    def _record_failure(self, bounds: Bounds, path: Sequence[int]) -> None:
+        """Replay a failing path, if possible without early timers, and record it unless a better trace is known."""
+        _, steps = follow(self._space, self._first(bounds), path)
+        failed = self._execute([*self._prefix, *steps])
+        if not failed.failure:
+            raise self._unrepeatable()
+
+        punctual = Execution(self._problem).repeat(enumerate(failed.steps, 1), punctual=True)
+        if punctual.failure == failed.failure:
+            failed = punctual
+        if not self.result.failed or _cost(failed) <= _cost(self.result.failed):
+            self.result.failed = failed
+            self.result.shortest = None if self._space.reduced else bounds
+
+    def _widen(self, bounds: Bounds, deadline: float, memory: int) -> None:
         """Search with any number of duplicates. That includes the bounds, and its reductions often leave fewer states.
 
         A violation there does not count, because it may need more duplicates than the bounds allow.
         """
         space, wider = self._space, replace(bounds, duplicates=None)
 
-        def go_on(states: int, depth: int, size: int) -> bool:
+        def should_continue(states: int, depth: int, size: int) -> bool:
             self._say(f"{wider}: {states:,} states, depth {depth}")
-            return size + space.size <= memory and process_time() < end
+            return size + space.size <= memory and process_time() < deadline
 
         space.lasting = space.reduced = True
-        self._wider = wider, search(space, self._first(wider), go_on, native=self._plan.native)
+        self._wider = wider, search(space, self._first(wider), should_continue, native=self._plan.native)
         space.lasting = space.reduced = False
 
     @property
@@ -252,12 +272,12 @@ class _Exploration:
         )
 
     def _walk(self) -> None:
-        plan, result = self._plan, self.result
-        while result.walks != plan.walks and process_time() < self._end:
-            random = stream(plan.seed, "walk", str(result.walks))
-            larger = plan.larger if random.random() < 1 / 3 and not self._prefix else None
+        strategy, result = self._plan, self.result
+        while result.walks != strategy.walks and process_time() < self._end:
+            random = stream(strategy.seed, "walk", str(result.walks))
+            larger = strategy.larger if random.random() < 1 / 3 and not self._prefix else None
             execution = Execution(larger) if larger else self._execute(self._prefix)
-            Walk(execution, random, plan.bounds).run(LENGTHS[result.walks % len(LENGTHS)])
+            Walk(execution, random, strategy.bounds).run(LENGTHS[result.walks % len(LENGTHS)])
             result.walks += 1
             result.steps += len(execution.steps)
             result.answered += execution.answered
@@ -267,13 +287,13 @@ class _Exploration:
             self._say(f"{result.walks:,} random walks, {result.steps:,} steps")
 
     def _polish(self, failed: Execution) -> None:
-        """Shrink the trace, then search for the shortest one within the given bounds or those that it still uses."""
-        plan = self._plan
+        """Shrink the trace, then search for the shortest one. By default, the shrunk trace sets the bounds."""
+        strategy = self._plan
         self._say(f"shrinking a failing trace of {len(failed.steps):,} steps")
-        end = process_time() + plan.polish
-        self.result.failed = failed = shortened(failed, lambda: process_time() < end)
-        if plan.breadth and failed.problem is self._problem:
-            self._search(plan.bounds or _used(failed), min(end, process_time() + plan.polish / 4))
+        deadline = process_time() + strategy.polish
+        self.result.failed = failed = shortened(failed, lambda: process_time() < deadline)
+        if strategy.breadth and failed.problem is self._problem:
+            self._search(strategy.bounds or _used(failed), min(deadline, process_time() + strategy.polish / 4))
 
 
 def _ladder(problem: Problem) -> Iterator[Bounds]:
@@ -281,7 +301,8 @@ def _ladder(problem: Problem) -> Iterator[Bounds]:
     for size in range(1, 250):
         faults = (size + 2) // 3
         plain = Bounds(operations=(size + 1) // 2, timers=size // 2 + 1)
-        kills, duplicates = faults * bool(problem.mortal), faults * problem.duplicates
+        kills = faults if problem.mortal else 0
+        duplicates = faults if problem.duplicates else 0
         everything = replace(plain, kills=kills, duplicates=duplicates, waits=faults)
         yield from dict.fromkeys(
             (plain, replace(plain, duplicates=duplicates), replace(plain, kills=kills), everything)

@@ -53,6 +53,7 @@ def fingerprint(value: object, *, ordered: bool = True) -> bytes:
         if kind is FunctionType:
             cells = [cell.cell_contents for cell in value.__closure__ or ()]
             return f"{value.__qualname__}:{value.__code__.co_firstlineno}{text((cells, value.__defaults__))}"
+        # Any other object is described by its pickle protocol, whose last items are optional.
         reduced: list[Any] = [*value.__reduce_ex__(2), None, None, None]
         arguments, state, elements, pairs = reduced[1:5]
         if type(state) is dict:

@@ -12,7 +12,7 @@ from .space import Milestone
 def milestone(text: str) -> Milestone:
     """The staged goal for a role (`leader`), for `answered=N`, or for a function of the nodes (`module:function`)."""
     if count := re.fullmatch(r"answered(?:=(\d+))?", text):
-        return lambda _, answered: answered >= int(count[1] or 1)
+        return lambda _, succeeded: succeeded >= int(count[1] or 1)
     if ":" not in text:
         return lambda nodes, _: any(node.role() == text for node in nodes.values())
     function = catalogue.load(text, {}, "--first condition", FunctionType)

@@ -40,7 +40,7 @@ class NodeState(NamedTuple):
 
 
 class Handled(NamedTuple):
-    """The result of a handler. `state` is None if it raised; `timed` is whether it read the clock."""
+    """The result of a handler. `state` is None if it raised."""
 
     move: Move
     state: int | None
@@ -60,25 +60,27 @@ class NodeStates:
         self._numbers: dict[object, int] = {}
         self._fingerprints: dict[bytes, bytes] = {}
         self._only_delays: dict[int, bool] = {}
+        """For each large range `n`: whether a draw from it leaves memory, disk and messages unaffected."""
         self.first = tuple(map(self._number, self._hosts.values()))
         self.first_sent = tuple(self._simulator.sent)
 
     def handle(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Iterator[Handled]:
         """Run the handler once for each result of its random draws, and once more if a kill can split its writes."""
-        waiting: list[tuple[int, ...]] = [()]
-        while waiting:
-            drawn = replace(move, draws=waiting.pop())
-            host = self._run(state, drawn, subject)
-            further = self._simulator.draws.taken[len(drawn.draws) :]
-            if not all(self._only_delays.get(n) for _, n in further):
-                results = self._results(state, drawn, subject, further[0][1])
-                waiting += [(*drawn.draws, result) for result in reversed(results)]
+        pending_draws: list[tuple[int, ...]] = [()]
+        while pending_draws:
+            variant = replace(move, draws=pending_draws.pop())
+            host = self._run(state, variant, subject)
+            extra_draws = self._simulator.draws.taken[len(variant.draws) :]
+            if not all(self._only_delays.get(n) for _, n in extra_draws):
+                _, next_range = extra_draws[0]
+                results = self._results(state, variant, subject, next_range)
+                pending_draws += [(*variant.draws, result) for result in reversed(results)]
                 continue
             before = self.states[state].disk
             synced = 0 if host is None else host.disk.writes - host.disk.unsynced - (before.writes - before.unsynced)
-            yield self._handled(drawn, host)
+            yield self._handled(variant, host)
             if host is not None and not host.is_client and synced > 1 and move.verb != "restarts":
-                stalling = replace(drawn, stalls=True)
+                stalling = replace(variant, stalls=True)
                 yield self._handled(stalling, self._run(state, stalling, subject))
 
     def _node(self, state: int) -> Node:
@@ -98,10 +100,10 @@ class NodeStates:
                 sent = [(each.link.dst, each.message) for each in self._simulator.sent]
                 effects.add(host and fingerprint((host.node, host.disk.visible, sent)))
             self._only_delays[n] = len(effects) == 1
+        if self._only_delays[n]:
+            return [0]
         # A large number that the node keeps or sends is probably an identifier, and must differ from others.
-        return [
-            0 if self._only_delays[n] else Random(f"{state} {move} {subject is None or _content(subject)}").randrange(n)
-        ]
+        return [Random(f"{state} {move} {subject is None or _content(subject)}").randrange(n)]
 
     def _run(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Host | None:
         """The host after the handler, or None if the handler raised."""
@@ -110,7 +112,8 @@ class NodeStates:
         simulator.forget()
         host.stop()
         host.lines.clear()
-        host.blocked, host.epoch, host.open, host.disk = False, known.epoch, known.open, known.disk.copy()
+        host.blocked = False
+        host.epoch, host.open, host.disk = known.epoch, known.open, known.disk.copy()
         node, timers = pickle.loads(known.memory)
         host.parts = {path: Part(host, path, each) for path, each in nested("", node)}
         for key, delay, arguments in timers:
@@ -135,10 +138,10 @@ class NodeStates:
         if name in simulator.stalled:
             host.timers.clear()
         in_order = sorted(host.timers.items(), key=lambda timer: timer[1][0])
-        whole: Any = (host.node, [(key, simulator.alarms[name, key][0], timer[3]) for key, timer in in_order])
-        memory = pickled(whole, name)
+        snapshot: Any = (host.node, [(key, simulator.alarms[name, key][0], timer[3]) for key, timer in in_order])
+        memory = pickled(snapshot, name)
         if memory not in self._fingerprints:
-            self._fingerprints[memory] = fingerprint(whole)
+            self._fingerprints[memory] = fingerprint(snapshot)
             self.size += len(memory) + 200
         key = (name, self._fingerprints[memory], repr(host.disk), host.epoch, host.open)
         if key not in self._numbers:

@@ -59,14 +59,7 @@ class Problem:
         self.test, self.goals, self.kinds = test, goals, kinds
         self.system, workload = resolve(test)
         self.deployment = deploy(self.system, test)
-        if kind_of(self.system, test).inspect is None or self.deployment.platform:
-            commands = (
-                "`splitbrain lab search`" if is_solution(test.system) else "`splitbrain run` or `splitbrain campaign`"
-            )
-            raise UsageError(
-                f"{test.system} does not run as splitbrain.Node objects here, so its state cannot be copied: "
-                f"test it with {commands}"
-            )
+        self._require_copyable_nodes()
         self.servers = tuple(self.deployment.servers)
         self.names = (*self.servers, *(f"c{thread}" for thread in range(test.clients)))
         if len(self.names) > MOST_NODES:
@@ -77,17 +70,18 @@ class Problem:
             getattr(each, "model" if each.name == LINEARIZABLE else "as_model", None) for each in workload.checkers
         ]
         self._choose_goals(next((model for model in models if isinstance(model, Model)), None))
-        streams = any(isinstance(checker, StreamedChecker) for checker in workload.checkers)
-        self.stops = self.monitors == self.system.monitors and (streams or bool(self.monitors))
+        has_live_checker = any(isinstance(checker, StreamedChecker) for checker in workload.checkers)
+        self.stops = self.monitors == self.system.monitors and (has_live_checker or bool(self.monitors))
         """Whether a run can stop at the first violation without missing a goal."""
         self.faults = self.system.fault_model.among(self.deployment.groups)
         tolerances = {name: self.faults.tolerance(group) for name, group in self.deployment.groups.items()}
         self.mortal = tuple(name for name in self.servers if tolerances[name].kill)
-        careful = self.faults.fifo or self.faults.reliable
-        self.duplicates = not careful and all(each.cut for each in tolerances.values())
+        has_link_guarantees = self.faults.fifo or self.faults.reliable
+        self.duplicates = not has_link_guarantees and all(each.cut for each in tolerances.values())
         """Whether the fault model lets a message arrive twice."""
-        self._calls, trial = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
-        self._unprobed = {each.f for each in self._sample(trial)} - {probe().f for probe in trial.probes}
+        self._calls, sample_calls = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
+        self._unprobed = {each.f for each in self._sample(sample_calls)} - {probe().f for probe in sample_calls.probes}
+        """The operation types that the workload's probes do not cover, which must be sampled from its generator."""
         self._choices: list[tuple[Request, ...]] = []
         self.choices(0)
 
@@ -99,13 +93,15 @@ class Problem:
     def choices(self, number: int) -> tuple[Request, ...]:
         """Return the candidate requests for operation `number`: one per selected operation type."""
         while len(self._choices) <= number:
-            drawn = [probe() for probe in self._calls.probes]
+            requests = [probe() for probe in self._calls.probes]
             if self._unprobed:
-                drawn += [each for each in self._sample(self._calls) if each.f in self._unprobed]
-            by_kind = {each.f: Request(each.f, to_key(each.key), to_value(each.input)) for each in drawn}
+                requests += [request for request in self._sample(self._calls) if request.f in self._unprobed]
+            by_kind = {
+                request.f: Request(request.f, to_key(request.key), to_value(request.input)) for request in requests
+            }
             if not self._choices and (unknown := sorted({*self.kinds} - {*by_kind})):
                 raise UsageError(f"the workload has no operation {unknown[0]}: choose from {', '.join(by_kind)}")
-            self._choices.append(tuple(each for f, each in by_kind.items() if not self.kinds or f in self.kinds))
+            self._choices.append(tuple(request for f, request in by_kind.items() if not self.kinds or f in self.kinds))
         return self._choices[number]
 
     def excerpt(self, node: Node) -> object:
@@ -116,6 +112,15 @@ class Problem:
         """Whether the system promises to survive a restart of this server now."""
         return name in self.mortal and (self.faults.spare is None or self.faults.spare(excerpts, name))
 
+    def _require_copyable_nodes(self) -> None:
+        name = self.test.system
+        if kind_of(self.system, self.test).inspect is None or self.deployment.platform:
+            commands = "`splitbrain lab search`" if is_solution(name) else "`splitbrain run` or `splitbrain campaign`"
+            raise UsageError(
+                f"{name} does not run as splitbrain.Node objects here, so its state cannot be copied: "
+                f"test it with {commands}"
+            )
+
     def _sample(self, calls: Calls) -> list[Request]:
         """Generate enough requests to include the workload's rare operation types."""
         threads = tuple(range(self.test.clients))
@@ -124,7 +129,9 @@ class Problem:
 
     def _choose_goals(self, model: Model | None) -> None:
         monitors, test = self.system.monitors, self.test
-        known = [LINEARIZABLE] * bool(model) + [INVARIANTS] * bool(monitors) + [each.name for each in monitors]
+        known = [LINEARIZABLE] if model else []
+        if monitors:
+            known += [INVARIANTS, *(monitor.name for monitor in monitors)]
         if not known:
             raise UsageError(
                 f"{test.system} has no invariants, and the workload {test.workload} has no linearizability checker: "

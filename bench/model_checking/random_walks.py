@@ -27,7 +27,7 @@ class Walk:
         self._execution, self._simulator, self._problem = execution, execution.simulator, execution.problem
         self._random = random
         limits = vars(bounds) if bounds else {}
-        self._most: dict[str, int] = {name: most for name, most in limits.items() if most is not None}
+        self._most: dict[str, int] = {name: limit for name, limit in limits.items() if limit is not None}
         self._used: Counter[str] = Counter()
         self._clock = self._simulator.clock.shows
         self._seen = 0
@@ -54,6 +54,7 @@ class Walk:
             if chance() < self._partitions:
                 self._partition()
             self._sort_new_messages()
+            # First try each disturbance with its probability. Otherwise take the first possible ordinary step.
             step = (
                 ((self._simulator.stalled or chance() < self._kills) and self._restart())
                 or (chance() < self._invokes and self._invoke())
@@ -69,6 +70,7 @@ class Walk:
             execution.take(step)
 
     def _spend(self, name: str) -> bool:
+        """Count an event against the bound `name`, and return whether the bound allows it."""
         self._used[name] += 1
         return self._used[name] <= self._most.get(name, inf)
 
@@ -94,7 +96,8 @@ class Walk:
     def _receive(self, envelopes: list[Envelope]) -> Step | None:
         chance = self._random.random
         while envelopes:
-            index = -1 - int(len(envelopes) * chance() ** (2 if envelopes is self._delayed else 1))
+            recency_bias = 2 if envelopes is self._delayed else 1
+            index = -1 - int(len(envelopes) * chance() ** recency_bias)
             link = envelopes[index].link
             if link.ordered:
                 index = next(index for index, each in enumerate(envelopes) if each.link is link)
@@ -126,7 +129,8 @@ class Walk:
                 for name, timer in host.timers.items()
             ]
         )
-        if alarms[node, name][0] and not self._spend("timers"):
+        delay, _ = alarms[node, name]
+        if delay and not self._spend("timers"):
             return None
         self._clock = max(self._clock, deadline)
         return Step(Move(node, "fires", name, clock=self._clock))

@@ -8,32 +8,39 @@ from .execution import Execution, Step
 
 
 def shortened(failed: Execution, go_on: Callable[[], bool]) -> Execution:
-    """Remove steps while the same property is violated, until none can be removed or `go_on` returns False."""
+    """Remove steps while the same property is violated, until none can be removed or `should_continue` is false."""
     best = failed
 
-    def fails(steps: Iterable[tuple[int, Step]]) -> bool:
+    def attempt(steps: Iterable[tuple[int, Step]]) -> None:
         nonlocal best
-        tried = Execution(failed.problem).repeat(steps, punctual=failed.punctual)
-        if tried.failure == failed.failure:
-            best = tried
-        return best is tried
+        execution = Execution(failed.problem).repeat(steps, punctual=failed.punctual)
+        if execution.failure == failed.failure:
+            best = execution
 
-    def without(unwanted: Callable[[int, Step], bool]) -> bool:
-        return go_on() and fails(
-            (number, step) for number, step in enumerate(best.steps, 1) if not unwanted(number, step)
-        )
+    def remove_label(label: str) -> None:
+        if go_on():
+            attempt((number, step) for number, step in enumerate(best.steps, 1) if label not in _words(step))
 
-    before = None
-    while before != len(best.steps) and go_on():
-        before = len(best.steps)
-        for word in sorted({word for step in best.steps for word in _words(step)}):
-            without(lambda _, step, word=word: word in _words(step))  # type: ignore[misc]
+    def remove_range(numbers: range) -> None:
+        if go_on():
+            attempt((number, step) for number, step in enumerate(best.steps, 1) if number not in numbers)
+
+    previous_length = None
+    while previous_length != len(best.steps) and go_on():
+        previous_length = len(best.steps)
+        for label in sorted({label for step in best.steps for label in _words(step)}):
+            remove_label(label)
+
         size = len(best.steps)
-        while size := size // 2 if size > 4 else max(0, size - 1):
-            for end in range(len(best.steps), 0, -size if size > 3 else -1):
-                without(lambda number, _, part=range(end - size, end): number in part)  # type: ignore[misc]
-    for plain in ({"draws": ()}, {"clock": 0}):
-        fails(enumerate([step._replace(move=replace(step.move, **plain)) for step in best.steps], 1))
+        while size > 1:
+            size = size // 2 if size > 4 else size - 1
+            stride = size if size > 3 else 1
+            for end in range(len(best.steps), 0, -stride):
+                remove_range(range(end - size, end))
+
+    # Finally, try the trace without its random draws, and then without its waits.
+    for defaults in ({"draws": ()}, {"clock": 0}):
+        attempt(enumerate([step._replace(move=replace(step.move, **defaults)) for step in best.steps], 1))
     return best
 
 

@@ -1,7 +1,11 @@
 """Encodes a problem's state space as integers. Handler results are cached per (node state, event).
 
-A global state is a row: the counters, each node's state, the state of each property automaton (`judge`, see
-properties.py), and the messages in the network. _native/search.hpp uses the same layout.
+A global state is a row, with the same layout as in _native/search.hpp:
+
+    row[:NODES]                       counters, such as the remaining kills
+    row[NODES : NODES + nodes]        the state id of each node (node_states.py)
+    row[NODES + nodes : network]      the state id of each property automaton (properties.py)
+    row[network:]                     the ids of the messages in flight, sorted by `rank`
 """
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
@@ -88,13 +92,13 @@ class Space:
 
     def first(self) -> Row:
         """The state after all nodes have started. Their start must not break an invariant."""
-        judges = [0] * len(self._judges)
+        automata = [0] * len(self._judges)
         for state in self._states.first[: self.servers]:
             inputs = self._watched("start", "start", state)
-            for judge, seen in zip(inputs[::2], inputs[1::2], strict=True):
-                judges[judge] = self.judge(judge, judges[judge], seen)
+            for index, input_id in zip(inputs[::2], inputs[1::2], strict=True):
+                automata[index] = self.judge(index, automata[index], input_id)
         messages = sorted(map(self.number_of, self._states.first_sent), key=self.rank)
-        return (*[0] * NODES, *self._states.first, *judges, *messages)
+        return (*[0] * NODES, *self._states.first, *automata, *messages)
 
     def rank(self, message: int) -> int:
         """The key by which the network is sorted. Messages on a link that keeps their order have the same rank."""
@@ -106,9 +110,8 @@ class Space:
         key = (src, dst, envelope.path, type(envelope.message), repr(envelope.message))
         if key not in self._messages:
             index_of = self.problem.names.index
-            number = self._messages[key] = (len(self._messages) * self.nodes + index_of(src)) * self.nodes + index_of(
-                dst
-            )
+            link = index_of(src) * self.nodes + index_of(dst)
+            number = self._messages[key] = len(self._messages) * self.nodes**2 + link
             self._envelopes[number] = envelope
         return self._messages[key]
 
@@ -123,8 +126,8 @@ class Space:
         assert self.milestone is not None
         return bool(self.milestone(dict(zip(self.problem.names, map(self._states.node, nodes), strict=True)), answered))
 
-    def _judge(self, judge: int, state: int, seen: int) -> int:
-        return self._judges[judge].step(state, self._inputs[seen])
+    def _judge(self, automaton: int, state: int, input_id: int) -> int:
+        return self._judges[automaton].step(state, self._inputs[input_id])
 
     def _transitions(self, state: int, kind: int, argument: int, clock: int) -> tuple[Transition, ...]:
         """The possible effects of a kind of event. `argument` is the number of the message or of the operation."""
@@ -141,11 +144,8 @@ class Space:
         name = node.name
         if kind == RECEIVE:
             envelope = self._envelopes[argument]
-            yield (
-                Move(name, "receives", type(envelope.message).__name__, envelope.link.src, clock=clock),
-                envelope,
-                None,
-            )
+            move = Move(name, "receives", type(envelope.message).__name__, envelope.link.src, clock=clock)
+            yield move, envelope, None
         elif kind == RESTART:
             for keeps in range(node.disk.unsynced + 1):
                 yield Move(name, "restarts", keeps=keeps, clock=clock), None, None
@@ -179,11 +179,11 @@ class Space:
 
     def _watched(self, key: Hashable, event: object, state: int) -> list[int]:
         """The inputs for the monitors that observe this kind of event."""
-        judges = [judge for judge, monitor in enumerate(self.problem.monitors) if type(event) in monitor.events]
-        return [each for judge in judges for each in (judge, self._input((key, state), (event, state)))]
+        automata = [index for index, monitor in enumerate(self.problem.monitors) if type(event) in monitor.events]
+        return [item for index in automata for item in (index, self._input((key, state), (event, state)))]
 
-    def _input(self, key: Hashable, seen: object) -> int:
+    def _input(self, key: Hashable, value: object) -> int:
         number = self._input_numbers.setdefault(key, len(self._inputs))
         if number == len(self._inputs):
-            self._inputs.append(seen)
+            self._inputs.append(value)
         return number

@@ -69,7 +69,7 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
     for bounds, searched in explored.searches:
         figures = f"{searched.states:,} states, {pluralize(searched.answered, 'operation')} completed"
         if searched.end == STOPPED:
-            complete = f", complete up to {searched.depth} steps" * (bounds.duplicates is not None)
+            complete = "" if bounds.duplicates is None else f", complete up to {searched.depth} steps"
             yield Line(f"  unfinished  {bounds}: {figures}{complete}")
         elif not any(other != bounds and other.includes(bounds) for other in done):
             yield Line(f"  {'exhausted' if searched.answered else 'too tight':10}  {bounds}: {figures}")
@@ -95,10 +95,12 @@ def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
     clock, delivered = 0, set()
     for number, step in enumerate(failed.steps, 1):
         text = _sentence(step) + (" again" if step.envelope and step.envelope in delivered else "")
-        if answer := failed.answers.get(number):
-            text += f", and returns {format_value(answer.output) if answer.outcome == 'ok' else answer.outcome}"
-        text += ", but its sync does not finish" * step.move.stalls
-        text += f" (clock: {step.move.clock // MILLISECOND:,} ms)" * (step.move.clock != clock)
+        if response := failed.answers.get(number):
+            text += f", and returns {format_value(response.output) if response.outcome == 'ok' else response.outcome}"
+        if step.move.stalls:
+            text += ", but its sync does not finish"
+        if step.move.clock != clock:
+            text += f" (clock: {step.move.clock // MILLISECOND:,} ms)"
         clock = step.move.clock
         delivered.add(step.envelope)
         yield Line(f"{number:4}. {text}")
@@ -114,4 +116,5 @@ def _sentence(step: Step) -> str:
         return f"{move.node} invokes {request.f}({arguments})"
     if move.verb == "fires":
         return f"{move.node}: timer {move.subject} fires"
-    return f"{move.node} is killed and restarts" + f" with {pluralize(move.keeps, 'unsynced write')}" * bool(move.keeps)
+    surviving = f" with {pluralize(move.keeps, 'unsynced write')}" if move.keeps else ""
+    return f"{move.node} is killed and restarts{surviving}"

@@ -81,14 +81,14 @@ def kills_during_syncs(run: Scenario) -> None:
 def killed_between_writes(run: Scenario) -> None:
     """During 350 appends the server is killed between two writes: at first in any handler, then in those that run
     seldom. It restarts, and after the response it restarts again."""
-    aim = None
+    fault = None
     for done in range(350):
-        if aim is None:
-            aim = run.tear() if done < 20 else run.tear(seen=done // 4)
+        if fault is None:
+            fault = run.tear() if done < 20 else run.tear(seen=done // 4)
         run.finish(run.append(), unless=run.down)
         if run.down():
             stores.recover(run, "x")
             run.restart()
             stores.reads(run, "x")
-            aim = None
+            fault = None
     stores.recover(run, "x")

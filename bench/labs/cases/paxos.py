@@ -105,18 +105,18 @@ def competing_proposers(run: Scenario) -> None:
 @case(LOG, 3, servers=5, clients=5)
 def minority_decides_nothing(run: Scenario) -> None:
     """Two peers are cut off, or hear no other peer. They decide nothing, and later learn the majority's decision."""
-    peers, few, many = Peers(run), run.servers[:2], run.servers[2:]
+    peers, minority, majority = Peers(run), run.servers[:2], run.servers[2:]
     run.duplicate(1.0, 20, "servers")
     for instance, shape in enumerate(("isolate", "deaf")):
-        cut = run.inject("partition", *few, shape=shape)
-        peers.begin(instance, few)
+        cut = run.inject("partition", *minority, shape=shape)
+        peers.begin(instance, minority)
         run.wait(1000)
         run.require(
             instance not in peers.chosen,
             f"instance {instance} was decided, although no proposer could reach a majority",
         )
-        peers.begin(instance, many)
-        peers.decide([instance], many)
+        peers.begin(instance, majority)
+        peers.decide([instance], majority)
         run.heal(cut)
         peers.decide([instance])
 
@@ -174,29 +174,34 @@ class Rules:
             if tuple(map(type, probe["promised"])) != (int, str):
                 run.fail(f"{name}'s probe()['promised']: expected (number, name), got {probe['promised']!r:.60}", name)
         for name, probe in probes.items():
-            now, life = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
-            if now != self._before.get(life):
-                self._check(life, self._before.get(life, now), now, probes)
-                self._before[life] = now
+            new, incarnation = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
+            if new != self._before.get(incarnation):
+                self._check(incarnation, self._before.get(incarnation, new), new, probes)
+                self._before[incarnation] = new
 
-    def _check(self, life: tuple[str, int], old: dict[str, Any], now: dict[str, Any], probes: dict[str, Any]) -> None:
-        name, ballot, fail = life[0], now["promised"], self._run.fail
+    def _check(
+        self, incarnation: tuple[str, int], old: dict[str, Any], new: dict[str, Any], probes: dict[str, Any]
+    ) -> None:
+        name, ballot, fail = incarnation[0], new["promised"], self._run.fail
         for key in ("promised", "executed"):
-            if now[key] < old[key]:
-                fail(f"{name}'s {key!r} decreased from {old[key]} to {now[key]} without a restart", name)
-        first, last = (
-            max(probes, key=lambda each: probes[each]["cleared"]),
-            min(probes, key=lambda each: probes[each]["executed"]),
+            if new[key] < old[key]:
+                fail(f"{name}'s {key!r} decreased from {old[key]} to {new[key]} without a restart", name)
+        most_cleared, least_executed = (
+            max(probes, key=lambda server: probes[server]["cleared"]),
+            min(probes, key=lambda server: probes[server]["executed"]),
         )
-        if (cleared := probes[first]["cleared"]) > (executed := probes[last]["executed"]):
-            fail(f"{first} has cleared {cleared} slots, although {last} has executed only {executed}", name)
-        if old["leads"] and not now["leads"]:
-            self._given_up.add((*life, old["promised"]))
-        if now["leads"] and (*life, ballot) in self._given_up:
+        if (cleared := probes[most_cleared]["cleared"]) > (executed := probes[least_executed]["executed"]):
+            fail(
+                f"{most_cleared} has cleared {cleared} slots, although {least_executed} has executed only {executed}",
+                name,
+            )
+        if old["leads"] and not new["leads"]:
+            self._given_up.add((*incarnation, old["promised"]))
+        if new["leads"] and (*incarnation, ballot) in self._given_up:
             fail(f"{name} reused ballot {ballot} after stepping down as leader", name)
-        against = [each for each, its in probes.items() if its["promised"] < ballot]
-        if now["leads"] and 2 * len(against) >= len(self._run.servers):
-            fail(f"{name} is leader with ballot {ballot} without a promise from {', '.join(against)}", name)
+        without_promise = [server for server, probe in probes.items() if probe["promised"] < ballot]
+        if new["leads"] and 2 * len(without_promise) >= len(self._run.servers):
+            fail(f"{name} is leader with ballot {ballot} without a promise from {', '.join(without_promise)}", name)
 
 
 STORE = Part("paxos", replicated.layout, "kv", rules=Rules)

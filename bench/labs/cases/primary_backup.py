@@ -32,19 +32,23 @@ class Pingers:
         run = self.run
         for _ in range(round(ms / 25)):
             end = run.now + 25
-            reports = {each: (self.epochs[each], self.views[each], synced and self.views[each] > 0) for each in alive}
-            ops = {each: run.invoke("ping", None, report, each) for each, report in reports.items()}
+            reports = {
+                server: (self.epochs[server], self.views[server], synced and self.views[server] > 0) for server in alive
+            }
+            ops = {server: run.invoke("ping", None, report, server) for server, report in reports.items()}
             run.finish()
-            for each, op in ops.items():
+            for server, op in ops.items():
                 match run.answers[op.operation]:
-                    case (int(number), _, _) if each not in stuck:
-                        self.views[each] = number
+                    case (int(number), _, _) if server not in stuck:
+                        self.views[server] = number
             run.wait(end - run.now)
 
     def expect(self, primary: int | None, backup: int | None, after: str, number: int | None = None) -> None:
         """Require a view with the current incarnations of these servers."""
         view: Any = self.run.ask("view", None, client=3)
-        expected = tuple(None if each is None else (f"c{each}", self.epochs[each]) for each in (primary, backup))
+        expected = tuple(
+            None if server is None else (f"c{server}", self.epochs[server]) for server in (primary, backup)
+        )
         self.run.require(isinstance(view, tuple) and len(view) == 3, f"GetView returned {view!r:.80}")
         got = f"view {view[0]} has primary {view[1]} and backup {view[2]}"
         self.run.require(view[1:] == expected, f"{after}, {got}; expected {expected[0]} and {expected[1]}")

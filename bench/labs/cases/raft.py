@@ -22,37 +22,41 @@ class Rules:
         run = self._run
         probes, leaders = run.probes(PROBE), run.having("leader")
         for name, probe in probes.items():
-            now, life = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
-            if now != self._before.get(life):
-                self._check(name, self._before.get(life, now), now)
-                self._before[life] = now
-                if now["leads"]:
-                    self._check_leader(name, now["term"], probes)
+            new, incarnation = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
+            if new != self._before.get(incarnation):
+                self._check(name, self._before.get(incarnation, new), new)
+                self._before[incarnation] = new
+                if new["leads"]:
+                    self._check_leader(name, new["term"], probes)
 
-    def _check(self, name: str, old: dict[str, Any], now: dict[str, Any]) -> None:
-        term, commit, entry = now["term"], now["commit"], now["commit_term"]
+    def _check(self, name: str, old: dict[str, Any], new: dict[str, Any]) -> None:
+        term, commit, entry_term = new["term"], new["commit"], new["commit_term"]
         fail = self._run.fail
         for key in ("term", "commit"):
-            if now[key] < old[key]:
-                fail(f"{name}'s {key} decreased from {old[key]} to {now[key]} without a restart", name)
-        if term == old["term"] and old["vote"] not in (None, now["vote"]):
-            fail(f"{name} changed its vote in term {term} from {old['vote']} to {now['vote']}", name)
-        if commit > now["last"]:
-            fail(f"{name} has committed entry {commit}, but its log ends at {now['last']}", name)
-        if (known := self._committed.setdefault(commit, entry)) != entry:
-            fail(f"{name} committed index {commit} with term {entry}, but it was committed with term {known}", name)
-        if old["leads"] and term == old["term"] and commit > old["commit"] and entry != term:
-            fail(f"{name}, the leader of term {term}, advanced its commit index to an entry of term {entry}", name)
+            if new[key] < old[key]:
+                fail(f"{name}'s {key} decreased from {old[key]} to {new[key]} without a restart", name)
+        if term == old["term"] and old["vote"] not in (None, new["vote"]):
+            fail(f"{name} changed its vote in term {term} from {old['vote']} to {new['vote']}", name)
+        if commit > new["last"]:
+            fail(f"{name} has committed entry {commit}, but its log ends at {new['last']}", name)
+        if (known := self._committed.setdefault(commit, entry_term)) != entry_term:
+            fail(
+                f"{name} committed index {commit} with term {entry_term}, but it was committed with term {known}", name
+            )
+        if old["leads"] and term == old["term"] and commit > old["commit"] and entry_term != term:
+            fail(f"{name}, the leader of term {term}, advanced its commit index to an entry of term {entry_term}", name)
 
     def _check_leader(self, name: str, term: int, probes: dict[str, dict[str, Any]]) -> None:
         run = self._run
         if self._leaders.setdefault(term, name) != name:
             run.fail(f"{self._leaders[term]} and {name} were both leader in term {term}", name)
-        against = [
-            each for each, its in probes.items() if its["term"] < term or (its["term"] == term and its["vote"] != name)
+        without_vote = [
+            server
+            for server, probe in probes.items()
+            if probe["term"] < term or (probe["term"] == term and probe["vote"] != name)
         ]
-        if 2 * len(against) >= len(run.servers):
-            run.fail(f"{name} is leader in term {term} without a vote from {', '.join(against)}", name)
+        if 2 * len(without_vote) >= len(run.servers):
+            run.fail(f"{name} is leader in term {term} without a vote from {', '.join(without_vote)}", name)
 
 
 STORE = Part("raft", replicated.layout, "kv", rules=Rules)
@@ -168,6 +172,10 @@ def votes_are_synced(run: Scenario) -> None:
     term = run.probes(PROBE)[leader]["term"]
     stores.appends(run)
     run.restart(absent)
-    kept = run.probes(PROBE)[absent]["term"]
-    run.require(kept >= term, f"{absent} stored an entry in term {term} or later, but restarted in term {kept}", absent)
+    recovered = run.probes(PROBE)[absent]["term"]
+    run.require(
+        recovered >= term,
+        f"{absent} stored an entry in term {term} or later, but restarted in term {recovered}",
+        absent,
+    )
     stores.recover(run)

@@ -23,18 +23,19 @@ class Group:
 
         Most victims are followers, because a leader's damaged state is often repaired by its successor.
         """
-        run, aim = self.run, None
+        run, fault = self.run, None
         self.write()
         for done in range(count):
-            if aim is None:
+            if fault is None:
                 leader = run.only("leader", self.servers)
-                victims = [name for name in self.servers if (name == leader) == (done > 2 * count // 3)]
-                aim = run.tear(run.random.choice(victims), seen=12 + done // 3)
+                is_last_third = done > 2 * count // 3
+                victims = [leader] if is_last_third else [name for name in self.servers if name != leader]
+                fault = run.tear(run.random.choice(victims), seen=12 + done // 3)
             self.write()
             for victim in run.down():
                 run.heal()
                 self.rely_on(victim)
-                aim = None
+                fault = None
         run.heal()
 
     def rely_on(self, victim: str) -> None:

@@ -54,10 +54,10 @@ def _basic(run: Scenario, a: str, b: str) -> None:
 def _interrupted_swaps(run: Scenario, fault: Callable[[str], object]) -> None:
     """Apply a fault to g1 or g2 at every stage of a swap between them."""
     keys = _pair(run)
-    for moment in range(4, 36, 2):
+    for delay_ms in range(4, 36, 2):
         run.wait(100)
         run.invoke("swap", None, keys)
-        run.wait(moment)
+        run.wait(delay_ms)
         fault(run.random.choice(("g1", "g2")))
         _recover(run, keys)
 

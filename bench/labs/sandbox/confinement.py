@@ -34,7 +34,7 @@ _ALLOWED: Final = {
     "rt_sigreturn": (15, 139),
     "sendto": (44, 206),
 }
-"""The allowed system calls, with their numbers in the order of `_MACHINES`."""
+"""The number of each system call on x86_64 and on aarch64."""
 
 _LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
 _ALLOW, _REFUSE = 0x7FFF0000, 0x00050000 | errno.EPERM
@@ -49,9 +49,9 @@ def limit(*, for_good: bool = True) -> None:
     import resource  # Windows lacks it.
 
     limits = {resource.RLIMIT_CPU: SECONDS, resource.RLIMIT_CORE: 0, resource.RLIMIT_AS: MEMORY}
-    for kind, most in limits.items():
+    for kind, maximum in limits.items():
         with suppress(ValueError):  # The limit is lower already, or macOS does not have it.
-            resource.setrlimit(kind, (most, most if for_good else resource.getrlimit(kind)[1]))
+            resource.setrlimit(kind, (maximum, maximum if for_good else resource.getrlimit(kind)[1]))
 
 
 @contextmanager
@@ -69,13 +69,8 @@ def prepared() -> Callable[[], None]:
     """Return a function that irreversibly confines the calling process, or raises OSError if the kernel refuses."""
     if not AVAILABLE:
         return lambda: None
-    column = list(_MACHINES).index(platform.machine())
-    program = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, _MACHINES[platform.machine()]), (_RETURN, 0, 0, _REFUSE)]
-    program.append((_LOAD, 0, 0, 0))
-    for numbers in _ALLOWED.values():
-        program += [(_IF_EQUAL, 0, 1, numbers[column]), (_RETURN, 0, 0, _ALLOW)]
-    program.append((_RETURN, 0, 0, _REFUSE))
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in program))
+    program = _seccomp_filter()
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *instruction) for instruction in program))
     header = ctypes.create_string_buffer(struct.calcsize("HP"))
     prctl = ctypes.CDLL(None, use_errno=True).prctl
 
@@ -95,3 +90,17 @@ def prepared() -> Callable[[], None]:
                 raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
     return confine
+
+
+def _seccomp_filter() -> list[tuple[int, int, int, int]]:
+    """Return the BPF program. An instruction is (opcode, skip if true, skip if false, operand)."""
+    program = [
+        (_LOAD, 0, 0, 4),  # seccomp_data.arch
+        (_IF_EQUAL, 1, 0, _MACHINES[platform.machine()]),
+        (_RETURN, 0, 0, _REFUSE),
+        (_LOAD, 0, 0, 0),  # seccomp_data.nr
+    ]
+    column = list(_MACHINES).index(platform.machine())
+    for numbers in _ALLOWED.values():
+        program += [(_IF_EQUAL, 0, 1, numbers[column]), (_RETURN, 0, 0, _ALLOW)]
+    return [*program, (_RETURN, 0, 0, _REFUSE)]

@@ -28,7 +28,7 @@ PATIENCE: Final = 1
 SMALL: Final = 200
 """A `probe` result of up to this many bytes is attached to each reply, which saves a round trip."""
 MOST_PRINTED: Final = 100_000
-"""How many characters are kept of the text that one handler prints."""
+"""The limit applies to each handler."""
 
 
 class Guest:
@@ -43,6 +43,7 @@ class Guest:
         self._encoded = b""
         self._offers_probe = False
         self._busy = False
+        """Whether the CPU timer has fired during this request. A second tick interrupts the handler."""
         sys.stdout = sys.stderr = self._printed = _Printed()
         signal.signal(signal.SIGPROF, self._interrupt)
         signal.setitimer(signal.ITIMER_PROF, PATIENCE, PATIENCE)
@@ -102,9 +103,10 @@ class Guest:
         host, actions = self._host, self._actions
         for output in host.outputs:
             if output[0] == SEND:
-                actions.append(wire.Send(output[1].dst, output[3], self._packer.packed(output[2])))
+                link, message, path = output[1:4]
+                actions.append(wire.Send(link.dst, path, self._packer.packed(message)))
             elif output[0] == SET:
-                actions.append(wire.Timer(output[1], output[3]))
+                actions.append(wire.Timer(name=output[1], delay=output[3]))
             else:
                 _, op, outcome, result, error = output
                 actions.append(wire.Complete(op.operation, outcome, self._packer.packed(result), error))
@@ -172,5 +174,9 @@ def _sentence(error: BaseException) -> str:
     else:
         text = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}".rstrip(": ")
     frames = [each for cause in (error, error.__cause__) if cause for each in traceback.walk_tb(cause.__traceback__)]
-    own = [(frame.f_code, line) for frame, line in frames if not frame.f_code.co_filename.startswith(("/", "<"))]
-    return text[:300] + "".join(f" (in {code.co_qualname}, {code.co_filename}:{line})" for code, line in own[-1:])
+    student_frames = [
+        (frame.f_code, line) for frame, line in frames if not frame.f_code.co_filename.startswith(("/", "<"))
+    ]
+    return text[:300] + "".join(
+        f" (in {code.co_qualname}, {code.co_filename}:{line})" for code, line in student_frames[-1:]
+    )

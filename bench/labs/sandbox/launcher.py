@@ -26,38 +26,45 @@ LIBRARY: Final = (
 
 
 def main() -> None:
-    """Read the sources from the socket that is standard input. Then fork a node for each name and socket that arrive.
-
-    A name without a socket ends all nodes.
-    """
+    """Compile the sources that arrive on standard input, which is a socket. Then fork nodes on request."""
     control = socket.socket(fileno=0)
     for module in LIBRARY.split():
         import_module(module)
     wire.send(control, None)
+
     with confinement.limited():
         importer = Importer(msgspec.msgpack.decode(wire.receive(control.recv)))
         for code in importer.compiled.values():
             if isinstance(code, CodeType):
                 dotted_names(code)  # Warm the cache: this is a third of a node's startup time.
+
     confine = confinement.prepared()
     _hide_package()
     sys.meta_path[:] = [importer]
     gc.freeze()
     wire.send(control, None)
+    _serve(control, confine)
+
+
+def _serve(control: socket.socket, confine: Callable[[], None]) -> NoReturn:
+    """Handle requests. A name with a socket starts or replaces that node; a name alone kills all nodes."""
     children: dict[bytes, int] = {}
     while True:
         try:
             name, descriptors, _, _ = socket.recv_fds(control, 100, 1)
         except ConnectionResetError:  # the bench was killed
             name, descriptors = b"", []
-        for ended in [children.pop(each) for each in list(children) if each == name or not descriptors]:
-            os.kill(ended, signal.SIGKILL)
-            os.waitpid(ended, 0)
+
+        to_kill = [child for child in children if child == name or not descriptors]
+        for pid in map(children.pop, to_kill):
+            os.kill(pid, signal.SIGKILL)
+            os.waitpid(pid, 0)
         if not name:
             os._exit(0)
         if not descriptors:
             wire.send(control, None)
             continue
+
         with socket.socket(fileno=descriptors[0]) as channel:
             children[name] = os.fork()
             if not children[name]:

@@ -99,7 +99,7 @@ def end_idle() -> None:
 
 
 def _pair() -> tuple[socket.socket, socket.socket]:
-    """Return a socket pair whose first socket raises BlockingIOError after `SILENCE` seconds.
+    """Return a socket pair whose first socket raises BlockingIOError after `REPLY_TIMEOUT_SECONDS`.
 
     Python's socket timeout would cost an extra system call.
     """

@@ -16,7 +16,6 @@ from splitbrain.systems.codec import check_value
 from splitbrain.systems.node import Message
 
 REMEMBERED: Final = 1 << 20
-"""The size limit of the message cache, in bytes."""
 COPIES: Final = 64 << 20
 """The limit on a message's size times its nesting depth. Each level holds a copy during decoding."""
 
@@ -51,16 +50,16 @@ class Packer:
 
     def packed(self, value: Any, owner: Message | None = None) -> Any:
         """Pack a value that a node sends or stores. Raises ContractError if it is not a valid message field."""
-        if known := self._by_identity.get(id(value)):
-            return known[0]
+        if cached := self._by_identity.get(id(value)):
+            return cached[0]
         if type(value) is tuple:
-            return [each if type(each) in _SCALARS else self.packed(each, owner) for each in value]
+            return [item if type(item) in _SCALARS else self.packed(item, owner) for item in value]
         if not isinstance(value, Message):
             check_value(value, "a value" if owner is None else f"a field of {type(owner).__name__}")
             return value
         fields: Sequence[object] = astuple(value)
         if not _SCALARS.issuperset(map(type, fields)):
-            fields = [each if type(each) in _SCALARS else self.packed(each, value) for each in fields]
+            fields = [item if type(item) in _SCALARS else self.packed(item, value) for item in fields]
         try:
             packed = Ext(_MESSAGE, encode((self._signature(type(value)), fields)))
         except OverflowError:
@@ -76,7 +75,7 @@ class Packer:
         if kind is dict:
             return {"keys": self.described(tuple(value)), "values": self.described(tuple(value.values()))}
         if isinstance(value, tuple):
-            return [each if type(each) in _SCALARS else self.described(each) for each in value]
+            return [item if type(item) in _SCALARS else self.described(item) for item in value]
         if kind is frozenset:
             return Ext(_SET, encode(self.described(tuple(value))))
         try:
@@ -85,18 +84,18 @@ class Packer:
             return repr(value)
 
     def unpacked(self, data: Any, depth: int = 0) -> Any:
-        """Invert `packed` or `described`. Modifies `data` in place, and raises if it is malformed."""
+        """Invert `pack` or `pack_state`. Modifies `data` in place, and raises if it is malformed."""
         kind = type(data)
         if kind is Ext:
             cached = self._by_content.get(data.data)
             return self._extension(data, depth + 1) if cached is None else cached
         if kind is list:
-            for index, each in enumerate(data):
-                kind = type(each)
-                if kind is Ext and (cached := self._by_content.get(each.data)) is not None:
+            for index, item in enumerate(data):
+                kind = type(item)
+                if kind is Ext and (cached := self._by_content.get(item.data)) is not None:
                     data[index] = cached
                 elif kind not in _SCALARS:
-                    data[index] = self.unpacked(each, depth)
+                    data[index] = self.unpacked(item, depth)
             return tuple(data)
         if kind in _SCALARS:
             return data

@@ -21,13 +21,11 @@ from .launching import SILENCE, Launcher
 from .packing import Packer
 
 WHOLE: Final = 900
-"""The seconds that a whole case may take."""
 STORM: Final = 20_000
 """The maximum number of messages and timers of one node in a second of simulated time."""
 TRAFFIC: Final = 256 << 20
 """The maximum number of bytes that all nodes of a case send, store and log."""
 CLASSES: Final = 500
-"""The maximum number of classes of messages."""
 
 _EFFECTS: Final = msgspec.msgpack.Decoder(wire.Effects)
 
@@ -103,19 +101,21 @@ class Sandbox:
         if (path, signature) not in self._classes:
             module, qualified, *fields = signature.split()
             name = qualified.rpartition(".")[2]
-            harmless = all(each.isidentifier() and not each.startswith("__") for each in (name, *fields))
-            if not harmless or len(self._classes) >= CLASSES or len(signature) > 1000:
+            has_safe_names = all(word.isidentifier() and not word.startswith("__") for word in (name, *fields))
+            if not has_safe_names or len(self._classes) >= CLASSES or len(signature) > 1000:
                 raise ValueError(signature)
             origin = {"__origin_of__": (path, signature)}
-            made: Any = msgspec.defstruct(
-                name, [(each, int) for each in fields], bases=(Message,), module=module, namespace=origin
+            message_class: Any = msgspec.defstruct(
+                name, [(word, int) for word in fields], bases=(Message,), module=module, namespace=origin
             )
-            self._classes[path, signature] = made
-            functions_of(Proxy)[made] = Proxy.deliver
+            self._classes[path, signature] = message_class
+            functions_of(Proxy)[message_class] = Proxy.deliver
         return self._classes[path, signature]
 
 
 class _AnyTimer(type):
+    """A metaclass that routes every timer to `Proxy.fire`, because the student's timer names are unknown here."""
+
     def __getattr__(cls, name: str) -> Any:
         if not name.startswith("on_timer_"):
             raise AttributeError(name)
@@ -135,6 +135,7 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
         self._offered = self._read = b""
         self._probed: object = None
         self._second = self._outputs = 0
+        """The current simulated second, and the messages and timers that the node has produced in it."""
 
     def start(self, ctx: Context) -> None:
         assert isinstance(ctx, NodeContext)

@@ -68,7 +68,7 @@ class Effects(msgspec.Struct, array_like=True):
 
 
 def send(channel: socket.socket, data: object) -> None:
-    """Send one frame."""
+    """Send one frame: a 4-byte length, then the msgpack body."""
     body = msgspec.msgpack.encode(data)
     channel.sendall(len(body).to_bytes(4) + body)
 

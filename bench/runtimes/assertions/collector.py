@@ -183,7 +183,9 @@ class Collector:
     def _note_broken(self, server: str, evaluation: Evaluation, time: int) -> None:
         """Keep the earliest finding of each assertion. The files of different servers are not read in order."""
         known = self._findings.get(evaluation.name)
-        if len(self._findings) < MOST_FINDINGS if known is None else time < known.time:
+        if known is None and len(self._findings) >= MOST_FINDINGS:
+            return
+        if known is None or time < known.time:
             self._findings[evaluation.name] = _finding(server, evaluation, self._location(evaluation), time)
 
     def _location(self, evaluation: Evaluation) -> str:

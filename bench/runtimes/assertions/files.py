@@ -150,7 +150,7 @@ class AssertionFiles:
         return {VARIABLE: str(self._known_as / name)}
 
     def look(self, offset: int | None = None) -> None:
-        """Deliver new data. `offset` is as for `GrowingFile.look`."""
+        """Deliver new data. `offset` is as for `GrowingFile.poll`."""
         for path in self._paths:
             if path in self._open or (access(path, F_OK) and self._follow(path)):
                 self._open[path].look(offset)

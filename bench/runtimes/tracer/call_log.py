@@ -129,13 +129,16 @@ class CallLog:
         Otherwise identical runs differ in how the adapter loads and in the paths that it sends to the bench, so its
         initial calls and its data hashes are omitted.
         """
-        machines, time, has_begun = dict(enumerate(self.head.machines)), -self.head.origin, False
+        machines = dict(enumerate(self.head.machines))
+        time = -self.head.origin
+        has_begun = False
         for time_delta, data, node, number, thread in _ENTRY.iter_unpack(self.entries):
             time += time_delta
             machine = machines.get(node, "?")
             has_begun |= machine != ADAPTER
             if has_begun:
-                yield Call(time, machine, thread, NAMES.get(number) or f"call {number}", data * (machine != ADAPTER))
+                name = NAMES.get(number) or f"call {number}"
+                yield Call(time, machine, thread, name, 0 if machine == ADAPTER else data)
 
 
 def _take(path: Path) -> bytes:

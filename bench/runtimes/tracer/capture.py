@@ -100,7 +100,8 @@ class PacketCapture:
         self._add(sender.address, receiver.address, socket.IPPROTO_TCP, head + struct.pack("!H2x", checksum) + data)
 
     def _add(self, source: bytes, target: bytes, protocol: int, payload: bytes) -> None:
-        fields = (0x45, _IP.size + len(payload), 64, protocol)
+        """Wrap the payload in IPv4 and Ethernet headers. A MAC address is 02:00 followed by the IP address."""
+        fields = (0x45, _IP.size + len(payload), 64, protocol)  # version and header size, length, TTL, protocol
         header = _IP.pack(*fields, _checksum(_IP.pack(*fields, 0, source, target)), source, target)
         frame = b"\x02\x00%b\x02\x00%b\x08\x00%b%b" % (target, source, header, payload)
         if self._origin is None:

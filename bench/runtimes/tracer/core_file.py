@@ -40,6 +40,6 @@ def _notes(data: mmap.mmap) -> Iterator[tuple[int, int]]:
         end = start + size
         while segment == _PT_NOTE and start < end:
             name_size, content_size, kind = struct.unpack_from("3I", data, start)
-            start += 12 + name_size + -name_size % 4
+            start += 12 + name_size + -name_size % 4  # The name and the content are padded to four bytes.
             yield kind, start
             start += content_size + -content_size % 4

@@ -39,7 +39,8 @@ class TracedDisk:
         """The machine time at which the disk stalled, if it has."""
         self._mounts = 0
         self._turn = self._seed("turn")
-        """Counts the faults that found unsynced changes, starting from a seeded number."""
+        """Selects the next loss pattern. It starts at a seeded number, and counts faults that found unsynced changes.
+        """
         self._is_mounted = False
         self._failing = (0.0, 0.0)
 
@@ -61,7 +62,7 @@ class TracedDisk:
 
     def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None:
         """Fail a fraction `rate` of syncs (EIO) and writes (ENOSPC). The value "well" exempts that type of call."""
-        self._failing = (rate * (syncs != "well"), rate * (writes != "well"))
+        self._failing = (0.0 if syncs == "well" else rate, 0.0 if writes == "well" else rate)
         self._tracer.fail(self._number, *self._failing)
 
     @property
@@ -78,7 +79,8 @@ class TracedDisk:
             self._simulation.mapped.update(self._mapped_files())
         now = self._simulation.loop.time_of(self._number)
         is_former = self._simulation.is_former
-        changes = self._tracer.unsynced(self._number, since=0 if is_former else (self._stalled or now) - WRITE_BACK)
+        written_back_until = 0 if is_former else (self._stalled or now) - WRITE_BACK
+        changes = self._tracer.unsynced(self._number, since=written_back_until)
         removed = self._simulation.workspace / REMOVED
         turn = ONLY_NAMES if self._name in self._simulation.losing_all else self._turn
         self._simulation.losing_all.discard(self._name)

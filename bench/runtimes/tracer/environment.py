@@ -66,12 +66,12 @@ def of_adapter(caller: Mapping[str, str]) -> dict[str, str]:
     PYTHONHASHSEED.
     """
 
-    def steers(name: str) -> bool:
+    def configures_python(name: str) -> bool:
         if name.startswith("PYTHON"):
             return name not in ("PYTHONHOME", "PYTHONUSERBASE", "PYTHONPYCACHEPREFIX")
         return name.startswith("LC_") or name in ("LANGUAGE", "TMPDIR") or name.lower().endswith("_proxy")
 
-    return {name: value for name, value in caller.items() if not steers(name)} | dict(FIXED)
+    return {name: value for name, value in caller.items() if not configures_python(name)} | dict(FIXED)
 
 
 def of_tracer(caller: Mapping[str, str]) -> dict[str, str]:

@@ -22,7 +22,6 @@ class FileCalls:
         self._asked: FileCall | None = None
         """The latest call, if it is a sync that has not started yet."""
         self._syncs = 0
-        """The number of syncs that are under way."""
         self._only_sync: int | None = None
         """The index in `calls` of the sync in progress, unless another sync has overlapped it."""
 
@@ -58,4 +57,5 @@ class FileCalls:
         if (index := self._only_sync) is not None:
             call = self.calls[index]
             duration = None if ended is None else ended - call.time
-            self.calls[index], self._only_sync = replace(call, takes=duration, is_cut_short=is_cut_short), None
+            self.calls[index] = replace(call, takes=duration, is_cut_short=is_cut_short)
+            self._only_sync = None

@@ -41,7 +41,7 @@ class InlineLauncher:
 
 
 class InlineWorker:
-    """An in-process worker that is also its `MessagePipe`. `heard` is called for each message from the worker."""
+    """An in-process worker that is also its `MessagePipe`. `on_message` is called for each message from the worker."""
 
     def __init__(
         self, adapter: Adapter, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str

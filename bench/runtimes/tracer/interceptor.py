@@ -51,7 +51,9 @@ class _Trap:
             return False
         if not any(kind.startswith(fault.type) for kind in kinds):
             return False
-        return self.random.random() < fault.rate if fault.rate else not self.effect.count
+        if fault.rate:
+            return self.random.random() < fault.rate
+        return not self.effect.count  # Without a rate, the fault catches only one message.
 
 
 class Interceptor:
@@ -73,13 +75,13 @@ class Interceptor:
         self._next_delay = 0
 
     def begin(self, fault: Fault, links: Collection[tuple[str, str]], effect: Effect) -> None:
-        random = stream(self._simulation.seed, "requests", str(fault.unit))
-        self._traps[fault.unit] = _Trap(fault, links, effect, random)
+        rng = stream(self._simulation.seed, "requests", str(fault.unit))
+        self._traps[fault.unit] = _Trap(fault, links, effect, rng)
 
     def end(self, unit: int) -> None:
-        if trap := self._traps.pop(unit, None):
-            for end in trap.held:
-                self._simulation.timers.call(trap.random.randrange(APART), self._release, trap, end)
+        if active := self._traps.pop(unit, None):
+            for end in active.held:
+                self._simulation.timers.call(active.random.randrange(APART), self._release, active, end)
 
     def connect(self, ends: tuple[int, int], caller: str, callee: str, machine: int, port: int) -> None:
         """Register a new connection. The first end is the caller's."""
@@ -94,41 +96,41 @@ class Interceptor:
         call, is_response = self._ends[end]
         messages = call.reader.read(packet.data, from_client=not is_response)
         if self.interrupts is not None:
-            if is_response and any(self.interrupts(call, each) for each in messages):
+            if is_response and any(self.interrupts(call, message) for message in messages):
                 wire.hold(end)
                 self._simulation.timers.call(LAST_BREATH, wire.let_go, end)
             return True
         if not is_response:
-            for each in messages:
-                self.kinds.see(each, (call.caller, call.callee))
+            for message in messages:
+                self.kinds.see(message, (call.caller, call.callee))
         return self._passes_traps(wire, end, messages)
 
-    def _passes_traps(self, wire: Wire, end: int, passing: Collection[InFlightMessage]) -> bool:
+    def _passes_traps(self, wire: Wire, end: int, messages: Collection[InFlightMessage]) -> bool:
         call, is_response = self._ends[end]
-        kinds = [] if wire.is_holding(end) else [each.kind for each in passing]
+        kinds = [] if wire.is_holding(end) else [each.kind for each in messages]
         now = self._simulation.now
         eligible = (each for each in self._traps.values() if now >= self._next_delay or not each.fault.is_plain_delay)
-        trap = next((each for each in eligible if each.catches(call, kinds, is_answer=is_response)), None)
-        if trap is None:
+        active = next((each for each in eligible if each.catches(call, kinds, is_answer=is_response)), None)
+        if active is None:
             return True
-        trap.effect.count += 1
-        self.caught(trap.fault.unit, call.caller if call.caller in self._groups else call.callee)
-        if trap.fault.family == "requests.loss":
-            self._finish(trap)
+        active.effect.count += 1
+        self.caught(active.fault.unit, call.caller if call.caller in self._groups else call.callee)
+        if active.fault.family == "requests.loss":
+            self._finish(active)
             return False
-        trap.held[end] = wire
+        active.held[end] = wire
         wire.hold(end)
-        if trap.fault.is_plain_delay:
-            self._next_delay = now + min(ALONE, trap.fault.delay)
-        if trap.fault.delay:
-            self._simulation.timers.call(trap.fault.delay, self._release, trap, end)
+        if active.fault.is_plain_delay:
+            self._next_delay = now + min(ALONE, active.fault.delay)
+        if active.fault.delay:
+            self._simulation.timers.call(active.fault.delay, self._release, active, end)
         return True
 
-    def _release(self, trap: _Trap, end: int) -> None:
-        if wire := trap.held.pop(end, None):
+    def _release(self, active: _Trap, end: int) -> None:
+        if wire := active.held.pop(end, None):
             wire.let_go(end)
-            self._finish(trap)
+            self._finish(active)
 
-    def _finish(self, trap: _Trap) -> None:
-        if not trap.fault.rate:
-            self.finished(trap.fault.unit)
+    def _finish(self, active: _Trap) -> None:
+        if not active.fault.rate:
+            self.finished(active.fault.unit)

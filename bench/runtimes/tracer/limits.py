@@ -24,5 +24,5 @@ def limits_in(log: Path, date: str, error: str = "") -> list[str]:
 
     Servers log many harmless errors, so only the last ones are searched, together with the client's `error`.
     """
-    last = f"{error_and_tail_of(log)} {error}"
-    return [limit.format(date=date) for sign, limit in _SIGNS if re.search(sign, last, re.IGNORECASE)]
+    last_errors = f"{error_and_tail_of(log)} {error}"
+    return [limit.format(date=date) for pattern, limit in _SIGNS if re.search(pattern, last_errors, re.IGNORECASE)]

@@ -15,30 +15,38 @@ COMMIT: Final = 7 * SECOND
 """The age by which ext4 has made a directory change durable. Its `commit` option is 5 s, and the timer rounds up."""
 
 
-def losses(server: str, seen: Tree, changes: Sequence[Change], kept: Survivors, now: int) -> Iterator[Loss]:
-    """Yield a `Loss` for each path, in sorted order, that lost a write or whose entry differs from the `seen` tree."""
-    ages = {each.number: max(0, now - each.time) for each in changes if isinstance(each, Overwrite | Relink)}
-    relinks: defaultdict[int, list[Relink]] = defaultdict(list)
+def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Survivors, now: int) -> Iterator[Loss]:
+    """Yield a `Loss` for each path that lost a write or a directory change. `visible` is the tree before the fault."""
+    ages = {change.number: max(0, now - change.time) for change in changes if isinstance(change, Overwrite | Relink)}
+    relinks: defaultdict[int, list[Relink]] = defaultdict(list)  # by inode
     for change in changes:
         if isinstance(change, Relink):
             relinks[change.before].append(change)
             relinks[change.after].append(change)
-    before, after = dict(seen.walk()), dict(kept.tree.walk())
+
+    before, after = dict(visible.walk()), dict(survivors.tree.walk())
     for path in sorted(before | after):
-        parts: list[tuple[str, Sequence[int], bool]] = []
+        descriptions: list[str] = []
+        lost_changes: list[int] = []
+        ext4_keeps = False
+
         if before.get(path) != after.get(path):
+            descriptions.append("its name")
             # The lost change either unlinked the file that is now restored, or linked the one that is now missing.
             file_relinks = relinks[after.get(path) or before[path]]
-            numbers = [each.number for each in file_relinks if each.name == path.rpartition("/")[2]][-1:]
+            name = path.rpartition("/")[2]
+            lost_changes += [relink.number for relink in file_relinks if relink.name == name][-1:]
             newest = relinks[before.get(path) or after[path]][-1:]
-            parts.append(("its name", numbers, any(ages[each.number] > COMMIT for each in newest)))
-        if path in after and (data := kept.lost.get(after[path])):
-            is_flushed = any(_flushes(each, after[path], data, kept.tree) for each in relinks[after[path]])
-            parts.append((data.what, data.changes, is_flushed))
-        if parts:
-            what = "; ".join(words for words, _, _ in parts if words)
-            age = max((ages[number] for _, lost, _ in parts for number in lost), default=None)
-            yield Loss(server, path, what, age, ext4_keeps=any(keeps for _, _, keeps in parts))
+            ext4_keeps = any(ages[relink.number] > COMMIT for relink in newest)
+
+        if path in after and (data := survivors.lost.get(after[path])):
+            descriptions.append(data.what)
+            lost_changes += data.changes
+            ext4_keeps |= any(_flushes(relink, after[path], data, survivors.tree) for relink in relinks[after[path]])
+
+        if descriptions:
+            age = max((ages[number] for number in lost_changes), default=None)
+            yield Loss(server, path, "; ".join(filter(None, descriptions)), age, ext4_keeps=ext4_keeps)
 
 
 def _flushes(relink: Relink, file: int, data: LostData, tree: Tree) -> bool:

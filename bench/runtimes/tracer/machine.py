@@ -25,9 +25,9 @@ APART: Final = 3 * MILLISECOND
 class Machine:
     """A node that runs in *slices*, each lasting until all its threads wait. See _native/loop/machines.hpp.
 
-    `ran` is called with a slice and the nanoseconds from now until it ends. The slice's effects must not reach other
-    machines sooner. A machine with an `address` connects through the relay, and its network-only slices are not passed
-    to `ran`.
+    `on_slice` is called with a slice and the nanoseconds from now until it ends. The slice's effects must not reach
+    other machines sooner. A machine with an `address` connects through the relay, and its network-only slices are not
+    reported.
     """
 
     def __init__(
@@ -41,7 +41,6 @@ class Machine:
         self.code: int | None = None
         """The exit code of a program that exited without `kill`."""
         self.look = LOOK
-        """The nanoseconds that one clock read takes."""
         self.starts = 0
         """How many programs it has started."""
         self.file_calls: FileCalls | None = None
@@ -155,14 +154,14 @@ class Machine:
         return b"1" if stops else b""
 
     def end_slice(self, reply: "Reply", lasts: int) -> None:
-        done = Slice.of(reply)
-        self.code = done.code
-        if done.forced or done.remarks:
-            self._simulation.note(self.name, done)
+        result = Slice.of(reply)
+        self.code = result.code
+        if result.forced or result.remarks:
+            self._simulation.note(self.name, result)
         if self.file_calls is not None:
-            self.file_calls.end_slice(done.moment and done.moment[0], self._loop.now() + lasts)
+            self.file_calls.end_slice(result.moment and result.moment[0], self._loop.now() + lasts)
         if self._ran is not None:
-            self._ran(done, lasts)
+            self._ran(result, lasts)
 
     def pass_moment(self, moment: int) -> None:
         if trigger := MOMENTS[moment]:

@@ -42,18 +42,26 @@ def cut_power(
     changes = [_below_root(change, root) for change in changes]
     current = Tree()
     current.apply(Names(tuple(_entries(directory, ROOT))))
+    relinks = [change for change in changes if isinstance(change, Relink)]
     files = {inode: directory / path for path, inode in current.walk() if inode not in current.directories}
-    for change in changes:
-        if isinstance(change, Relink) and _is_link(removed / str(change.number), change.before):
-            files.setdefault(change.before, removed / str(change.number))
+    for relink in relinks:
+        if _is_link(removed / str(relink.number), relink.before):
+            files.setdefault(relink.before, removed / str(relink.number))
 
-    durable = _before_relinks(current, [change for change in changes if isinstance(change, Relink)])
+    # 1. Undo.
+    durable = _before_relinks(current, relinks)
     if durable is None:  # Directory entries changed without being recorded. Keep everything, to avoid a false alarm.
         return []
     overwrites = [change for change in changes if isinstance(change, Overwrite)]
-    written = {each.number: _undo(each, files[each.file]) for each in overwrites[::-1] if _can_edit(files, each.file)}
+    written = {}
+    for overwrite in reversed(overwrites):
+        if _can_edit(files, overwrite.file):
+            written[overwrite.number] = _undo(overwrite, files[overwrite.file])
 
+    # 2. Choose.
     survivors = choose(Unsynced(durable, changes, written, naming))
+
+    # 3. Reapply.
     unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(files, page.file)]
     failed = dict.fromkeys(_restore(unwritten, survivors.writes, files), LostData("a sync of it had failed", ()))
     for file, writes in groupby(survivors.writes, lambda write: write.file):

@@ -115,7 +115,7 @@ class Relay:
         self._loop.collect(machine.number, self._timers.now)
 
     def dial(self, machine: int, host: str, place: tuple[str, int], near: int) -> int:
-        """Connect an inline machine from `host` to `place`. Take over descriptor `near`, and return its end number."""
+        """Connect an inline machine from `host` to `target`. Take over descriptor `near`, and return its end number."""
         self._tracer.dial(host, *place)
         message, (far,), _, _ = socket.recv_fds(self._dialled, _HANDOVER.size, 1)
         handover = _Handover(*_HANDOVER.unpack(message))

@@ -4,9 +4,9 @@ Writes are split into *pieces* (`SectorChange`), each within one sector. Survivo
 
 1. A sector is written whole, from the page cache. If a piece survives, so do the earlier pieces in its sector.
 2. Size changes persist in order, and the size covers only written bytes. With `holes`, it may also cover unwritten
-   bytes, which read as zeros. Without `holes`, zeros can appear only at the end of the file (`with_zeros`).
+   bytes, which read as zeros. Without `holes`, zeros can appear only at the end of the file.
 3. A piece is lost if an earlier append or truncation that affected its offset is lost. The exception is the block in
-   which a truncation ends, which is written in place regardless (`in_cut_block`).
+   which a truncation ends, which is written in place regardless (`truncated_block_writes`).
 
 For example, suppose that a 1,024-byte file is overwritten with 2,048 bytes. Each of its two existing sectors may be old
 or new, and it may have neither of the appended sectors, only the first, or both.
@@ -70,8 +70,8 @@ def some_of(
 ) -> list[SectorChange]:
     """Randomly choose the surviving pieces, given each file's durable size and pieces.
 
-    Keep some but not all, which is the hardest case for recovery. If `DRAWS` attempts fail, keep none. `or_all` allows
-    keeping all pieces, for when something else is already lost.
+    Keep some but not all, which is the hardest case for recovery. If every attempt fails, keep none. `may_keep_all` is
+    for when something else is already lost.
     """
     total = sum(len(pieces) for _, pieces in files)
     for _ in range(DRAWS):
@@ -108,16 +108,20 @@ def in_cut_block(
     size, lost = _lost_sizes(size, pieces, kept)
     if not lost or lost[0].end >= size:
         return []
-    cut = lost[0]
-    start, end = cut.end, min(size, cut.end + -cut.end % PAGE)
+    truncation = lost[0]
+    start, end = truncation.end, min(size, truncation.end + -truncation.end % PAGE)
     later = [
-        each for each in pieces if each.change > cut.change and each.write.data and start <= each.write.start < end
+        piece
+        for piece in pieces
+        if piece.change > truncation.change and piece.write.data and start <= piece.write.start < end
     ]
-    last = random.choice([cut, *later]).change
+    last = random.choice([truncation, *later]).change
     data = (
-        each.write._replace(data=each.write.data[: end - each.write.start]) for each in later if each.change <= last
+        piece.write._replace(data=piece.write.data[: end - piece.write.start])
+        for piece in later
+        if piece.change <= last
     )
-    return [Write(cut.write.file, start, bytes(end - start), ANY_SIZE), *data]
+    return [Write(truncation.write.file, start, bytes(end - start), ANY_SIZE), *data]
 
 
 def _lost_sizes(
@@ -125,16 +129,19 @@ def _lost_sizes(
 ) -> tuple[int, list[SectorChange]]:
     """Return the file's size after the surviving pieces, and the size changes that were lost."""
     resized = [piece for piece in survivors if piece.resizes]
-    return resized[-1].end if resized else size, [piece for piece in pieces if piece.resizes][len(resized) :]
+    new_size = resized[-1].end if resized else size
+    size_changes = [piece for piece in pieces if piece.resizes]
+    return new_size, size_changes[len(resized) :]
 
 
-def _chosen(pieces: Sequence[SectorChange], grain: int, random: Random) -> list[bool]:
+def _chosen(pieces: Sequence[SectorChange], granularity: int, random: Random) -> list[bool]:
     """Return a survival flag per piece, selecting about half of the overwrites and a prefix of the size changes."""
-    parts = [(piece.change, piece.write.start // grain, piece.resizes) for piece in pieces]
-    sizes = [part for part in dict.fromkeys(parts) if part[2]]
-    chosen = {*sizes[: random.randint(0, len(sizes))]}
-    chosen.update(part for part in dict.fromkeys(parts) if not part[2] and random.random() < 0.5)
-    return [part in chosen for part in parts]
+    units = [(piece.change, piece.write.start // granularity, piece.resizes) for piece in pieces]
+    resizes = {unit: piece.resizes for unit, piece in zip(units, pieces, strict=True)}
+    size_changes = [unit for unit in resizes if resizes[unit]]
+    chosen = set(size_changes[: random.randint(0, len(size_changes))])
+    chosen.update(unit for unit in resizes if not resizes[unit] and random.random() < 0.5)
+    return [unit in chosen for unit in units]
 
 
 def _possible(size: int, pieces: Sequence[SectorChange], chosen: Sequence[bool]) -> list[SectorChange]:
@@ -151,5 +158,6 @@ def _possible(size: int, pieces: Sequence[SectorChange], chosen: Sequence[bool])
         elif write.start < reach:
             inside = write._replace(data=write.data[: reach - write.start])
             eligible.append((piece._replace(write=inside), is_chosen))
+    # Rule 1: each sector keeps all pieces up to its last chosen one.
     last = {piece.sector: index for index, (piece, is_chosen) in enumerate(eligible) if is_chosen and piece.write.data}
     return [piece for index, (piece, _) in enumerate(eligible) if piece.resizes or index <= last.get(piece.sector, -1)]

@@ -42,15 +42,17 @@ class SimulatedClock:
 
         The main thread does the polling, which saves two thread switches each time.
         """
-        task, timers, delay = self._tasks[threading.get_ident()], self._simulation.timers, round(seconds * SECOND)
+        task = self._tasks[threading.get_ident()]
+        timers = self._simulation.timers
+        delay = round(seconds * SECOND)
 
-        def look() -> None:
+        def poll() -> None:
             if is_due():
                 task.resume(task.turn)
             else:
-                timers.call(delay, look)
+                timers.call(delay, poll)
 
-        timers.call(delay, look)
+        timers.call(delay, poll)
         task.suspend()
 
     def spawn(self, function: Callable[[], None]) -> Callable[[], bool]:

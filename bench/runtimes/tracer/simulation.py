@@ -40,8 +40,9 @@ SPREAD: Final = 1000
 """With a date, wall clocks start within this many seconds after midnight."""
 NAMED: Final = 3
 """The number of files that a warning names."""
-MOST_KEPT, ALWAYS_KEPT = 64 << 20, 256
-"""The report's byte limit for transfers, and separately for writes; and the bytes kept per item beyond that limit."""
+MOST_KEPT: Final = 64 << 20
+"""The report's limit for transferred data, and separately for written data. Later items are truncated."""
+ALWAYS_KEPT: Final = 256
 _TODAY: Final = CompatFlags()
 OVERLOADED: Final = "overloaded"
 """The remark with which the native tracer reports an overload, such as a retry storm."""
@@ -95,14 +96,15 @@ class Simulation:
         self.workspace = workspace
         self.seed = seed
         self.is_former = not rules.has_faithful_machine
+        """Whether machines behave as in earlier releases, to replay their runs."""
         self.epoch = _first_second(seed, date) * SECOND
         """The wall clock time at simulation time 0, since the Unix epoch."""
         self.names: list[str] = []
         """The machine names, indexed by the tracer's node numbers."""
         self.forced = False
         """Whether a thread was interrupted at a point that depended on real time."""
-        self.fire: Callable[[TriggerEvent, str, Named], object] = lambda moment, type_, machine: None
-        """Notifies the injector of a machine's disk event (`Slice.moment`). Set by the runtime."""
+        self.fire: Callable[[TriggerEvent, str, Named], object] = lambda event, type_, machine: None
+        """Notifies the injector of a machine's disk event (`Slice.disk_event`). Set by the runtime."""
         self.at_point: Callable[[str, Point], bool] = lambda machine, point: False
         """Asks the injector whether a fault starts at the crash point that a machine reached. Set by the runtime."""
         self.machines: dict[str, Machine] = {}
@@ -192,8 +194,9 @@ class Simulation:
         if OVERLOADED in done.remarks:
             self._end_storm(machine)
         self.forced |= done.forced
-        for remark in (each for each in done.remarks if each != OVERLOADED):
-            self._remarks[remark].add(machine)
+        for remark in done.remarks:
+            if remark != OVERLOADED:
+                self._remarks[remark].add(machine)
 
     def close(self) -> None:
         """End all programs."""

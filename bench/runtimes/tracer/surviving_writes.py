@@ -68,22 +68,17 @@ class Unsynced:
         """Choose the surviving directory changes and sectors separately, because data bypasses the journal.
 
         Successive values of `turn` select different loss patterns, so that a few power failures cover them all.
-        `is_former` reproduces the choices of earlier releases.
+        `is_legacy` reproduces the choices of earlier releases.
         """
         reorders = self.naming == Naming.FILE
-        names = self._model({}, splits_moves=reorders and not is_former)
-        count = (0, names.unsynced, random.randint(0, names.unsynced))[turn % 3]
-        name_survives = [index < count for index in range(names.unsynced)]
-        if reorders and not is_former:
-            random.shuffle(name_survives)
-        names.crash_keeping(name_survives)
+        tree, has_lost_names = self._surviving_tree(random, turn, reorders=reorders and not is_former)
 
         files = self._pieces(holes=reorders and random.random() < HOLES)
-        or_all = not all(name_survives) and not is_former
-        survivors = [] if turn % NO_DATA == 0 else some_of([*files.values()], random, or_all=or_all)
-        survivors_by_file = {
-            file: [*file_survivors] for file, file_survivors in groupby(survivors, lambda piece: piece.write.file)
-        }
+        survivors: list[SectorChange] = []
+        if turn % NO_DATA != 0:
+            survivors = some_of([*files.values()], random, or_all=has_lost_names and not is_former)
+        survivors_by_file = {file: [*group] for file, group in groupby(survivors, lambda piece: piece.write.file)}
+
         writes, lost = [], {}
         for file, (size, pieces) in files.items():
             file_survivors = survivors_by_file.get(file, [])
@@ -96,7 +91,17 @@ class Unsynced:
                 writes.append(Write(file, zeros.stop, b"", zeros.stop))
             if file_survivors != pieces:
                 lost[file] = _lost_data(pieces, file_survivors, len(zeros))
-        return Survivors(_log_of(names).tree, writes, lost)
+        return Survivors(tree, writes, lost)
+
+    def _surviving_tree(self, random: Random, turn: int, *, reorders: bool) -> tuple[Tree, bool]:
+        """Keep none, all or some of the directory changes. Return the tree, and whether a change was dropped."""
+        disk = self._model({}, splits_moves=reorders)
+        count = (0, disk.unsynced, random.randint(0, disk.unsynced))[turn % 3]
+        survives = [index < count for index in range(disk.unsynced)]
+        if reorders:
+            random.shuffle(survives)
+        disk.crash_keeping(survives)
+        return _log_of(disk).tree, not all(survives)
 
     def _pieces(self, *, holes: bool) -> dict[int, tuple[int, list[SectorChange]]]:
         """Return each file's durable size and sector changes, keyed by inode."""
@@ -109,9 +114,9 @@ class Unsynced:
 
     def _removed_files(self) -> set[int]:
         """Return the inodes of unlinked files. Btrfs drops them from its log, undoing their syncs' effect on names."""
-        relinks = [each for each in self.changes if isinstance(each, Relink)]
-        renames = {each.number for each in relinks if each.after}
-        return {each.before for each in relinks if each.number not in renames and not each.was_directory}
+        relinks = [change for change in self.changes if isinstance(change, Relink)]
+        renames = {change.number for change in relinks if change.after}
+        return {change.before for change in relinks if change.number not in renames and not change.was_directory}
 
     def _model(self, written: Mapping[int, Write], *, splits_moves: bool = False) -> Disk:
         """Build a model disk from the durable tree, and apply the directory changes, the syncs and `written`.

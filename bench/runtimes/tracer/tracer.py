@@ -201,7 +201,7 @@ class Tracer:
 
         `wall` is the node's wall clock time at time 0. `host` is an address in 198.18.0.0/15. If it is set, the node
         may have several programs, their standard output also goes to the log, and they use the simulated network.
-        `variables` are added to the program's environment. `look` is the nanoseconds that a clock read takes.
+        `variables` are added to the program's environment.
         """
         variables = {**of_program(os.environ, command), **(variables or {})}
         command = located(command, variables)
@@ -228,12 +228,13 @@ class Tracer:
         for line in self._ask(_Command.RELEASE, node).output.splitlines():
             process_id, thread_id, virtual_id = map(int, line.split())
             threads.setdefault(process_id, {})[thread_id] = virtual_id
-        namespace, ids = os.readlink(f"/proc/{self._process.pid}/ns/pid_for_children"), {}
+        namespace = os.readlink(f"/proc/{self._process.pid}/ns/pid_for_children")
+        host_pids = {}
         for process in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):  # It has ended, or is another user's.
                 if os.readlink(process / "ns/pid") == namespace:
-                    ids[inner_id(process.name)] = int(process.name)
-        return [StoppedProcess(ids[each], virtual_ids) for each, virtual_ids in threads.items() if each in ids]
+                    host_pids[inner_id(process.name)] = int(process.name)
+        return [StoppedProcess(host_pids[pid], virtual_ids) for pid, virtual_ids in threads.items() if pid in host_pids]
 
     def listening(self, node: int) -> list[str]:
         """Return a networked node's listening endpoints, such as "0.0.0.0:80" and "198.18.0.1:2379"."""

@@ -68,7 +68,7 @@ class Wire(Link):
         self._kept: list[Packet] = []
         """The packets that are due but held by a fault, oldest first."""
         self._keeps_control = False
-        """Whether `_kept` may contain a control packet."""
+        """Whether the queue may contain a control packet."""
         self._has_power = True
         """Whether the receiving machine has power."""
         self._paces = False
@@ -106,7 +106,7 @@ class Wire(Link):
         self._tell_loop()
 
     def hold(self, receiver: int) -> None:
-        """Hold the data for one connection end until `let_go`. Call `intercept` first."""
+        """Hold the data for one connection end until `end_hold`. Call `intercept` first."""
         self._late.add(receiver)
 
     def is_holding(self, receiver: int) -> bool:
@@ -294,7 +294,9 @@ class Wire(Link):
 
 def _next_attempt(packet: Packet, now: int) -> int:
     """Return the next retransmission time. Timeouts double (RFC 6298): data is resent at 0.2, 0.6, 1.4, … 51 s."""
-    time, pause = packet.sent, SECOND if packet.flag == Flag.SYN else AGAIN
+    time = packet.sent
+    timeout = SECOND if packet.flag == Flag.SYN else AGAIN
     while time < now:
-        time, pause = time + pause, min(2 * pause, LONGEST_BACKOFF)
+        time += timeout
+        timeout = min(2 * timeout, LONGEST_BACKOFF)
     return time

@@ -98,7 +98,7 @@ class TracedLauncher:
 class TracedLine:
     """A `MessagePipe` that never blocks in real time.
 
-    `wake` schedules the workers' machine, and `heard` is called for each incoming message.
+    `wake` schedules the workers' machine, and `on_message` is called for each incoming message.
     """
 
     def __init__(self, end: socket.socket, clock: SimulatedClock, wake: Callable[[], None]) -> None:

@@ -88,12 +88,12 @@ class Recorder:
     def note_file_call(self, time: int) -> None:
         self._file_times.append(time - self._recording.origin)
 
-    def answer(self, question: str, details: bytes, time: int) -> bytes:
-        if question == "lines.table":
+    def answer(self, query: str, details: bytes, time: int) -> bytes:
+        if query == "lines.table":
             return self._table(os.fsdecode(details))
-        if question == "lines.hook":
+        if query == "lines.hook":
             return _python_hook()
-        if question == "lines.begin":
+        if query == "lines.begin":
             self._begin_slice(time - self._recording.origin)
             return self._window.encode()
         self._end_slice(details, time - self._recording.origin)
@@ -134,22 +134,22 @@ class Recorder:
     def _parse(self, records: bytes, slice_end: int) -> Iterator[Step]:
         stream, time = BytesIO(records), self._slice_start
         while stream.tell() < len(records):
-            mark, subject, value, task = _RECORD.unpack(stream.read(_RECORD.size))
-            if mark == _Mark.LINE:
+            kind, subject, value, task = _RECORD.unpack(stream.read(_RECORD.size))
+            if kind == _Mark.LINE:
                 table = self._tables[subject]
                 yield Step(table.scheduler.get(value, "lines"), time, task, table.lines.get(value, ()))
-            elif mark == _Mark.PYTHON_LINES:
+            elif kind == _Mark.PYTHON_LINES:
                 yield Step("lines", time, task, list(self._python_lines(stream.read(value))))
-            elif mark == _Mark.READ:
+            elif kind == _Mark.READ:
                 offsets = range(self._bytes_read[subject], self._bytes_read[subject] + value)
                 self._bytes_read[subject] = offsets.stop
                 yield Step("read", time, task, connection=self._connection_of(subject), offsets=offsets)
-            elif mark == _Mark.SEND:  # Data leaves at the end of the slice.
+            elif kind == _Mark.SEND:  # Data leaves at the end of the slice.
                 yield Step("send", slice_end, task, connection=self._connection_of(subject))
-            elif mark == _Mark.FILE:
+            elif kind == _Mark.FILE:
                 yield Step("file", self._file_times.popleft(), task, file_call=next(self._file_numbers))
             else:
-                yield Step(_PLAIN_STEPS[mark], time, task)
+                yield Step(_PLAIN_STEPS[kind], time, task)
 
     def _python_lines(self, entries: bytes) -> Iterator[Line]:
         for entry in os.fsdecode(entries).splitlines():

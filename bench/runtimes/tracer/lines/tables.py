@@ -64,7 +64,7 @@ class LineTables:
         elf, name = Elf(Path(path)), os.path.basename(path)
         go = GoTable(elf) if is_go(elf) else None
 
-        def is_wanted(file: str) -> bool:
+        def is_project_file(file: str) -> bool:
             return self.project.source(file, path) is not None
 
         # Go's own line table survives stripping, but it lists moved instructions, and so marks branches that never ran.
@@ -73,7 +73,7 @@ class LineTables:
             return LineTable(problem=f"{name} has no debug information; build it {flags}")
 
         lines: defaultdict[int, list[Line]] = defaultdict(list)
-        for start, file, number, is_inlined_call in dwarf.statements(path, is_wanted, self._check_time):
+        for start, file, number, is_inlined_call in dwarf.statements(path, is_project_file, self._check_time):
             address = _after_padding(elf, start) if is_inlined_call else start
             source = self.project.source(file, path)
             if source is not None and elf.read(address, 1) not in (b"", _INT3):

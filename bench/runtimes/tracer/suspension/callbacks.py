@@ -47,7 +47,8 @@ class StallQuestions:
         if names.RUNTIME.match(path.name):
             return _HEAD.pack(0, True, *_WITHOUT_GO)
         try:
-            status = (path := self._locate(path)).stat()
+            path = self._locate(path)
+            status = path.stat()
             code, runtime, breakpoints = _read(path, (status.st_ino, status.st_size, status.st_mtime_ns))
         except (OSError, ValueError, LookupError, ELFError, struct.error):
             self._warn(
@@ -60,6 +61,7 @@ class StallQuestions:
         return _HEAD.pack(len(self._files) - 1, False, *runtime) + breakpoints
 
     def visit(self, server: str, question: bytes) -> bytes:
+        """Decide whether to suspend a thread that has reached a point."""
         time, file, point_id = _QUESTION.unpack(question)
         point = _at_call(point_id) if file == _AT_CALL else _in_code(self._files[file], point_id)
         return _ANSWER.pack(*self._decide(server, point, time))
@@ -67,6 +69,7 @@ class StallQuestions:
 
 @lru_cache(256)
 def _read(path: Path, version: object) -> tuple[Code, tuple[int, ...], bytes]:
+    """Return a file's code, Go runtime offsets and packed breakpoints. `version` only serves as a cache key."""
     code = Code(path)
     packed = (
         _BREAKPOINT.pack(code.elf.offset_of(each.address), code.byte_at(each), each.step == PAUSE)
@@ -87,7 +90,9 @@ def _go_runtime(code: Code) -> tuple[int, ...]:
 def _in_code(code: Code, index: int) -> SuspensionPoint:
     point: CodePoint = code.points[index]
     symbol = source.symbol_of(code, point)
-    step = f"{'after' if point.is_after else 'before'} {point.step}" + f" #{point.number}" * (point.number > 1)
+    step = f"{'after' if point.is_after else 'before'} {point.step}"
+    if point.number > 1:
+        step += f" #{point.number}"
     return SuspensionPoint(
         symbol=symbol,
         step=step,
@@ -100,7 +105,10 @@ def _in_code(code: Code, index: int) -> SuspensionPoint:
 
 @cache
 def _at_call(number: int) -> SuspensionPoint:
-    earlier, call, when = _CALLS[number >> 16], _CALLS[number >> 1 & 0x7FFF], "after" if number & 1 else "before"
+    """Decode a point id, which is `earlier_call << 16 | call << 1 | is_after`."""
+    earlier = _CALLS[number >> 16]
+    call = _CALLS[number >> 1 & 0x7FFF]
+    when = "after" if number & 1 else "before"
     return SuspensionPoint(
         symbol="",
         step=f"{when} the {call} that follows {earlier}",

@@ -32,7 +32,7 @@ class CodePoint(NamedTuple):
     address: int
     function: Function
     step: str
-    """The symbol that is called, `ATOMIC` or `POINTER`."""
+    """The symbol that is called, `ATOMIC` or `INDIRECT_CALL`."""
     number: int
     """The 1-based position among the function's steps with the same name."""
     is_after: bool
@@ -70,16 +70,16 @@ class Code:
 
     def offset_of(self, name: str) -> int:
         """Return the file offset of the largest function with this name, or 0. Go has small same-named wrappers."""
-        named = [each for each in self._functions.values() if each.name == name]
-        return self.elf.offset_of(max(named, key=lambda each: each.end - each.start).start) if named else 0
+        named = [function for function in self._functions.values() if function.name == name]
+        return self.elf.offset_of(max(named, key=lambda function: function.end - function.start).start) if named else 0
 
     def place_of_pins(self) -> int:
         """Return the offset of `locks` in Go's thread struct, taken from the code that decrements it; 0 if absent."""
         for start, end, name in self._functions.values():
             if name in ("runtime.procUnpin", "sync.runtime_procUnpin", "sync/atomic.runtime_procUnpin"):
-                for each in Decoder(64, self.elf.read(start, end - start)):
-                    if each.op0_kind == OpKind.MEMORY and MemorySizeExt.size(each.memory_size) == 4:
-                        return each.memory_displacement
+                for instruction in Decoder(64, self.elf.read(start, end - start)):
+                    if instruction.op0_kind == OpKind.MEMORY and MemorySizeExt.size(instruction.memory_size) == 4:
+                        return instruction.memory_displacement
         return 0
 
     def _is_own(self, function: Function) -> bool:
@@ -93,19 +93,24 @@ class Code:
         Return none if it contains invalid instructions, because a breakpoint in data would change the program.
         """
         start, end, _ = function
-        decoder, steps = Decoder(64, self.elf.read(start, end - start), ip=start), []
-        for each in [each for each in decoder if each.mnemonic in _NOTABLE or each.has_lock_prefix]:
-            mnemonic = each.mnemonic
+        decoder = Decoder(64, self.elf.read(start, end - start), ip=start)
+        relevant = [op for op in decoder if op.mnemonic in _NOTABLE or op.has_lock_prefix]
+        steps = []
+        for op in relevant:
+            mnemonic = op.mnemonic
             if mnemonic == Mnemonic.INVALID:
                 return []
             if mnemonic == Mnemonic.CALL:
-                steps.append(_Step(each.ip, each.next_ip, *self._callee(each)))
+                steps.append(_Step(op.ip, op.next_ip, *self._callee(op)))
             elif mnemonic == Mnemonic.PAUSE:
-                steps += [_Step(each.ip, each.next_ip, PAUSE)] if each.len == 2 else []
-            elif mnemonic != Mnemonic.JMP:
-                steps += [_Step(each.ip, each.next_ip, ATOMIC)] if each.op0_kind == OpKind.MEMORY else []
-            elif not self.go and each.near_branch_target and not start <= each.near_branch_target < end:
-                steps.append(_Step(each.ip, 0, *self._callee(each)))
+                if op.len == 2:
+                    steps.append(_Step(op.ip, op.next_ip, PAUSE))
+            elif mnemonic == Mnemonic.JMP:
+                is_tail_call = not self.go and op.near_branch_target and not start <= op.near_branch_target < end
+                if is_tail_call:
+                    steps.append(_Step(op.ip, 0, *self._callee(op)))
+            elif op.op0_kind == OpKind.MEMORY:  # XCHG, or a LOCK prefix
+                steps.append(_Step(op.ip, op.next_ip, ATOMIC))
         return steps
 
     def _callee(self, call: Instruction) -> tuple[str, int]:
@@ -127,9 +132,9 @@ class Code:
 
     def _find_wrappers(self, steps: dict[Function, list[_Step]]) -> set[int]:
         """Return the addresses of the functions that synchronize, directly or through the standard library."""
-        wrappers = {function.start for function in steps if any(each.name in self._locks for each in steps[function])}
+        wrappers = {function.start for function in steps if any(step.name in self._locks for step in steps[function])}
         standard = {function.start for function in steps if names.STANDARD.match(function.name)}
-        callees = {function.start: {each.callee for each in steps[function]} & standard for function in steps}
+        callees = {function.start: {step.callee for step in steps[function]} & standard for function in steps}
         for _ in range(WRAPPERS):
             wrappers |= {start for start, called in callees.items() if not wrappers.isdisjoint(called)}
         return wrappers
@@ -137,9 +142,9 @@ class Code:
     def _points(self, function: Function, steps: Sequence[_Step]) -> list[CodePoint]:
         points = list(self._candidates(function, steps))
         if names.STANDARD.match(function.name) and names.PRIMITIVE.search(function.name[: names.OWN_NAME]):
-            return [each for each in points if each.step == PAUSE]
+            return [point for point in points if point.step == PAUSE]
         unsafe = self.go.unsafe_ranges(function) if self.go and points else ()
-        return [each for each in points if not any(each.address in addresses for addresses in unsafe)]
+        return [point for point in points if not any(point.address in addresses for addresses in unsafe)]
 
     def _candidates(self, function: Function, steps: Sequence[_Step]) -> Iterator[CodePoint]:
         seen: Counter[str] = Counter()
@@ -152,5 +157,6 @@ class Code:
             seen[name] += 1
             if not names.GO_INTERNAL.match(name):
                 yield CodePoint(address, function, name, seen[name], is_after=False, is_plain=is_plain)
-            if (is_lock or (not is_plain and names.STANDARD.match(name))) and 0 < end < function.end:
+            synchronizes = is_lock or (not is_plain and names.STANDARD.match(name))
+            if synchronizes and 0 < end < function.end:
                 yield CodePoint(end, function, name, seen[name], is_after=True, is_plain=False)

@@ -51,7 +51,8 @@ class Elf:
 
     def functions(self) -> list[Function]:
         by_start = {start: Function(start, start + size, "") for start, size in self._unwound()}
-        for table in (each for each in self._sections if each["sh_type"] in ("SHT_DYNSYM", "SHT_SYMTAB")):
+        symbol_tables = [section for section in self._sections if section["sh_type"] in ("SHT_DYNSYM", "SHT_SYMTAB")]
+        for table in symbol_tables:
             for name, kind, start, size in _SYMBOL.iter_unpack(table.data()):
                 if kind & 15 == _FUNCTION and start and size:
                     end = by_start[start].end if start in by_start else start + size
@@ -61,7 +62,8 @@ class Elf:
     def slots(self) -> dict[int, str | int]:
         """Map each dynamically relocated slot to an address in this file, or to the name of an external symbol."""
         targets: dict[int, str | int] = {}
-        for section in (each for each in self._sections if each.name in (".rela.dyn", ".rela.plt")):
+        relocations = [section for section in self._sections if section.name in (".rela.dyn", ".rela.plt")]
+        for section in relocations:
             table = self._sections[section["sh_link"]]
             symbols = table.data()
             for slot, kind, symbol, addend in _RELOCATION.iter_unpack(section.data()):
@@ -75,8 +77,11 @@ class Elf:
     def _unwound(self) -> Iterator[tuple[int, int]]:
         """Yield the start address and size of each function in the unwind table."""
         table, text = self.sections.get(".eh_frame"), self.sections[".text"]
-        data, offset = table.data() if table else b"", 0
-        while table and offset + _FRAME.size <= len(data):
+        if not table:
+            return
+        data = table.data()
+        offset = 0
+        while offset + _FRAME.size <= len(data):
             length, parent, distance, size = _FRAME.unpack_from(data, offset)
             start = table["sh_addr"] + offset + 8 + distance
             if length and parent and text["sh_addr"] <= start <= text["sh_addr"] + text["sh_size"] - size:

@@ -62,9 +62,13 @@ class GoTable:
     def _ranges(self, function: Function, field: int) -> Iterator[tuple[int, int, int]]:
         """Yield (start, end, value) for each address range. The table encodes (value delta, length) pairs."""
         table = self._number(self._records[function] + field)
-        numbers, start, value = self._varints(self._values + table), function.start, -1
-        while table and ((change := next(numbers)) or start == function.start):
-            value += -(change & 1) ^ (change >> 1)
+        if not table:
+            return
+        numbers = self._varints(self._values + table)
+        start, value = function.start, -1
+        # A zero delta ends the table, except in its first pair.
+        while (delta := next(numbers)) or start == function.start:
+            value += -(delta & 1) ^ (delta >> 1)  # zigzag decoding
             end = start + next(numbers)
             yield start, end, value
             start = end

@@ -33,9 +33,13 @@ def function_of(code: Code, point: CodePoint) -> str:
 def place_of(code: Code, point: CodePoint) -> str:
     """Describe the point, for example: in `store` (kv.c:41), before `pthread_mutex_lock`."""
     function, line, inlined = _source(code, point)
-    step = point.step if point.step in (ATOMIC, POINTER) else _OF_GO.get(point.step) or f"`{_short(point.step)}`"
-    step += f" of `{inlined}`" if inlined and point.step == ATOMIC else ""
-    return f"in `{function}`{line and f' ({line})'}, {'after' if point.is_after else 'before'} {step}"
+    step = point.step
+    if step == ATOMIC and inlined:
+        step += f" of `{inlined}`"
+    elif step not in (ATOMIC, POINTER):
+        step = _OF_GO.get(step) or f"`{_short(step)}`"
+    location = f"`{function}` ({line})" if line else f"`{function}`"
+    return f"in {location}, {'after' if point.is_after else 'before'} {step}"
 
 
 @cache
