@@ -234,7 +234,7 @@ class Successors:
         row[STALLED] = node + 1 if transition.stalls else 0
         inputs, first = transition.inputs, NODES + self._space.nodes
         for automaton, input_id in zip(inputs[::2], inputs[1::2], strict=True):
-            row[first + automaton] = self._space.judge(automaton, row[first + automaton], input_id)
+            row[first + automaton] = self._space.step_automaton(automaton, row[first + automaton], input_id)
             if row[first + automaton] == BROKEN:
                 return False
         return transition.state != BROKEN
@@ -274,7 +274,7 @@ class Successors:
         states, inputs = row[NODES + self._space.nodes :], transition.inputs
         pairs = zip(inputs[::2], inputs[1::2], strict=True)
         return all(
-            self._space.judge(automaton, states[automaton], input_id) == states[automaton]
+            self._space.step_automaton(automaton, states[automaton], input_id) == states[automaton]
             for automaton, input_id in pairs
         )
 

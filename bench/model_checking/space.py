@@ -81,13 +81,13 @@ class Space:
         self._inputs: list[object] = []
         self._excerpt = cache(lambda state: problem.excerpt(self._states.node(state)))
         self.transitions = cache(self._transitions)
-        self.judge = cache(self._judge)
+        self.step_automaton = cache(self._judge)
 
     @property
     def size(self) -> int:
         """An estimate of the bytes that the states of nodes and their transitions take."""
         return self._states.size + ENTRY * (
-            2 * self.transitions.cache_info().currsize + self.judge.cache_info().currsize // 2
+            2 * self.transitions.cache_info().currsize + self.step_automaton.cache_info().currsize // 2
         )
 
     def first(self) -> Row:
@@ -96,7 +96,7 @@ class Space:
         for state in self._states.first[: self.servers]:
             inputs = self._watched("start", "start", state)
             for index, input_id in zip(inputs[::2], inputs[1::2], strict=True):
-                automata[index] = self.judge(index, automata[index], input_id)
+                automata[index] = self.step_automaton(index, automata[index], input_id)
         messages = sorted(map(self.number_of, self._states.first_sent), key=self.rank)
         return (*[0] * NODES, *self._states.first, *automata, *messages)
 

@@ -22,10 +22,10 @@ Ref tuple_of(const Number* numbers, std::size_t count) {
 }
 
 class Space {
-    PyObject *const space_, *const go_on_;
+    PyObject *const space_, *const should_continue_;
 
 public:
-    Space(PyObject* space, PyObject* go_on) : space_(space), go_on_(go_on) {}
+    Space(PyObject* space, PyObject* should_continue) : space_(space), should_continue_(should_continue) {}
 
     const Number nodes = count("nodes"), servers = count("servers"), network = count("network");
     const bool fifo = flag("fifo"), reliable = flag("reliable"), lasting = flag("lasting"), reduced = flag("reduced");
@@ -36,25 +36,25 @@ public:
         return *transitions_.get(key, 4, [&] { return read(ask("transitions", key, 4)); });
     }
 
-    Number judge(Number judge, Number state, Number seen) {
-        const Number key[] = {judge, state, seen};
-        return remembered(judged_, "judge", key, 3);
+    Number step_automaton(Number automaton, Number state, Number seen) {
+        const Number key[] = {automaton, state, seen};
+        return cached(steps_, "step_automaton", key, 3);
     }
 
-    Number killable(const Number* states) { return remembered(killable_, "killable", states, servers); }
+    Number killable(const Number* states) { return cached(killable_, "killable", states, servers); }
 
     bool reached(const Row& row) {
-        Row key{row[ANSWERED]};
+        Row key{row[SUCCEEDED]};
         key.insert(key.end(), row.begin() + NODES, row.begin() + NODES + nodes);
-        return remembered(reached_, "reached", key.data(), key.size());
+        return cached(reached_, "reached", key.data(), key.size());
     }
 
-    bool go_on(Py_ssize_t states, Py_ssize_t depth, Py_ssize_t size) const {
-        return is_true(Ref(PyObject_CallFunction(go_on_, "nnn", states, depth, size)));
+    bool should_continue(Py_ssize_t states, Py_ssize_t depth, Py_ssize_t size) const {
+        return is_true(Ref(PyObject_CallFunction(should_continue_, "nnn", states, depth, size)));
     }
 
     std::size_t bytes() const {
-        return transitions_.bytes() + judged_.bytes() + killable_.bytes() + reached_.bytes() + 160 * lists_.size();
+        return transitions_.bytes() + steps_.bytes() + killable_.bytes() + reached_.bytes() + 160 * lists_.size();
     }
 
 private:
@@ -66,7 +66,7 @@ private:
         return Ref(PyObject_CallObject(attribute(method), tuple_of(arguments, count)));
     }
 
-    Number remembered(Memo<Number>& memo, const char* method, const Number* key, std::size_t count) {
+    Number cached(Memo<Number>& memo, const char* method, const Number* key, std::size_t count) {
         return memo.get(key, count, [&] { return static_cast<Number>(number(ask(method, key, count))); });
     }
 
@@ -82,17 +82,17 @@ private:
 
     std::deque<std::vector<Transition>> lists_;
     Memo<const std::vector<Transition>*> transitions_;
-    Memo<Number> judged_, killable_, reached_;
+    Memo<Number> steps_, killable_, reached_;
 };
 
 PyObject* search_from(PyObject*, PyObject* arguments) {
-    PyObject *given, *first, *go_on;
-    if (!PyArg_ParseTuple(arguments, "OOO", &given, &first, &go_on)) return nullptr;
+    PyObject *given, *first, *should_continue;
+    if (!PyArg_ParseTuple(arguments, "OOO", &given, &first, &should_continue)) return nullptr;
     try {
-        Space space(given, go_on);
+        Space space(given, should_continue);
         const Searched found = search(space, row_of(first));
         const Ref path(PySequence_List(tuple_of(found.path.data(), found.path.size())));
-        return tuple(integer(found.end), integer(found.states), integer(found.depth), integer(found.answered),
+        return tuple(integer(found.end), integer(found.states), integer(found.depth), integer(found.succeeded),
                      integer(found.size), path).release();
     } catch (const PythonError&) {
         return nullptr;

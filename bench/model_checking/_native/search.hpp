@@ -7,20 +7,20 @@
 
 #include "tables.hpp"
 
-enum Counter { OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, ANSWERED, CLIENTS, STALLED, NODES };
+enum Counter { OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, SUCCEEDED, CLIENTS, STALLED, NODES };
 enum Kind : Number { RECEIVE, FIRE, PROMPT, RESTART, INVOKE };
 enum End { EXHAUSTED, STOPPED, FAILED, REACHED };
 inline constexpr Number BROKEN = 0xffffffffu, EVERY = 256, MOST_EAGER = 64;
 
 struct Transition {
     Number state;
-    bool timed, stalls, answers;
+    bool timed, stalls, succeeds;
     Row sends, inputs;
 };
 
 struct Searched {
     End end = EXHAUSTED;
-    std::size_t states = 1, depth = 0, answered = 0, size = 0;
+    std::size_t states = 1, depth = 0, succeeded = 0, size = 0;
     Row path;
 };
 
@@ -93,8 +93,8 @@ private:
     bool same(const Row& row, Number node, const Transition& transition) {
         if (transition.state != row[NODES + node] || transition.stalls) return false;
         for (std::size_t at = 0; at < transition.inputs.size(); at += 2) {
-            const Number judge = transition.inputs[at], state = row[NODES + space_.nodes + judge];
-            if (space_.judge(judge, state, transition.inputs[at + 1]) != state) return false;
+            const Number automaton = transition.inputs[at], state = row[NODES + space_.nodes + automaton];
+            if (space_.step_automaton(automaton, state, transition.inputs[at + 1]) != state) return false;
         }
         return true;
     }
@@ -110,11 +110,11 @@ private:
 
     bool apply(Row& row, Number node, const Transition& transition) {
         row[NODES + node] = transition.state;
-        row[ANSWERED] += transition.answers;
+        row[SUCCEEDED] += transition.succeeds;
         row[STALLED] = transition.stalls ? node + 1 : 0;
         for (std::size_t at = 0; at < transition.inputs.size(); at += 2) {
             Number& state = row[NODES + space_.nodes + transition.inputs[at]];
-            state = space_.judge(transition.inputs[at], state, transition.inputs[at + 1]);
+            state = space_.step_automaton(transition.inputs[at], state, transition.inputs[at + 1]);
             if (state == BROKEN) return false;
         }
         return transition.state != BROKEN;
@@ -271,7 +271,7 @@ Searched search(Space& space, Row row) {
         result.end = end;
         return result;
     };
-    result.answered = row[ANSWERED];
+    result.succeeded = row[SUCCEEDED];
     visited.add(hash_of(row.data(), row.size()));
     if (space.reduced) covering.add(row);
     queue.push(row);
@@ -284,7 +284,7 @@ Searched search(Space& space, Row row) {
             const std::size_t size =
                 visited.bytes() + covering.bytes() + queue.bytes() + result.states * sizeof(Origin) + space.bytes();
             result.size = std::max(result.size, size);
-            if (!space.go_on(result.states, result.depth, size) || result.states > BROKEN / 2) {
+            if (!space.should_continue(result.states, result.depth, size) || result.states > BROKEN / 2) {
                 result.end = STOPPED;
                 return result;
             }
@@ -302,7 +302,7 @@ Searched search(Space& space, Row row) {
             origins.push_back(origin);
             queue.push(after);
             ++result.states;
-            result.answered = std::max<std::size_t>(result.answered, after[ANSWERED]);
+            result.succeeded = std::max<std::size_t>(result.succeeded, after[SUCCEEDED]);
             if (space.staged && space.reached(after)) return traced(REACHED, origin);
         }
     }

@@ -34,11 +34,11 @@ class NativeContext(NodeContext):
 
 try:
     from ._native import _loop
-    from ._native._loop import add_twins  # fails too if it was built from older sources
+    from ._native._loop import add_methods  # fails too if it was built from older sources
 except ImportError:
     NATIVE = False
 else:
-    add_twins(NativeContext)
+    add_methods(NativeContext)
     NATIVE = native.WANTED
 """Whether native code is used."""
 
@@ -59,8 +59,8 @@ class Loop:
     """
 
     __slots__ = (
-        "__dict__", "_aims", "_armed", "_delays", "_heap", "_hosts", "_moments", "_monitors", "_pending",
-        "_pickle_nodes", "_root", "_sequence", "_syncs", "codec", "now", "reports",
+        "__dict__", "_armed", "_delays", "_heap", "_hooks", "_hosts", "_monitors", "_pending", "_pickle_nodes",
+        "_root", "_sequence", "_syncs", "_triggers", "codec", "now", "reports",
     )  # fmt: skip
 
     _native = NATIVE
@@ -96,14 +96,14 @@ class Loop:
         self._pickle_nodes = pickle_nodes
         self._watched = pickle_nodes or bool(monitors)
         self._platform = platform
-        self._aims: list[Callable[[Host, object], None]] = []
+        self._hooks: list[Callable[[Host, object], None]] = []
         """Hooks that inspect each server handler to time a fault, before its outputs are released."""
 
     def attach(self, faults: FaultInjector) -> None:
         """Connect the injector that receives trigger events."""
         self._faults = faults
         self._armed = faults.armed
-        self._moments = faults.moments
+        self._triggers = faults.moments
         clients = sum(host.is_client for host in self._hosts.values())
         self._pace = Pace(len(self._hosts) - clients, clients)
 
@@ -147,7 +147,7 @@ class Loop:
         if self._armed and not host.blocked:
             self._fire("deliver", message, host)
         if host.blocked:
-            return self._miss(host, src, message, path, sent)
+            return self._queue_or_drop(host, src, message, path, sent)
         self._pending.append((self.now, "deliver", host.name, src, message, sent))
         try:
             part = host.parts[path]
@@ -198,11 +198,11 @@ class Loop:
         if self._native:
             _loop.settle(self, host, event)
             return
-        if self._watched or self._armed or self._aims:
+        if self._watched or self._armed or self._hooks:
             self._watch(host, event)
         if host.mark is not None or host.held or host.blocked:
             self._hold(host, event)
-        elif not self._moments.isdisjoint(AT_OUTPUTS):
+        elif not self._triggers.isdisjoint(AT_OUTPUTS):
             self._release(host, host.outputs)
         elif host.outputs:
             self._emit(host, host.outputs)
@@ -215,7 +215,7 @@ class Loop:
         if host.is_client:
             return
         self._monitors.look(host, event)
-        for aim in self._aims:
+        for aim in self._hooks:
             aim(host, event)
         if self._armed and host.parts and (role := host.believes()) != host.role:
             host.role = role
@@ -239,7 +239,7 @@ class Loop:
                 if self.codec is not None:
                     message = self._copied(host, message)
                 if link.faulty or link.ordered:
-                    self._send_along(link, message, path, identity, n, due)
+                    self._send_on_link(link, message, path, identity, n, due)
                 else:
                     self._sequence += 1
                     self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, now))
@@ -250,10 +250,10 @@ class Loop:
                 self._sequence += 1
                 self._heappush(self._heap, (now + delay, self._sequence, TIMER, host, name, ticket))
             else:
-                self._answer(host, *output[1:])
+                self._complete(host, *output[1:])
         outputs.clear()
 
-    def _send_along(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
+    def _send_on_link(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
         """Send a message on a faulty or FIFO link."""
         if link.faulty:
             parcel = (self._sequence + 1, message, path, self.now)
@@ -324,7 +324,7 @@ class Loop:
             else:
                 self._emit(host, outputs)
 
-    def _answer(self, host: Host, op: Invocation, outcome: Any, output: Any, error: str | None) -> None:
+    def _complete(self, host: Host, op: Invocation, outcome: Any, output: Any, error: str | None) -> None:
         if op.operation != host.open:
             return None  # Already completed, or abandoned by the runner.
         host.open = None
@@ -341,7 +341,7 @@ class Loop:
         fate = link.drop((sequence, message, path, sent))
         self._pending.append((self.now, fate, link.dst, link.src, message, sent))
 
-    def _miss(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
+    def _queue_or_drop(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
         """Queue a message for a paused node, or drop it if the node is down. The platform may then send a reset."""
         if host.parts:
             host.backlog.append((self._deliver, (host, src, message, path, sent)))
@@ -354,7 +354,7 @@ class Loop:
             self._emit(host, [(SEND, link, response, path, key)])
 
     def _fire(self, moment: TriggerEvent, event: object, host: Host) -> None:
-        if moment in self._moments:
+        if moment in self._triggers:
             self._faults.fire(moment, _type_of(event), host)
 
     def _note(self, kind: str, host: Host, subject: object) -> None:

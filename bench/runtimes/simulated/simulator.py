@@ -51,12 +51,12 @@ class Simulator(Loop):
         if self._write_watch is None:
             describe = kind_of_write if self._platform is None else self._platform.kind_of_write
             self._write_watch = WriteWatch(self._hosts.values(), describe)
-            self._aims.append(self._aim_at_writes)
+            self._hooks.append(self._aim_at_writes)
 
     def listen(self, count: PacketCount) -> None:
         """Report each message between servers to `count` from now on, with the messages that its handler sends."""
         count.servers = self.seen
-        self._aims.append(partial(self._count_message, count))
+        self._hooks.append(partial(self._count_message, count))
 
     @property
     def seen(self) -> Mapping[str, Host]:
@@ -138,7 +138,7 @@ class Simulator(Loop):
             self._start_redelivery(self._hosts[src].links[dst], fault, effect)
             return
         if not self._old:
-            self._aims.insert(0, self._repeat_old)
+            self._hooks.insert(0, self._repeat_old)
         if fault.unit not in self._old:
             self._old[fault.unit] = (OldMessages if self._platform is None else OldDatagrams)(fault, effect)
         self._old[fault.unit].links.add((src, dst))
@@ -146,9 +146,9 @@ class Simulator(Loop):
     def mend(self, src: str, dst: str, unit: int) -> None:
         """End a fault on a link, and send the messages that it held. After `links.hold`, they arrive in order."""
         if self._old.pop(unit, None) and not self._old:
-            self._aims.remove(self._repeat_old)
+            self._hooks.remove(self._repeat_old)
         if redelivery := self._redeliveries.pop(unit, None):
-            self._aims.remove(redelivery.note_responses)
+            self._hooks.remove(redelivery.note_responses)
         link = self._hosts[src].links[dst]
         if link.ordered and unit in link.kept and link.latest >= self.now:
             self._call_back(link, link.kept[unit])
@@ -220,7 +220,7 @@ class Simulator(Loop):
         if self._write_watch is None or self._letting_go:
             return
         writes = self._write_watch.written(host)
-        if writes is not None and "writes" in self._moments:
+        if writes is not None and "writes" in self._triggers:
             self._writes = writes
             self._faults.fire_in_writes(writes.name, writes.seen, host)
             self._writes = None
@@ -254,7 +254,7 @@ class Simulator(Loop):
     def _start_redelivery(self, link: Link, fault: Fault, effect: Effect) -> None:
         if fault.unit not in self._redeliveries:
             redelivery = self._redeliveries[fault.unit] = Redelivery(fault, effect, self._hosts)
-            self._aims.insert(0, redelivery.note_responses)
+            self._hooks.insert(0, redelivery.note_responses)
             self.call(fault.delay, self._redeliver, fault)
         link.tap(fault.unit)
 
@@ -268,7 +268,7 @@ class Simulator(Loop):
     def _deliver_across_cuts(self, sent: Sent) -> None:
         self._deliver(self._hosts[sent.link.dst], sent.link.src, sent.message, sent.path, sent.time)
 
-    def _send_along(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
+    def _send_on_link(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
         for unit, redelivery in self._redeliveries.items():
             if unit not in link.taps:
                 continue
@@ -277,7 +277,7 @@ class Simulator(Loop):
             if redelivery.take_response(sent) and link.cuts:
                 self.call(due - self.now, self._deliver_across_cuts, sent)
                 return
-        super()._send_along(link, message, path, identity, n, due)
+        super()._send_on_link(link, message, path, identity, n, due)
 
     def _stop(self, host: Host, family: Family) -> None:
         """Discard a node's volatile state. For a program, also send the packets that close its connections."""
@@ -290,7 +290,7 @@ class Simulator(Loop):
         host.stop()
         for method, arguments in backlog:
             if method == self._deliver:
-                self._miss(*arguments)
+                self._queue_or_drop(*arguments)
         self._emit(host, final_outputs)  # after the resets for unread data, or the peer would see a clean end of file
 
 

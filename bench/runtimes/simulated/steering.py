@@ -87,7 +87,7 @@ class Steering(Simulator):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._armed = []
-        self._moments = set()
+        self._triggers = set()
         self.clock = SteeredClock()
         self.draws = Draws()
         self.step = 0
@@ -188,7 +188,7 @@ class Steering(Simulator):
             elif output[0] == SET:
                 self.alarms[host.name, output[1]] = (output[3], self.clock.shows + output[3])
             else:
-                self._answer(host, *output[1:])
+                self._complete(host, *output[1:])
         outputs.clear()
 
     def _hold(self, host: Host, event: object) -> None:

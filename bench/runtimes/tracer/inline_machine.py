@@ -56,7 +56,7 @@ class InlineMachine:
         """Stop the program and close its connections. Any of the bench's threads may call this."""
         self._is_killed = True
         self._loop.kill(self._number)
-        self._loop.plan(0, self._clean_up, ())
+        self._loop.schedule(0, self._clean_up, ())
 
     def close(self) -> None:
         """Unwind the program. A greenlet belongs to one thread, so only the main thread may call this."""

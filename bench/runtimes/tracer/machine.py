@@ -137,9 +137,9 @@ class Machine:
         if self.up and self._tracer.end_stall(self.number, unit):
             self.wake()
 
-    def answer(self, question: bytes, time: int, delay: int) -> bytes:
+    def on_query(self, query: bytes, time: int, delay: int) -> bytes:
         """Reply to a tracer query. This method and the next two implement `MachineHooks`."""
-        prefix, _, details = question.partition(b"\0")
+        prefix, _, details = query.partition(b"\0")
         kind = prefix.decode()
         if self.lines is not None and kind.startswith("lines."):
             return self.lines.answer(kind, details, self._loop.now() + delay)
@@ -163,8 +163,8 @@ class Machine:
         if self._ran is not None:
             self._ran(result, lasts)
 
-    def pass_moment(self, moment: int) -> None:
-        if trigger := MOMENTS[moment]:
+    def on_disk_event(self, event: int) -> None:
+        if trigger := MOMENTS[event]:
             self._simulation.fire(*trigger, self)
 
     def _run(self) -> None:

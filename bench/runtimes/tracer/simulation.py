@@ -79,7 +79,7 @@ class VirtualTimers:
 
     def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
         """Call the function after `delay` nanoseconds."""
-        self._loop.plan(delay, function, arguments)
+        self._loop.schedule(delay, function, arguments)
 
     def standstill(self) -> AbstractContextManager[None]:
         """Do nothing, because programs never run during a callback."""

@@ -315,7 +315,7 @@ class Tracer:
     def _ask(
         self, command: _Command, node: int = 0, time: int = 0, wall: int = 0, seed: int = 0, data: bytes = b""
     ) -> Slice:
-        return Slice.of(self.loop.ask(command, node, time, wall, seed, data))
+        return Slice.of(self.loop.query(command, node, time, wall, seed, data))
 
     def _fail(self) -> NoReturn:
         error_lines = self._errors.read().decode(errors="replace").strip().splitlines()

@@ -210,7 +210,7 @@ class Wire(Link):
 
         def arrive() -> None:
             if not self.stops() and self._has_power:
-                self._loop.note(self.number, datagram)
+                self._loop.record(self.number, datagram)
                 deliver()
                 if self._listener is not None:
                     self._listener(sent)

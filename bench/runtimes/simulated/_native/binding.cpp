@@ -8,19 +8,19 @@ namespace {
 // Interned attribute and method names.
 struct Names {
 #define NAME(name) name { #name }
-    Name NAME(_send_along), NAME(affected), NAME(taps);
-    Name NAME(_answer), NAME(_armed), NAME(_copied), NAME(_cut), NAME(_delays), NAME(_expire), NAME(_failed),
-        NAME(_faults), NAME(_fire), NAME(_flush), NAME(_heap), NAME(_held), NAME(_host), NAME(_hosts), NAME(_miss),
-        NAME(_moments), NAME(_monitors), NAME(_part), NAME(_path), NAME(_pending), NAME(_pickle_nodes), NAME(_root),
-        NAME(_sequence), NAME(_syncs), NAME(_unhandled), NAME(_watch), NAME(_watches), NAME(after_send), NAME(append),
-        NAME(appendleft), NAME(before_send), NAME(believes), NAME(blocked), NAME(codec), NAME(complete), NAME(context),
-        NAME(count), NAME(cuts), NAME(delay), NAME(deliver), NAME(disk), NAME(drop), NAME(dst), NAME(epoch),
-        NAME(event), NAME(family), NAME(faulty), NAME(finish), NAME(fire), NAME(handlers), NAME(held), NAME(hold),
-        NAME(instance), NAME(is_client), NAME(kept), NAME(key), NAME(key_of), NAME(keys), NAME(last_sync), NAME(latest),
-        NAME(links), NAME(mark), NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs), NAME(parts),
-        NAME(popleft), NAME(rate), NAME(reports), NAME(role), NAME(rules), NAME(setdefault), NAME(src), NAME(state),
-        NAME(sync), NAME(sync_done), NAME(sync_start), NAME(syncs), NAME(takes), NAME(tickets), NAME(timer),
-        NAME(timers), NAME(type), NAME(_aims), NAME(update), NAME(waiting), NAME(wrong);
+    Name NAME(_armed), NAME(_complete), NAME(_copied), NAME(_cut), NAME(_delays), NAME(_expire), NAME(_failed),
+        NAME(_faults), NAME(_fire), NAME(_flush), NAME(_heap), NAME(_held), NAME(_hooks), NAME(_host), NAME(_hosts),
+        NAME(_monitors), NAME(_part), NAME(_path), NAME(_pending), NAME(_pickle_nodes), NAME(_queue_or_drop),
+        NAME(_root), NAME(_send_on_link), NAME(_sequence), NAME(_syncs), NAME(_triggers), NAME(_unhandled),
+        NAME(_watch), NAME(_watches), NAME(affected), NAME(after_send), NAME(append), NAME(appendleft),
+        NAME(before_send), NAME(believes), NAME(blocked), NAME(codec), NAME(complete), NAME(context), NAME(count),
+        NAME(cuts), NAME(delay), NAME(deliver), NAME(disk), NAME(drop), NAME(dst), NAME(epoch), NAME(event),
+        NAME(family), NAME(faulty), NAME(finish), NAME(fire), NAME(handlers), NAME(held), NAME(hold),
+        NAME(instance), NAME(is_client), NAME(kept), NAME(key), NAME(key_of), NAME(keys), NAME(last_sync),
+        NAME(latest), NAME(links), NAME(mark), NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs),
+        NAME(parts), NAME(popleft), NAME(rate), NAME(reports), NAME(role), NAME(rules), NAME(setdefault), NAME(src),
+        NAME(state), NAME(sync), NAME(sync_done), NAME(sync_start), NAME(syncs), NAME(takes), NAME(taps),
+        NAME(tickets), NAME(timer), NAME(timers), NAME(type), NAME(update), NAME(waiting), NAME(wrong);
 #undef NAME
     // A Name caches its slot for only one class, so these are separate from the Names used with Host.
     Name timers_of_part{"timers"}, outputs_held{"outputs"};
@@ -68,9 +68,9 @@ public:
     explicit Simulator(PyObject* self)
         : self_(self), events_(get(self, names->_heap)), heap_(Heap::of(events_)), armed_(get(self, names->_armed)),
           pending_(get(self, names->_pending)), now_(get(self, names->now)), root_(get(self, names->_root)),
-          delays_(get(self, names->_delays)), codec_(get(self, names->codec)), moments_(get(self, names->_moments)),
+          delays_(get(self, names->_delays)), codec_(get(self, names->codec)), triggers_(get(self, names->_triggers)),
           monitors_(get(self, names->_monitors)), watches_(get(monitors_, names->_watches)),
-          aims_(get(self, names->_aims)), pickles_(has(self, names->_pickle_nodes)) {}
+          hooks_(get(self, names->_hooks)), pickles_(has(self, names->_pickle_nodes)) {}
 
     void run(PyObject* until) {
         const long long end = moment(until);
@@ -129,7 +129,7 @@ private:
                 PyObject* const given = item(output, 2);
                 const Ref message = codec_ == Py_None ? Ref::to(given) : call(self_, names->_copied, host, given);
                 if (has(link, names->faulty))
-                    send_along(link, message, path, identity, n, due);
+                    send_on_link(link, message, path, identity, n, due);
                 else
                     push(link, message, path, due);
                 break;
@@ -143,13 +143,13 @@ private:
                 break;
             }
             default:
-                call(self_, names->_answer, host, item(output, 1), item(output, 2), item(output, 3), item(output, 4));
+                call(self_, names->_complete, host, item(output, 1), item(output, 2), item(output, 3), item(output, 4));
         }
     }
 
-    void send_along(PyObject* link, PyObject* message, PyObject* path, PyObject* key, PyObject* n, PyObject* due) {
+    void send_on_link(PyObject* link, PyObject* message, PyObject* path, PyObject* key, PyObject* n, PyObject* due) {
         if (has(link, names->taps)) {
-            call(self_, names->_send_along, link, message, path, key, n, due);
+            call(self_, names->_send_on_link, link, message, path, key, n, due);
             return;
         }
         const Ref extras = copies(link, message, path, key, n);
@@ -229,7 +229,7 @@ private:
         PyObject* const host = found(hosts, dst);
         if (awaits(names->deliver) && !has(host, names->blocked)) fire(names->deliver, message, host);
         if (has(host, names->blocked)) {
-            call(self_, names->_miss, host, src, message, path, sent);
+            call(self_, names->_queue_or_drop, host, src, message, path, sent);
             return;
         }
         record(tuple(now_, names->deliver, dst, src, message, sent));
@@ -295,8 +295,8 @@ private:
         if (has(host, names->is_client) || !is_up(host)) return;
         PyObject* const watches = found(watches_, reinterpret_cast<PyObject*>(Py_TYPE(event)));
         if (watches) look(Ref::to(watches), host, event);
-        for (Py_ssize_t place = 0; place < PyList_Size(aims_); ++place) {
-            const Ref aim = Ref::to(PyList_GetItem(aims_, place));
+        for (Py_ssize_t place = 0; place < PyList_Size(hooks_); ++place) {
+            const Ref aim = Ref::to(PyList_GetItem(hooks_, place));
             const Ref done(PyObject_CallFunctionObjArgs(aim, host, event, nullptr));
         }
         if (!PyList_Size(armed_) || !is_up(host)) return;
@@ -396,7 +396,7 @@ private:
     }
 
     // Whether an armed trigger waits for this event.
-    bool awaits(PyObject* moment) const { return PyList_Size(armed_) && PySet_Contains(moments_, moment) == 1; }
+    bool awaits(PyObject* moment) const { return PyList_Size(armed_) && PySet_Contains(triggers_, moment) == 1; }
     bool awaits_outputs() const { return awaits(names->before_send) || awaits(names->after_send) || awaits(names->complete); }
 
     static Ref entry(PyObject* held, Py_ssize_t place) { return Ref(PySequence_GetItem(held, place)); }
@@ -422,7 +422,7 @@ private:
     PyObject* self_;
     Ref events_;
     Heap& heap_;
-    Ref armed_, pending_, now_, root_, delays_, codec_, moments_, monitors_, watches_, aims_;
+    Ref armed_, pending_, now_, root_, delays_, codec_, triggers_, monitors_, watches_, hooks_;
     bool pickles_;
 };
 
@@ -498,16 +498,16 @@ PyObject* set_timer(PyObject* context, PyObject* const* given, Py_ssize_t count,
     return nullptr;
 }
 
-PyObject* add_twins(PyObject*, PyObject* kind) {
+PyObject* add_methods(PyObject*, PyObject* kind) {
     constexpr int flags = METH_FASTCALL | METH_KEYWORDS;
-    static PyMethodDef twins[] = {
+    static PyMethodDef definitions[] = {
         {"send", reinterpret_cast<PyCFunction>(reinterpret_cast<void*>(send)), flags, nullptr},
         {"set_timer", reinterpret_cast<PyCFunction>(reinterpret_cast<void*>(set_timer)), flags, nullptr},
     };
     return returning_none([&] {
-        for (PyMethodDef& twin : twins) {
-            const Ref method(PyDescr_NewMethod(reinterpret_cast<PyTypeObject*>(kind), &twin));
-            if (PyObject_SetAttrString(kind, twin.ml_name, method) < 0) throw PythonError{};
+        for (PyMethodDef& definition : definitions) {
+            const Ref method(PyDescr_NewMethod(reinterpret_cast<PyTypeObject*>(kind), &definition));
+            if (PyObject_SetAttrString(kind, definition.ml_name, method) < 0) throw PythonError{};
         }
     });
 }
@@ -517,7 +517,7 @@ PyMethodDef methods[] = {
     {"emit", emit, METH_VARARGS, "Send the messages and set the timers that a handler has asked for."},
     {"settle", settle, METH_VARARGS, "Let the outputs of a handler go, or hold them."},
     {"heappush", heappush, METH_VARARGS, "Put an event into a Heap."},
-    {"add_twins", add_twins, METH_O, "Give a subclass of NodeContext native methods."},
+    {"add_methods", add_methods, METH_O, "Give a subclass of NodeContext native methods."},
     {nullptr, nullptr, 0, nullptr},
 };
 

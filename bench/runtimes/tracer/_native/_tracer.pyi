@@ -17,11 +17,11 @@ class InlineHooks(Protocol):
     def fail(self, end: int, error: int, /) -> None: ...
 
 class MachineHooks(Protocol):
-    def answer(self, question: bytes, time: int, delay: int, /) -> bytes:
+    def on_query(self, query: bytes, time: int, delay: int, /) -> bytes:
         """Reply to a query that the tracer makes `delay` into the current slice (points.hpp)."""
     def end_slice(self, reply: Reply, lasts: int, /) -> None:
         """Handle a slice that has run and ends `lasts` from now. `Loop.report_all` selects the reported slices."""
-    def pass_moment(self, moment: int, /) -> None:
+    def on_disk_event(self, event: int, /) -> None:
         """Handle the disk event that ended a slice, once virtual time has reached it."""
 
 @type_check_only
@@ -43,13 +43,13 @@ class Loop:
 
     def __new__(cls, socket: int, replies: int, processor: Callable[[], int], fail: Callable[[], NoReturn], /) -> Loop:
         """Send requests to `socket`. Call `processor` periodically to pick a CPU, and `fail` if the tracer exits."""
-    def ask(self, command: int, node: int, time: int, wall: int, seed: int, data: bytes, /) -> Reply: ...
+    def query(self, command: int, node: int, time: int, wall: int, seed: int, data: bytes, /) -> Reply: ...
     def close(self) -> None:
         """Drop all events and hooks, and close all ends. Without this call the loop is never freed."""
 
     # Time
     def now(self) -> int: ...
-    def plan(self, delay: int, function: Callable[..., object], arguments: tuple[object, ...], /) -> None: ...
+    def schedule(self, delay: int, function: Callable[..., object], arguments: tuple[object, ...], /) -> None: ...
     def step(self, until: int | None, /) -> bool:
         """Run until a scheduled function or a machine hook is called. Return False if `until` comes first."""
 
@@ -59,8 +59,8 @@ class Loop:
         """A running machine whose slices are calls of `hooks.run`."""
     def report_all(self, machine: int, all: bool, /) -> None:
         """Set whether to report every slice. By default, networked machines report exits, remarks and file I/O."""
-    def watch(self, machine: int, descriptor: int, hear: Callable[[], None], /) -> None:
-        """Call `hear` at the end of each slice at which the descriptor is readable."""
+    def watch(self, machine: int, descriptor: int, on_readable: Callable[[], None], /) -> None:
+        """Call `on_readable` at the end of each slice at which the descriptor is readable."""
     def start(self, machine: int, lead: int, /) -> None: ...
     def kill(self, machine: int, /) -> None: ...
     def set_paused(self, machine: int, is_paused: bool, /) -> None: ...
@@ -91,7 +91,7 @@ class Loop:
     ) -> int: ...
     def set_faults(self, wire: int, is_blocked: bool, disturbs: bool, holds: bool, /) -> None: ...
     def latency(self, wire: int, /) -> int: ...
-    def note(self, wire: int, datagram: bytes, /) -> None:
+    def record(self, wire: int, datagram: bytes, /) -> None:
         """Count and hash a datagram that has arrived."""
     def count_arrivals(self) -> int:
         """Flush pending arrivals to `hash`, and return the total number of packets that have arrived."""

@@ -22,7 +22,7 @@
 #include "isolation/state.hpp"
 #include "overload.hpp"
 #include "lines/state.hpp"
-#include "stalls/state.hpp"
+#include "suspension/state.hpp"
 
 namespace tracer {
 

@@ -5,7 +5,7 @@
 
 #include "address_space.hpp"
 #include "calls/table.hpp"
-#include "stalls/breakpoints.hpp"
+#include "suspension/breakpoints.hpp"
 
 namespace tracer {
 

@@ -5,7 +5,7 @@
 #include "calls/table.hpp"
 #include "lines/lines.hpp"
 #include "spinning/idle_loops.hpp"
-#include "stalls/stalls.hpp"
+#include "suspension/suspension.hpp"
 
 namespace tracer {
 

@@ -1,4 +1,4 @@
-"""Handles the tracer's suspension queries (_native/stalls/): where to set breakpoints, and when to suspend."""
+"""Handles the tracer's suspension queries (_native/suspension/): where to set breakpoints, and when to suspend."""
 
 import os
 import struct

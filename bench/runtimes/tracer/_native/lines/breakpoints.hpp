@@ -1,7 +1,7 @@
 // One-shot breakpoints at the statements of the project's code. A loop therefore costs one hit per statement.
 // A hit takes no virtual time and does not count as a stop, so a run is the same with and without it.
 #pragma once
-#include "../stalls/goroutines.hpp"
+#include "../suspension/goroutines.hpp"
 
 namespace tracer {
 

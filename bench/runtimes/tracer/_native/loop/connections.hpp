@@ -39,9 +39,9 @@ public:
 
     // Deliver a packet that has passed all faults.
     void deliver(Wire& wire, Packet packet) {
-        arrivals.note(now(), wire, {reinterpret_cast<char*>(&packet.flag), 1}, packet.data);
+        arrivals.record(now(), wire, {reinterpret_cast<char*>(&packet.flag), 1}, packet.data);
         End* end = find(packet.receiver);
-        if (wire.is_tapped) tell(wire, "tap", packet, !end || end->drops_data());
+        if (wire.is_tapped) notify(wire, "tap", packet, !end || end->drops_data());
         if (end) receive(*end, packet.flag, std::move(packet.data));
     }
 
@@ -82,7 +82,7 @@ private:
     }
 
     template <class... More>
-    static Value tell(Wire& wire, const char* hook, const Packet& packet, More... more) {
+    static Value notify(Wire& wire, const char* hook, const Packet& packet, More... more) {
         std::string_view data = packet.data;
         return call_method(wire.hooks, hook, packet.receiver, to_python(packet.flag), data, packet.sent, more...);
     }
@@ -99,15 +99,15 @@ private:
         Packet packet{end.peer->number, flag, std::move(data), sent};
         Time due = sent;
         if (wire.disturbs) {
-            if (Value leaves = tell(wire, "depart", packet); leaves.is_none())
+            if (Value leaves = notify(wire, "depart", packet); leaves.is_none())
                 packet = {packet.receiver, Flag::rst};
             else
                 due = leaves.as<Time>();
         }
         Time& latest = end.peer->latest;
         latest = std::max({latest, clamped(__int128(due) + wire.latency()), sent});
-        timers_.plan(latest - now(), [this, &wire, packet = std::move(packet)]() mutable {
-            wire.holds ? void(tell(wire, "arrive", packet)) : deliver(wire, std::move(packet));
+        timers_.schedule(latest - now(), [this, &wire, packet = std::move(packet)]() mutable {
+            wire.holds ? void(notify(wire, "arrive", packet)) : deliver(wire, std::move(packet));
         });
     }
 
@@ -163,12 +163,13 @@ private:
 
     void call_listener(End& end) {
         if (end.is_closed()) return;
-        std::string name = requests_.ask({Command::listener}, std::to_string(end.number)).output;
+        std::string name = requests_.query({Command::listener}, std::to_string(end.number)).output;
         sockaddr_un address{AF_UNIX};
         socklen_t size = offsetof(sockaddr_un, sun_path) + name.copy(address.sun_path, sizeof address.sun_path);
         if (name.empty()) return reset(end, now());
         if (connect(*end.socket, reinterpret_cast<sockaddr*>(&address), size) < 0)
-            return errno == EAGAIN ? plan(end, syn_again, [this](End& end) { call_listener(end); }) : reset(end, now());
+            return errno == EAGAIN ? schedule(end, syn_again, [this](End& end) { call_listener(end); })
+                                   : reset(end, now());
         establish(end);
         note_contact(end);
         send(end, Flag::syn_ack, now());
@@ -246,7 +247,7 @@ private:
     // The program gets the error once the end is closed.
     void give_error(End& end, int error) {
         if (end.is_inline()) return void(call_method(end.machine->hooks, "fail", end.number, int64_t{error}));
-        requests_.ask({Command::reset}, std::to_string(end.number) + '\0' + std::to_string(error) + '\0');
+        requests_.query({Command::reset}, std::to_string(end.number) + '\0' + std::to_string(error) + '\0');
     }
 
     // Close this end immediately, and send RST to the peer.
@@ -266,7 +267,7 @@ private:
         Time due = end.is_closed() ? never : end.timeouts.due();
         if (due >= end.rings) return;
         end.rings = due;
-        plan(end, std::max<Time>(0, due - now()), [this, due](End& end) {
+        schedule(end, std::max<Time>(0, due - now()), [this, due](End& end) {
             if (end.rings == due) ring(end);
         });
     }

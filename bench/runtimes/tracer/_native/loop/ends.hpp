@@ -146,8 +146,8 @@ protected:
 
     // Schedule an action on the end. It is skipped if the end is freed first.
     template <class Action>
-    void plan(End& end, Time delay, Action action) {
-        timers_.plan(delay, [this, number = end.number, action] {
+    void schedule(End& end, Time delay, Action action) {
+        timers_.schedule(delay, [this, number = end.number, action] {
             if (End* end = find(number)) action(*end);
         });
     }

@@ -12,8 +12,8 @@ public:
         machines_.collect = [this](Machine& machine, Time sent) { collect(machine.number, sent); };
     }
 
-    Ref ask(Command command, int64_t node, Time time, Time wall_origin, uint64_t seed, std::string data) {
-        return requests_.ask({command, node, 0, time, wall_origin, seed}, data).fields();
+    Ref query(Command command, int64_t node, Time time, Time wall_origin, uint64_t seed, std::string data) {
+        return requests_.query({command, node, 0, time, wall_origin, seed}, data).fields();
     }
 
     void close() {
@@ -27,8 +27,8 @@ public:
 
     Time now() { return timers_.now(); }
 
-    void plan(Time delay, Ref function, Ref arguments) {
-        timers_.plan(delay, [this, function = std::move(function), arguments = std::move(arguments)] {
+    void schedule(Time delay, Ref function, Ref arguments) {
+        timers_.schedule(delay, [this, function = std::move(function), arguments = std::move(arguments)] {
             Ref result(PyObject_CallObject(function, arguments));
             machines_.has_news = true;
         });
@@ -105,7 +105,7 @@ public:
     }
 
     Time latency(int64_t wire) { return wires_.at(wire).latency(); }
-    void note(int64_t wire, std::string datagram) { connections_.arrivals.note(now(), wires_.at(wire), datagram); }
+    void record(int64_t wire, std::string datagram) { connections_.arrivals.record(now(), wires_.at(wire), datagram); }
 
     int64_t count_arrivals() {
         connections_.arrivals.flush();

@@ -83,7 +83,7 @@ public:
     // Schedule a slice as soon as possible.
     void wake(Machine& machine) {
         Time present = time_of(machine);
-        plan(machine, std::max(present, machine.free), present);
+        schedule(machine, std::max(present, machine.free), present);
     }
 
     // Run one slice, and schedule the next. Its effects must not reach other machines before it ends.
@@ -99,19 +99,19 @@ public:
         bool was_at_file = false;
         Time begin = std::max(present, machine.free);
         tracer::Request request{Command::advance, machine.number, 0, begin, machine.wall_origin};
-        Reply done = requests_.ask(request, std::exchange(machine.input, {}), [&](std::string_view step, Time time) {
+        Reply done = requests_.query(request, std::exchange(machine.input, {}), [&](std::string_view step, Time time) {
             was_at_file |= step.substr(0, step.find('\0')) == "file";
             Time delay = machine.clock.delay(time, present);
-            return call_method(machine.hooks, "answer", step, time, delay).as<std::string>();
+            return call_method(machine.hooks, "on_query", step, time, delay).as<std::string>();
         });
         machine.free = done.time;
         Time lasts = machine.clock.delay(done.time, present);
-        if (machine.reports_all || was_at_file || is_notable(done)) tell(machine, "end_slice", done.fields(), lasts);
-        if (machine.watched >= 0) timers_.plan(lasts, [this, &machine] { look_at_watched(machine); });
+        if (machine.reports_all || was_at_file || is_notable(done)) notify(machine, "end_slice", done.fields(), lasts);
+        if (machine.watched >= 0) timers_.schedule(lasts, [this, &machine] { look_at_watched(machine); });
         if (machine.is_on_network) collect(machine, timers_.now() + lasts);
         wake_others(done.woken, lasts);
         if (done.moment != Moment::none) await_moment(machine, done.moment, lasts);
-        if (done.next != never) plan(machine, done.next, present);
+        if (done.next != never) schedule(machine, done.next, present);
     }
 
     void close() {
@@ -133,7 +133,7 @@ private:
         Time next = call_method(machine.hooks, "run").as<Time>();
         has_news = true;
         collect(machine, machine.free);
-        if (next != never) plan(machine, next, timers_.now());
+        if (next != never) schedule(machine, next, timers_.now());
     }
 
     static bool is_notable(const Reply& done) {
@@ -144,15 +144,15 @@ private:
     Time time_of(const Machine& machine) const { return machine.clock.shows(timers_.now()); }
 
     template <class... Arguments>
-    void tell(Machine& machine, const char* hook, Arguments&&... arguments) {
+    void notify(Machine& machine, const char* hook, Arguments&&... arguments) {
         call_method(machine.hooks, hook, std::forward<Arguments>(arguments)...);
         has_news = true;
     }
 
-    void plan(Machine& machine, Time time, Time present) {
+    void schedule(Machine& machine, Time time, Time present) {
         if (machine.wakes && time >= *machine.wakes) return;
         machine.wakes = time;
-        timers_.plan(machine.clock.delay(time, present), [this, &machine, time] {
+        timers_.schedule(machine.clock.delay(time, present), [this, &machine, time] {
             if (machine.wakes == time) run(machine);
         });
     }
@@ -166,16 +166,16 @@ private:
     void wake_others(const std::string& numbers, Time delay) {
         if (numbers.empty()) return;
         std::istringstream words(numbers);
-        for (int64_t number; words >> number;) timers_.plan(delay, [this, number] { wake(all_.at(number)); });
+        for (int64_t number; words >> number;) timers_.schedule(delay, [this, number] { wake(all_.at(number)); });
     }
 
     void await_moment(Machine& machine, Moment moment, Time delay) {
         machine.is_before_moment = true;
         machine.is_due = false;
-        timers_.plan(delay, [this, &machine, moment, starts = machine.starts] {
+        timers_.schedule(delay, [this, &machine, moment, starts = machine.starts] {
             if (!machine.is_up || machine.starts != starts) return;
             machine.is_before_moment = false;
-            tell(machine, "pass_moment", int64_t(moment));
+            notify(machine, "on_disk_event", int64_t(moment));
             if (machine.is_due) run(machine);
         });
     }

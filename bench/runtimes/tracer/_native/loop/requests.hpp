@@ -28,21 +28,21 @@ public:
 
     // `stops` receives each tracer query (../points.hpp) with the node's time, and returns the reply.
     template <class Stops>
-    Reply ask(tracer::Request request, const std::string& data, Stops stops) {
+    Reply query(tracer::Request request, const std::string& data, Stops stops) {
         if (count_++ % stay == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
         request.processor = processor_;
         request.size = data.size();
         send_all(tracer::bytes_of(request) + data);
         Reply reply = next_reply();
         for (; reply.moment == Moment::question; reply = next_reply()) {
-            std::string answer = stops(reply.output, reply.time);
-            send_all(tracer::bytes_of(uint64_t{answer.size()}) + answer);
+            std::string response = stops(reply.output, reply.time);
+            send_all(tracer::bytes_of(uint64_t{response.size()}) + response);
         }
         return reply;
     }
 
-    Reply ask(const tracer::Request& request, const std::string& data) {
-        return ask(request, data, [](const std::string&, Time) { return std::string(); });
+    Reply query(const tracer::Request& request, const std::string& data) {
+        return query(request, data, [](const std::string&, Time) { return std::string(); });
     }
 
     void close() {

@@ -13,7 +13,7 @@ public:
 
     // Simultaneous events run in the order in which they were scheduled.
     template <class Action>
-    void plan(Time delay, Action action) {
+    void schedule(Time delay, Action action) {
         if (is_closed_) return;
         auto event = std::make_unique<EventOf<Action>>(std::move(action));
         heap_.push_back({clamped(__int128(now_) + delay), order_++, std::move(event)});

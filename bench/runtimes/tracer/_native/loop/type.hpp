@@ -58,11 +58,11 @@ inline void free_loop(PyObject* object) {
 inline PyObject* new_loop_type() {
 #define METHOD(name) method<&Loop::name>(#name)
     static PyMethodDef methods[] = {
-        METHOD(ask), METHOD(close), METHOD(now), METHOD(plan), METHOD(step), METHOD(add_inline_machine),
+        METHOD(query), METHOD(close), METHOD(now), METHOD(schedule), METHOD(step), METHOD(add_inline_machine),
         METHOD(add_machine), METHOD(report_all), METHOD(watch), METHOD(start), METHOD(kill), METHOD(set_paused),
         METHOD(wake), METHOD(drift), METHOD(time_of), METHOD(skip), METHOD(jump), METHOD(run),
         METHOD(open_network), METHOD(close_network), METHOD(collect), METHOD(add_wire), METHOD(set_faults),
-        METHOD(latency), METHOD(note), METHOD(count_arrivals), METHOD(dial), METHOD(set_options), METHOD(deliver),
+        METHOD(latency), METHOD(record), METHOD(count_arrivals), METHOD(dial), METHOD(set_options), METHOD(deliver),
         METHOD(last_contact), METHOD(reset_sender),
         METHOD(deliver_signal), METHOD(leave_gap), METHOD(is_in_use), METHOD(cut_power), METHOD(count_ends), {},
     };

@@ -40,7 +40,7 @@ public:
     int64_t count = 0;
     Ref hash;  // takes the bytes
 
-    void note(Time now, const Wire& wire, std::string_view head, std::string_view data = "") {
+    void record(Time now, const Wire& wire, std::string_view head, std::string_view data = "") {
         count++;
         unhashed_.append(std::to_string(now)).append(" ").append(wire.label).append(" ").append(head).append(data);
         if (unhashed_.size() > batch) flush();

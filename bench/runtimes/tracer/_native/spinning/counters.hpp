@@ -5,7 +5,7 @@
 
 #include "../elf_file.hpp"
 #include "../injection.hpp"
-#include "../stalls/breakpoints.hpp"
+#include "../suspension/breakpoints.hpp"
 
 asm(R"(
     .pushsection .rodata

@@ -1,4 +1,4 @@
-// The state of nodes, processes and threads for stalls.hpp.
+// The state of nodes, processes and threads for suspension.hpp.
 #pragma once
 #include <sys/user.h>
 
