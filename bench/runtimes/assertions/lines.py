@@ -50,14 +50,15 @@ class Evaluation(msgspec.Struct, frozen=True):
 
     def __post_init__(self) -> None:
         is_reachability = self.assert_type == "reachability"
-        if self.condition is None and (self.must_hit is None if is_reachability else self.hit):
+        needs_condition = self.must_hit is None if is_reachability else self.hit
+        if needs_condition and self.condition is None:
             raise ValueError("`condition` must be true or false")
 
     @property
     def kind(self) -> AssertionKind:
         if self.assert_type == "reachability":
-            is_wanted = self.condition if self.must_hit is None else self.must_hit
-            return "reachable" if is_wanted else "unreachable"
+            must_reach = self.condition if self.must_hit is None else self.must_hit
+            return "reachable" if must_reach else "unreachable"
         if self.assert_type == "always" and self.must_hit is False:
             return "always_or_unreachable"
         return self.assert_type

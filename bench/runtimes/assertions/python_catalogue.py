@@ -28,11 +28,11 @@ def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
         return ()
     return tuple(
         Evaluation(
-            assert_type=each.kind.assert_type.value,
-            message=each.message,
+            assert_type=declaration.kind.assert_type.value,
+            message=declaration.message,
             hit=False,
-            must_hit=each.kind.must_hit,
-            location=Location(file, each.location.function, each.location.begin_line),
+            must_hit=declaration.kind.must_hit,
+            location=Location(file, declaration.location.function, declaration.location.begin_line),
         )
-        for each in declarations
+        for declaration in declarations
     )

@@ -2,5 +2,5 @@
 
 `declare.py` turns a service into a `System`. Each simulated server is a `Node` (nodes.py). Its handlers pass segments
 to its sockets (network/), and run its threads until they block (scheduler.py). The program reaches the kernel through
-*stand-ins*, which replace functions of the standard library (patches/).
+replacements for functions of the standard library (patches/).
 """

@@ -84,20 +84,20 @@ def service(
         raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
     if iscoroutinefunction(leads):
         raise UsageError("leads is called inside each server and must not block: write `def leads() -> bool`")
-    role = None if leads is None else place_of(leads, "leads")
-    probe = None if ready is None else place_of(ready, "ready")
-    ports = () if isinstance(port, int) else tuple(port)
-    if not isinstance(port, int) and (not len(ports) == len({*ports}) == servers or {*map(type, ports)} != {int}):
-        raise UsageError(f"port is {port!r}: pass one number, or a different number for each of the {servers} servers")
-    first = port if isinstance(port, int) else ports[0]
-    declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, first, role, ports)
+    leads_path = None if leads is None else place_of(leads, "leads")
+    ready_path = None if ready is None else place_of(ready, "ready")
+    ports = _per_server_ports(port, servers)
+    first_port = port if isinstance(port, int) else ports[0]
+    declared = Declaration(
+        place_of(main, "main"), place_of(session, "session"), ready_path, first_port, leads_path, ports
+    )
     package_names = (packages,) if isinstance(packages, str) else packages
     for package in package_names:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
             raise UsageError(f"packages: there is no top-level package {package!r}: pass its import name")
         name_service(package)
-    for place in filter(None, (declared.main, declared.session, role)):
-        name_service(place.module)
+    for path in filter(None, (declared.main, declared.session, leads_path)):
+        name_service(path.module)
     simulated = System(
         name=name,
         summary=summary or f"the service {declared.main}",
@@ -110,7 +110,7 @@ def service(
             reliable=True,
             sockets=True,
             retries=retries,
-            leaders=role is not None,
+            leaders=leads_path is not None,
             failover=failover,  # type: ignore[arg-type]
         ),
         workloads=workloads,  # type: ignore[arg-type]  # one will do
@@ -118,6 +118,17 @@ def service(
         defaults=defaults,
     )
     return replace(simulated, processes=as_processes(simulated, declared))
+
+
+def _per_server_ports(port: int | Sequence[int], servers: int) -> tuple[int, ...]:
+    """Validate the argument `port`. Return () if all servers use the same one."""
+    if isinstance(port, int):
+        return ()
+    ports = tuple(port)
+    has_one_each = len(ports) == len(set(ports)) == servers
+    if not has_one_each or set(map(type, ports)) != {int}:
+        raise UsageError(f"port is {port!r}: pass one number, or a different number for each of the {servers} servers")
+    return ports
 
 
 def _deploy(declared: "Declaration", servers: int, bug: str | None) -> Deployment:

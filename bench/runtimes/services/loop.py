@@ -1,4 +1,7 @@
-"""Adapts asyncio's own event loop to a node. The loop waits on simulated sockets (network/) and time (scheduler.py)."""
+"""Adapts asyncio's own event loop to a node. The loop waits on simulated sockets (network/) and time (scheduler.py).
+
+The tables at the end list the patched functions; patches/install.py explains them.
+"""
 
 import asyncio
 import sys
@@ -144,7 +147,7 @@ class _Ended:
 
     def __bool__(self) -> bool:
         if not self._buffer and here.machine is not None:
-            here.machine.scheduler.read_nothing()
+            here.machine.scheduler.count_eof_read()
         return True
 
 

@@ -29,8 +29,7 @@ from .session import Session, asked, ended, opened, unready
 from .threads import POOL_THREADS
 
 REST = 0.05
-"""Seconds that a client backs off after failing to connect, so that it does not use up the other clients' operations.
-"""
+"""After a failed connection, a client backs off, so that it does not use up the other clients' operations."""
 STARTUP = 60
 """Seconds within which all servers must be ready."""
 
@@ -146,7 +145,7 @@ class ServerNode(Service):
         try:
             main: Callable[..., Any] = self.load(self.cluster.service.main)
             if self.cluster.service.leads is not None:
-                self.scheduler.last = partial(self._note_role, self.load(self.cluster.service.leads))
+                self.scheduler.after_handler = partial(self._note_role, self.load(self.cluster.service.leads))
             port = self.cluster.service.ports_of(self.servers)[machine.name]
             running = main(machine.name, port, self.servers, str(machine.files.root))
             if iscoroutine(running):

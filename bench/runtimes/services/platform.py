@@ -34,7 +34,7 @@ from .scheduler import Scheduler
 
 
 class ServicePlatform:
-    """See `systems.system.Platform`. The stand-ins (patches/) are installed while its context is entered."""
+    """See `systems.system.Platform`. The patches (patches/) are installed while its context is entered."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -108,8 +108,11 @@ class ServicePlatform:
 
     def waits(self, node: Node) -> Sequence[str]:
         assert isinstance(node, Service)
-        innermost = ([*filter(self._has_own_code, frames)][-1:] for frames in waiting_frames(node.machine))
-        locations = {(file_of(frame), frame.f_lineno, frame.f_code.co_name) for tail in innermost for frame in tail}
+        locations = set()
+        for frames in waiting_frames(node.machine):
+            if own_frames := list(filter(self._has_own_code, frames)):
+                innermost = own_frames[-1]
+                locations.add((file_of(innermost), innermost.f_lineno, innermost.f_code.co_name))
         return [f"{function} ({file}:{line})" for file, line, function in sorted(locations)]
 
     def _has_own_code(self, frame: FrameType) -> bool:

@@ -44,13 +44,13 @@ class Server(msgspec.Struct, frozen=True):
 def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
     """Return replacements for the resolver functions of `socket` that also resolve these names."""
 
-    def knowing(real: Any) -> Any:
+    def wrap(real: Any) -> Any:
         def look_up(host: Any, *args: Any, **kwargs: Any) -> Any:
             return real(addresses.get(host.decode() if isinstance(host, bytes) else host, host), *args, **kwargs)
 
         return look_up
 
-    return {name: knowing(real) for name, real in LOOKUPS.items()}
+    return {name: wrap(real) for name, real in LOOKUPS.items()}
 
 
 def udp_marker(directory: str | Path) -> Path:
@@ -75,48 +75,56 @@ def tell_role(leads: Callable[[], object], marker: Path) -> None:
 
 
 def live_at(server: Server) -> None:
-    """Give this process the name and the address of the server."""
-    own = server.addresses[server.name]
-    addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *ANY), own)}
-    owners = dict(zip(server.ports, server.addresses.values(), strict=False))
+    """Give this process the name and the address of the server, by patching the `socket` module."""
+    own_address = server.addresses[server.name]
+    addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *ANY), own_address)}
+    port_owners = dict(zip(server.ports, server.addresses.values(), strict=False))
 
-    def knowing(real: Any) -> Any:
-        def method(end: socket.socket, *args: Any) -> Any:
-            *before, address = args
-            if isinstance(address, tuple) and address[0] in OWN and address[1] in owners and real.__name__ != "bind":
-                address = owners[address[1]], address[1]
-            elif isinstance(address, tuple) and address[0] in OWN and address[1] in owners:
-                address = "", address[1]
-            if isinstance(address, tuple) and address[0] in (*addresses, *owners.values()):
-                host = addresses.get(address[0], address[0])
-                if real.__name__ == "bind" and address[0] in ANY:
-                    _share_address(end)
-                address = host if end.family == socket.AF_INET else f"::ffff:{host}", address[1]
-            result = real(end, *before, address)
-            if real.__name__ == "bind" and end.type == socket.SOCK_DGRAM and address == (own, server.port):
+    def translate(sock: socket.socket, address: Any, *, is_bind: bool) -> Any:
+        """Replace a server name, a wildcard, or localhost with a per-server port by the server's IP address."""
+        if not isinstance(address, tuple):
+            return address
+        host = address[0]
+        if host in OWN and address[1] in port_owners:
+            host = "" if is_bind else port_owners[address[1]]
+        if host not in (*addresses, *port_owners.values()):
+            return address
+        if is_bind and host in ANY:
+            _share_address(sock)
+        ip = addresses.get(host, host)
+        return (ip if sock.family == socket.AF_INET else f"::ffff:{ip}"), address[1]
+
+    def wrap(real: Any) -> Any:
+        is_bind = real.__name__ == "bind"
+
+        def method(sock: socket.socket, *args: Any) -> Any:
+            *leading, address = args
+            address = translate(sock, address, is_bind=is_bind)
+            result = real(sock, *leading, address)
+            if is_bind and sock.type == socket.SOCK_DGRAM and address == (own_address, server.port):
                 udp_marker(server.directory).write_text(str(os.getpid()))
             return result
 
         return method
 
-    def receive_from(end: socket.socket, *args: Any) -> Any:
-        data, sender = RECEIVE_FROM(end, *args)
-        is_server = end.family == socket.AF_INET and sender is not None and owners.get(sender[1]) == sender[0]
+    def receive_from(sock: socket.socket, *args: Any) -> Any:
+        data, sender = RECEIVE_FROM(sock, *args)
+        is_server = sock.family == socket.AF_INET and sender is not None and port_owners.get(sender[1]) == sender[0]
         return data, ("127.0.0.1", sender[1]) if is_server else sender
 
-    if owners:
+    if port_owners:
         setattr(socket.socket, "recvfrom", receive_from)  # noqa: B010 - a type checker refuses the assignment
     vars(socket).update(lookups(addresses), gethostname=lambda: server.name)
     for name in ("bind", "connect", "connect_ex", "sendto"):
-        setattr(socket.socket, name, knowing(getattr(socket.socket, name)))
+        setattr(socket.socket, name, wrap(getattr(socket.socket, name)))
 
 
-def _share_address(end: socket.socket) -> None:
+def _share_address(sock: socket.socket) -> None:
     """Let an IPv6 socket bind the server's IPv4 address, even if an IPv4 listener has the same port."""
-    if end.family == socket.AF_INET6:
-        end.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-    if end.type == socket.SOCK_STREAM:
-        end.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    if sock.family == socket.AF_INET6:
+        sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+    if sock.type == socket.SOCK_STREAM:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
 
 
 def main() -> None:

@@ -24,9 +24,8 @@ WAKE: Final = "wake"
 """The name of the node's only timer."""
 
 TURNS: Final = 12
-"""The mean number of turns between two stalls. A turn is a selector call or a thread wake-up."""
+"""A turn is a selector call or a thread wake-up."""
 SHORTEST, LONGEST = 0.000_1, 0.01
-"""The bounds of a stall's duration, in seconds."""
 
 BUSY: Final = 10_000
 """After this many microseconds of polling in one handler, that time passes. Otherwise a busy wait would never end."""
@@ -42,14 +41,14 @@ class Scheduler:
     """The process of one boot of a node. `program` is the function of its main thread."""
 
     __slots__ = (
-        "__dict__", "_busy", "_empty_reads", "_machine", "_power_cuts", "_timer", "_turns", "last", "main",
-        "running", "started",
+        "__dict__", "_busy", "_empty_reads", "_machine", "_power_cuts", "_timer", "_turns", "after_handler",
+        "main", "running", "started",
     )  # fmt: skip
 
     def __init__(self, machine: Machine, program: Callable[[], None]) -> None:
         self._machine = machine
         self.main = MainThread(lambda: self._run(program))
-        self.last: Callable[[], None] | None = None
+        self.after_handler: Callable[[], None] | None = None
         """Called inside the node at the end of each handler."""
         self.started: list[StartedThread] = []
         """The other threads that have not ended."""
@@ -86,8 +85,8 @@ class Scheduler:
                 main.resume()
             due = self._run_threads() if self.started else main.due
             if not machine.dead:
-                if self.last is not None:
-                    self.last()
+                if self.after_handler is not None:
+                    self.after_handler()
                 if machine.files is not None and machine.files.open:
                     machine.files.written()
                 machine.network.flush()
@@ -96,7 +95,7 @@ class Scheduler:
                     machine.kernel.set_timer(WAKE, max(0, due - clock))
         finally:
             here.machine = None
-            if machine.left is not None:
+            if machine.saved_folder is not None:
                 machine.leave_folder()
             if machine.assertions is not None:
                 machine.assertions.look()
@@ -181,7 +180,8 @@ class Scheduler:
         self._busy += TURN
         if not self._turns and self._chance is not None:
             self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
-            self._block(self.deadline(SHORTEST * (LONGEST / SHORTEST) ** self._chance.random()))
+            seconds = SHORTEST * (LONGEST / SHORTEST) ** self._chance.random()  # log-uniform
+            self._block(self.deadline(seconds))
         elif self._busy >= BUSY:
             self.poll()
         elif self.started:
@@ -193,8 +193,8 @@ class Scheduler:
         if self._busy >= BUSY:
             self._block(self._machine.clock + BUSY * 1000)
 
-    def read_nothing(self) -> None:
-        """Count a read at EOF. After EMPTY_READS of them, assume an infinite loop and block the thread forever."""
+    def count_eof_read(self) -> None:
+        """Count a read at EOF. After too many, assume an infinite loop and block the thread forever."""
         self._empty_reads += 1
         if self._empty_reads >= EMPTY_READS:
             self._block(None)
@@ -218,15 +218,16 @@ class Scheduler:
 
     def _run_threads(self) -> int | None:
         """Run threads round-robin until all are blocked. Return the earliest deadline, if any."""
-        machine, again = self._machine, True
-        while again and not machine.dead and machine.failure is None:
-            again = False
+        machine = self._machine
+        has_progressed = True
+        while has_progressed and not machine.dead and machine.failure is None:
+            has_progressed = False
             for thread in (*self.started, self.main):
                 if not machine.dead and (
                     (thread.due is not None and thread.due <= machine.clock) or thread.condition()
                 ):
                     self._resume(thread)
-                    again = True
+                    has_progressed = True
             self.started = [thread for thread in self.started if not thread.ended]
         return min((thread.due for thread in (self.main, *self.started) if thread.due is not None), default=None)
 

@@ -17,7 +17,7 @@ from greenlet import getcurrent, greenlet
 from .machine.machine import PowerCut, here, outside
 
 ACQUIRE: Final = type(threading.Lock()).acquire
-"""The real method. Its stand-in waits in simulated time."""
+"""The real method. Its replacement waits in simulated time."""
 POOL_THREADS: Final[Any] = _threads_queues
 """The threads of all pools. Python stops and joins them when it exits."""
 

@@ -23,17 +23,17 @@ def _provenance(system: System, test: Test) -> Provenance:
     return provenance(system.deploy.__module__, {}, 0 if system.processes is None else KERNEL)
 
 
-def _open(setting: RuntimeConfig) -> Simulation:
-    test, system = setting.test, setting.system
+def _open(config: RuntimeConfig) -> Simulation:
+    test, system = config.test, config.system
     return Simulation(
-        setting.deployment,
+        config.deployment,
         test.clients,
         test.seed,
         model=system.fault_model,
         monitors=system.monitors,
-        trace=setting.trace,
+        trace=config.trace,
         beyond_tolerance=test.beyond_tolerance,
-        observed=setting.observed,
+        observed=config.observed,
         moves=test.trace,
     )
 

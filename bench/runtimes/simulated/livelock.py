@@ -12,7 +12,7 @@ STANDSTILL: Final = 100
 """This many consecutive overloaded chunks of the event log count as a livelock."""
 
 TIMER: Final = 50
-"""The base limit on one timer's firings per millisecond, averaged over a chunk. `Pace` adds to it for clients."""
+"""The base limit for one timer, averaged over a chunk. The detector adds to it for clients."""
 
 NODE: Final = 10
 """The limit on all events of one node, as a multiple of the limit for one timer."""
@@ -38,23 +38,30 @@ class Pace:
         `waiting` is the number of queued events.
         """
         elapsed = chunk[-1][0] - chunk[0][0]
+        suspects = self._excessive_events(chunk, elapsed)
+        if not suspects:
+            self._chunks = 0
+            return None
+        self._chunks += 1
+        if self._chunks < STANDSTILL and waiting < CROWD:
+            return None
+
+        [(handler, count)] = Counter(map(_handled, suspects)).most_common(1)
+        last = next(record for record in reversed(chunk) if _handled(record) == handler)
+        rate = f"{count * MILLISECOND // elapsed:,} times a millisecond" if elapsed else "with no time in between"
+        return last, rate
+
+    def _excessive_events(self, chunk: Sequence[Record], elapsed: int) -> Sequence[Record]:
+        """Return the timer events if one timer exceeds its limit, all events if one node does, and otherwise none."""
         limit = self._most * elapsed
-        if len(chunk) * MILLISECOND > limit:
-            timers = Counter(map(_handled, (record for record in chunk if record[1] == "timer")))
-            nodes = Counter(record[2] for record in chunk)
-            too_often = max(timers.values(), default=0) * MILLISECOND > limit
-            if too_often or max(nodes.values()) * MILLISECOND > NODE * limit:
-                self._chunks += 1
-                if self._chunks < STANDSTILL and waiting < CROWD:
-                    return None
-                [(handled, count)] = (timers if too_often else Counter(map(_handled, chunk))).most_common(1)
-                last = next(record for record in reversed(chunk) if _handled(record) == handled)
-                rate = (
-                    f"{count * MILLISECOND // elapsed:,} times a millisecond" if elapsed else "with no time in between"
-                )
-                return last, rate
-        self._chunks = 0
-        return None
+        if len(chunk) * MILLISECOND <= limit:
+            return ()
+        timer_events = [record for record in chunk if record[1] == "timer"]
+        per_timer = Counter(map(_handled, timer_events))
+        if max(per_timer.values(), default=0) * MILLISECOND > limit:
+            return timer_events
+        per_node = Counter(node for _, _, node, _, _, _ in chunk)
+        return chunk if max(per_node.values()) * MILLISECOND > NODE * limit else ()
 
 
 def _handled(record: Record) -> tuple[str, str, object]:

@@ -19,9 +19,9 @@ CHUNK: Final = 1024
 
 
 class EventLog:
-    """An append-only log. The owner appends to `pending`, and calls `flush` when that reaches CHUNK events.
+    """An append-only log. The owner appends to `pending`, and calls `flush` when that has `CHUNK_EVENTS` events.
 
-    With `keep`, events are retained as objects. Once there are more than `most`, all are stored as compressed lines.
+    With `retain`, events are stored as objects. Beyond `max_objects`, all are stored as compressed lines.
     """
 
     def __init__(self, keep: bool, most: float = MOST) -> None:
@@ -37,7 +37,7 @@ class EventLog:
         self._encode = msgspec.msgpack.Encoder().encode
 
     def flush(self) -> None:
-        """Hash the pending events, and retain them if `keep` is set."""
+        """Hash the pending events, and store them if `retain` is set."""
         self._hash.update(self._bytes())
         self._count += len(self.pending)
         if self._keep:
@@ -61,7 +61,7 @@ class EventLog:
 
     @property
     def kept(self) -> Iterator[Record]:
-        """All events as objects. Empty without `keep`, or once they have been compressed."""
+        """All events as objects. Empty without `retain`, or once they have been compressed."""
         return iter(()) if self._compressed else self._latest()
 
     @property
@@ -70,7 +70,7 @@ class EventLog:
         return (*self._compressed, compressed(readable(self._latest()))) if self._compressed else ()
 
     def records(self) -> Iterator[dict[str, Any]]:
-        """Return the events as JSON-like records. There are none without `keep`."""
+        """Return the events as JSON-like records. There are none without `retain`."""
         return chain(chain.from_iterable(map(rows_in, self._compressed)), readable(self._latest()))
 
     def _latest(self) -> Iterator[Record]:

@@ -1,4 +1,18 @@
-"""The loop of the simulator, which takes events from a heap in virtual time and calls their handlers."""
+"""The loop of the simulator, which takes events from a heap in virtual time and calls their handlers.
+
+For speed, events are plain tuples:
+
+    (time, sequence, MESSAGE, link, message, path, sent)
+    (time, sequence, TIMER, host, name, ticket)
+    (time, sequence, SYNC, host, epoch, mark)
+    (time, sequence, CALL, function, arguments)
+
+`path` selects a nested node, `ticket` distinguishes a timer from earlier ones of the same name, and `mark` identifies
+the writes that a sync covers.
+
+A handler does not act directly. It appends *outputs* to its host: messages, timers and completed operations. `_settle`
+then emits them, or holds them until the handler's sync is done.
+"""
 
 import heapq
 import traceback
@@ -90,6 +104,7 @@ class Loop:
         self._log = log
         self._pending = log.pending
         self._root = root
+        """The seed of all keyed random draws."""
         self._delays = log_uniform(network.fastest, network.slowest)
         self._syncs = log_uniform(network.fastest_sync, network.slowest_sync)
         self._monitors = Monitors(monitors, self.reports, self._failed)
@@ -215,8 +230,8 @@ class Loop:
         if host.is_client:
             return
         self._monitors.look(host, event)
-        for aim in self._hooks:
-            aim(host, event)
+        for hook in self._hooks:
+            hook(host, event)
         if self._armed and host.parts and (role := host.believes()) != host.role:
             host.role = role
             self._faults.fire("role", role, host)
@@ -258,7 +273,7 @@ class Loop:
         if link.faulty:
             parcel = (self._sequence + 1, message, path, self.now)
             extras = link.copies(parcel, _type_of(message), identity, n, self._root)
-            if isinstance(extras, str):
+            if isinstance(extras, str):  # The message was dropped or held. Otherwise, each copy has an extra delay.
                 self._sequence += 1
                 self._pending.append((self.now, extras, link.dst, link.src, message, self.now))
                 return
@@ -353,9 +368,9 @@ class Loop:
             key = link.keys.get(type(response)) or link.key_of(type(response))
             self._emit(host, [(SEND, link, response, path, key)])
 
-    def _fire(self, moment: TriggerEvent, event: object, host: Host) -> None:
-        if moment in self._triggers:
-            self._faults.fire(moment, _type_of(event), host)
+    def _fire(self, trigger: TriggerEvent, event: object, host: Host) -> None:
+        if trigger in self._triggers:
+            self._faults.fire(trigger, _type_of(event), host)
 
     def _note(self, kind: str, host: Host, subject: object) -> None:
         self._pending.append((self.now, kind, host.name, None, subject, self.now))

@@ -39,8 +39,8 @@ _PLAIN = (int, float, str, bytes, tuple)
 def _items(value: Any) -> Iterator[object]:
     if isinstance(value, defaultdict) and value.default_factory is not None:
         # Reading a missing key inserts the default, which does not count as a change.
-        unused = value.default_factory()
-        yield from (each for item in value.items() if item[1] != unused for each in item)
+        default = value.default_factory()
+        yield from (each for item in value.items() if item[1] != default for each in item)
     elif isinstance(value, Mapping):
         yield from (each for item in value.items() for each in item)
     elif isinstance(value, Collection):

@@ -200,22 +200,24 @@ class ObservedSimulator(Simulator):
             self.observations[position] = replace(self.observations[position], code=code)
 
     def _observe(self, host: Host, position: int, role: str) -> None:
-        before, is_watching = self.observations.get(position, NOTHING), self._is_watching()
+        """Add the handler's effects to its observation. A service's handler is observed again after each sync."""
+        before = self.observations.get(position, NOTHING)
+        is_watching = self._is_watching()
         files = self._new_files(host) if is_watching else ()
         changes = self._changes(host, has_new_files=bool(files)) if is_watching else ()
         logged = host.lines[self._logged[host.name] :] if is_watching else []
         self._logged[host.name] = len(host.lines)
         has_synced = host.mark is not None and self._programs is None
         self.observations[position] = Observation(
-            role,
-            before.changes + changes,
-            before.outputs + tuple(host.outputs),
-            before.synced or has_synced,
-            host.disk.written_after(host.mark or 0) if has_synced else before.after_sync,
-            before.syncs + tuple(self._synced_files(host)),
-            before.files + files,
-            before.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
-            before.logged + tuple(line.partition(" ")[2] for line in logged),  # without their times
+            role=role,
+            changes=before.changes + changes,
+            outputs=before.outputs + tuple(host.outputs),
+            synced=before.synced or has_synced,
+            after_sync=host.disk.written_after(host.mark or 0) if has_synced else before.after_sync,
+            syncs=before.syncs + tuple(self._synced_files(host)),
+            files=before.files + files,
+            output_lines=before.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
+            logged=before.logged + tuple(line.partition(" ")[2] for line in logged),  # without their times
         )
 
     def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
@@ -284,9 +286,9 @@ class ObservedInjector(FaultInjector):
         self._mark("heal", None)
         super().heal()
 
-    def _mark(self, what: str, unit: int | None) -> None:
+    def _mark(self, action: str, unit: int | None) -> None:
         assert isinstance(self._time, ObservedSimulator)
-        self._time.mark(what, unit)
+        self._time.mark(action, unit)
 
 
 def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
@@ -305,7 +307,8 @@ def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]
         outputs = observation.outputs
         for output in outputs:
             if output[0] == SEND:
-                senders[id(output[2]), node, output[1].dst].append(position)
+                _, link, message, _, _ = output
+                senders[id(message), node, link.dst].append(position)
             elif output[0] == SET:
                 setters[node, output[1]] = position
         with_lines = zip(outputs, observation.output_lines, strict=True)

@@ -62,9 +62,12 @@ class OldMessages:
         if received is not None and not self._remember(host.name, received):
             return None
         for output in host.outputs:
-            if output[0] == SEND and output[4][1] < RARE and (output[1].dst, host.name) in self.links:
-                self._asked[host.name, output[1].dst] = type(output[2])
-                return self._draw(host, output, partial(chance, *output[4], root, self._fault.unit))
+            if output[0] != SEND:
+                continue
+            _, link, message, _, (identity, sent_count) = output
+            if sent_count < RARE and (link.dst, host.name) in self.links:
+                self._asked[host.name, link.dst] = type(message)
+                return self._draw(host, output, partial(chance, identity, sent_count, root, self._fault.unit))
         return None
 
     def _remember(self, server: str, received: Received) -> bool:
@@ -75,8 +78,8 @@ class OldMessages:
             return False
         self._known.add((id(received.message), server))
         self._received[server].setdefault(type(received.message), []).append(received)
-        if asked := self._asked.pop((server, received.src), None):
-            self._answers[asked] = type(received.message)
+        if request_class := self._asked.pop((server, received.src), None):
+            self._answers[request_class] = type(received.message)
         return True
 
     def _draw(self, host: Host, output: tuple[Any, ...], draw: Callable[..., float]) -> Repeat | None:
@@ -84,7 +87,9 @@ class OldMessages:
         classes = self._received[host.name]
         if not classes or draw(0) >= self._fault.rate:
             return None
-        response = self._answers.get(type(output[2]))
+        # `draw(i)` is a fixed random fraction for each i, so one choice does not shift the others.
+        _, link, request, _, _ = output
+        response = self._answers.get(type(request))
         kind = response if response in classes and draw(1) < 0.5 else [*classes][int(draw(2) * len(classes))]
         paths = [path for path, part in host.parts.items() if kind in part.handlers]
         if len(paths) != 1 or self._fault.type not in ("", kind.__name__):
@@ -92,7 +97,7 @@ class OldMessages:
         first = int(draw(3) * len(classes[kind]))
         old = classes[kind][first : first + BURST]
         self._effect.count += len(old)
-        loses = kind is response and (host.name, output[1].dst) in self.links and draw(4) < 0.5
+        loses = kind is response and (host.name, link.dst) in self.links and draw(4) < 0.5
         delays = (int(draw(5, number) * WITHIN) for number in range(BURST))
         return Repeat(paths[0], [*zip(old, delays, strict=False)], output if loses else None)
 
@@ -117,13 +122,15 @@ class OldDatagrams:
                 return None
             self._known.add(id(received.message))
             self._received[received.src, host.name].append(received)
-        repeats = []
+        replays = []
         for output in host.outputs:
             if output[0] != SEND or type(output[2]) is not Datagram:
                 continue
-            earlier, draw = self._received[output[1].dst, host.name], partial(chance, *output[4], root)
+            _, link, _, _, key = output
+            earlier = self._received[link.dst, host.name]
+            draw = partial(chance, *key, root)
             if earlier and draw(self._fault.unit, 0) < ECHOES * self._fault.rate:
                 age = int((len(earlier) + 1) ** draw(self._fault.unit, 1))
-                repeats.append((earlier[-age], int(draw(self._fault.unit, 2) * WITHIN)))
-        self._effect.count += len(repeats)
-        return Repeat("", repeats, None) if repeats else None
+                replays.append((earlier[-age], int(draw(self._fault.unit, 2) * WITHIN)))
+        self._effect.count += len(replays)
+        return Repeat("", replays, None) if replays else None

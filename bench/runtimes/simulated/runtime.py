@@ -104,22 +104,14 @@ class Simulation(BaseRuntime[FaultInjector]):
             self._assertions = Collector(lambda: simulator.now)
             self._platform.report_to(self._assertions)
         simulator.loses_unsent = model.sockets
-        makers: dict[str, Callable[[], Node]] = dict(deployment.servers)
+        factories: dict[str, Callable[[], Node]] = dict(deployment.servers)
         threads = [f"c{thread}" for thread in range(clients)]
-        makers |= dict.fromkeys(threads, deployment.client)
+        factories |= dict.fromkeys(threads, deployment.client)
         if deployment.admin is not None:
-            makers[ADMIN] = deployment.admin
-        for name, make in makers.items():
-            host = Host(name, make, seed, self._simulator, is_client=name not in deployment.servers)
-            host.let_go = partial(self._simulator.let_go, host)
-            host.context = self._simulator.context
-            self._hosts[name] = host
+            factories[ADMIN] = deployment.admin
+        self._create_hosts(factories, deployment, seed, model)
         callers = {name: SimulatedClient(simulator, host) for name, host in self._hosts.items() if host.is_client}
         self._clients = [callers[name] for name in threads]
-        for host in self._hosts.values():
-            host.links = {
-                name: Link(host.name, name, ordered=model.fifo, reliable=model.reliable) for name in self._hosts
-            }
         primitives = FaultPrimitives(
             time=simulator,
             servers=simulator,
@@ -139,12 +131,12 @@ class Simulation(BaseRuntime[FaultInjector]):
         )
         simulator.attach(self._injector)
         if codec:
-            self._simulator.codec = Codec({type(node) for make in makers.values() for _, node in nested("", make())})
+            self._simulator.codec = Codec({type(node) for make in factories.values() for _, node in nested("", make())})
         self._boot()
         if isinstance(self._simulator, Steering):
             self._simulator.follow(parse(moves))
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
-        self._shared = Shared(makers.values(), nodes, trusted=[_OURS])
+        self._shared = Shared(factories.values(), nodes, trusted=[_OURS])
         self._check_every = min(4 + self._shared.size // 16, 50)
         self._unseen = 0
 
@@ -313,6 +305,16 @@ class Simulation(BaseRuntime[FaultInjector]):
     def _heal(self) -> None:
         super()._heal()
         self._simulator.reports.append(Healed())
+
+    def _create_hosts(
+        self, factories: Mapping[str, Callable[[], Node]], deployment: Deployment, seed: int, model: FaultModel
+    ) -> None:
+        for name, factory in factories.items():
+            host = Host(name, factory, seed, self._simulator, is_client=name not in deployment.servers)
+            host.let_go = partial(self._simulator.let_go, host)
+            host.context = self._simulator.context
+            host.links = {dst: Link(name, dst, ordered=model.fifo, reliable=model.reliable) for dst in factories}
+            self._hosts[name] = host
 
     def _boot(self) -> None:
         with self._guard:

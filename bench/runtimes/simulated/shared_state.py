@@ -25,7 +25,6 @@ from splitbrain.systems.node import Message, Node
 from .object_contents import Contents, contents, same
 
 _FIXED: Final = (type(None), int, float, complex, str, bytes, range, Enum, Message)
-"""Immutable types."""
 
 _HOLDERS: Final = (Node, Collection, ContextVar, random.Random, types.SimpleNamespace, Queue, local)
 """Types that may hold state even though the user did not define them."""
@@ -47,6 +46,7 @@ class Shared:
         self._packages = dict.fromkeys((str(getattr(root, "__module__", "")).partition(".")[0] for root in roots), True)
         self._packages |= dict.fromkeys(trusted, False)
         self._places: list[tuple[str, Callable[[], Contents], Contents]] = []
+        """For each piece of state: its description, a function that reads it, and its initial contents."""
         self._caches: list[tuple[str, Any]] = []
         self._seen: dict[object, object] = {}
         self._waiting: list[tuple[str, Any]] = [("a node's constructor", root) for root in roots]

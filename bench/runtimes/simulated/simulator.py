@@ -1,4 +1,7 @@
-"""The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause."""
+"""The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause.
+
+loop.py describes the layout of the event tuples.
+"""
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
@@ -154,14 +157,15 @@ class Simulator(Loop):
             self._call_back(link, link.kept[unit])
         if not (parcels := link.mend(unit)):
             return
-        held, due = self._faults.effects[unit].family == "links.hold", self.now
+        is_in_order = self._faults.effects[unit].family == "links.hold"
+        due = self.now
         for number, (sequence, message, path, sent) in enumerate(parcels):
             if link.cuts and link.reliable:
                 link.drop((sequence, message, path, sent))
                 continue
-            due = (due if held else self.now) + pick(
-                self._delays, link.keys[type(message)][0], unit, number, self._root
-            )
+            identity, _ = link.keys[type(message)]
+            delay = pick(self._delays, identity, unit, number, self._root)
+            due = (due if is_in_order else self.now) + delay
             self._push(link, message, path, due, sent)
 
     def discard(self, host: Host) -> None:
@@ -198,13 +202,13 @@ class Simulator(Loop):
             if host.blocked and len(host.backlog) == waiting:
                 host.backlog.rotate(1)  # Paused again before it was handled: it is still the first.
 
-    def _call_back(self, link: Link, kept: list[Parcel]) -> None:
-        """Move in-flight messages into `kept` if they were sent after a held message and would overtake it."""
-        first, events = min(map(place, kept)), [*self._heap]
+    def _call_back(self, link: Link, held: list[Parcel]) -> None:
+        """Move in-flight messages into `held` if they were sent after a held message and would overtake it."""
+        first, events = min(map(place, held)), [*self._heap]
         self._heap.clear()
         for event in events:
             if event[2] == MESSAGE and event[3] is link and place(parcel := (event[1], *event[4:])) > first:
-                kept.append(parcel)
+                held.append(parcel)
             else:
                 self._heappush(self._heap, event)
 
@@ -241,13 +245,13 @@ class Simulator(Loop):
         _, _, _, src, subject, sent = self._pending[-1]
         received = Received(src, event, sent) if subject is event and src and isinstance(event, Message) else None
         for fault in self._old.values():
-            if (repeat := fault.after(host, received, self._root)) is None:
+            if (replay := fault.after(host, received, self._root)) is None:
                 continue
-            for old, delay in repeat.messages:
-                self._push(self._hosts[old.src].links[host.name], old.message, repeat.path, self.now + delay, old.sent)
-            if repeat.lost is not None:
-                _, link, message, _, key = repeat.lost
-                host.outputs.remove(repeat.lost)
+            for old, delay in replay.messages:
+                self._push(self._hosts[old.src].links[host.name], old.message, replay.path, self.now + delay, old.sent)
+            if replay.lost is not None:
+                _, link, message, _, key = replay.lost
+                host.outputs.remove(replay.lost)
                 key[1] += 1
                 self._pending.append((self.now, "drop", link.dst, link.src, message, self.now))
 

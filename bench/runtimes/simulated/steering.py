@@ -38,7 +38,7 @@ class Envelope(Struct, eq=False):
 
 
 class SteeredClock:
-    """The clock shared by all nodes. `read` records whether a handler has read it."""
+    """The clock shared by all nodes. It records whether a handler has read it."""
 
     shows = 0
     read = False
@@ -50,7 +50,7 @@ class SteeredClock:
 
 
 class Draws(random.Random):
-    """A scripted `ctx.random`. It returns `given`, then `choose(n)` in [0, n). `taken` records each (result, n)."""
+    """A `ctx.random` that returns `script`, then `choose(n)` in [0, n). `taken` records each (result, n)."""
 
     def __init__(self) -> None:
         super().__init__(0)
@@ -182,11 +182,12 @@ class Steering(Simulator):
         for output in outputs:
             if output[0] == SEND:
                 _, link, message, path, _ = output
-                alike = self._by_origin[self.step, link.src, link.dst, type(message).__name__]
-                alike.append(Envelope(link, path, message, self.step, len(alike), self.now))
-                self.sent.append(alike[-1])
+                same_origin = self._by_origin[self.step, link.src, link.dst, type(message).__name__]
+                same_origin.append(Envelope(link, path, message, self.step, len(same_origin), self.now))
+                self.sent.append(same_origin[-1])
             elif output[0] == SET:
-                self.alarms[host.name, output[1]] = (output[3], self.clock.shows + output[3])
+                _, name, _, delay = output
+                self.alarms[host.name, name] = (delay, self.clock.shows + delay)
             else:
                 self._complete(host, *output[1:])
         outputs.clear()

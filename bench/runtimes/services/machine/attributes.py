@@ -21,19 +21,24 @@ class _Hashed:
         return id(self)
 
 
+def _update_hash_slot(kind: type, method: Any) -> None:
+    """`hash()` calls a C class's `tp_hash` directly. Make that call the new `__hash__`, or restore it."""
+    slot = ctypes.c_void_p.from_address(id(kind) + HASH)
+    original = _hashes.setdefault(kind, slot.value)
+    is_restored = method is None or isinstance(method, WrapperDescriptorType)
+    slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + HASH).value
+
+
 def set_attribute(holder: Any, name: str, value: Any) -> None:
     """Replace an attribute. None deletes it."""
     if isinstance(holder, type) and holder.__flags__ & IMMUTABLE:
-        [namespace] = gc.get_referents(vars(holder))
+        [namespace] = gc.get_referents(vars(holder))  # the writable dict behind the read-only proxy
         if value is None:
             del namespace[name]
         else:
             namespace[name] = value
         if name == "__hash__":
-            slot = ctypes.c_void_p.from_address(id(holder) + HASH)
-            original = _hashes.setdefault(holder, slot.value)
-            is_restored = value is None or isinstance(value, WrapperDescriptorType)
-            slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + HASH).value
+            _update_hash_slot(holder, value)
         ctypes.pythonapi.PyType_Modified(ctypes.py_object(holder))
     elif value is None:
         delattr(holder, name)

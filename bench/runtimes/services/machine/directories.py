@@ -24,7 +24,8 @@ class Directories:
         """The files of each node's latest boot."""
         self._boots = 0
         self._failure: RunDirectoryError | None = None
-        """The error from creating the directories. `remove` raises it again, so that no node is blamed for it."""
+        """The error from creating the directories. `remove` re-raises it, so that it is not reported as a node's crash.
+        """
 
     def boot(self, node: str, storage: Storage, date: Callable[[], int]) -> Files:
         """Rebuild a node's directory for a new boot. `date` is the clock for file timestamps."""
@@ -34,8 +35,8 @@ class Directories:
             except RunDirectoryError as error:
                 self._failure = error
                 raise
-        before, root = self._files.get(node), self._top.path / node
-        if before is None:
+        previous, root = self._files.get(node), self._top.path / node
+        if previous is None:
             files = self._files[node] = Files(root, storage, date, {}, self._is_in_use)
             return files
         # Move the old files aside, so that leftover writers cannot affect the new ones.
@@ -43,8 +44,8 @@ class Directories:
         old = self._top.path / f"before {self._boots}"
         if root.exists():
             root.rename(old)
-        files = self._files[node] = Files(root, storage, date, before.dates, self._is_in_use)
-        for path in before.foreign(old):
+        files = self._files[node] = Files(root, storage, date, previous.dates, self._is_in_use)
+        for path in previous.foreign(old):
             target = root / path.relative_to(old)
             target.parent.mkdir(parents=True, exist_ok=True)
             path.rename(target)

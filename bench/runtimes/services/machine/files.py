@@ -4,7 +4,7 @@ Programs write to real files. After each handler and before each sync, the chang
 (systems/file_log.py). On restart, the directory is rebuilt from the entries that survived the kill. Files that neither
 Python nor SQLite has opened stay unchanged.
 
-A *file number* is a simulated inode number, which is stable across boots. `end` is a real file descriptor.
+A *file number* is a simulated inode number, which is stable across boots. `fd` is a real file descriptor.
 """
 
 import os
@@ -77,7 +77,8 @@ class Files:
 
     def opened(self, path: str, end: int, writer: Any) -> None:
         """Record that a file was opened for writing. `writer` is the object that owns the descriptor, if any."""
-        number, has_name = self.number_of(end), not S_ISDIR(stat(path).st_mode) if path else False
+        number = self.number_of(end)
+        has_name = bool(path) and not S_ISDIR(stat(path).st_mode)
         if number is None:
             number = self._new(fstat(end).st_ino)
             if has_name:  # with O_TMPFILE it has none, and the path is that of a directory
@@ -189,12 +190,14 @@ class Files:
         values, extra = reduced[1]
         extra |= {name: date / SECOND for name, date in dates.items()}
         extra |= {f"{name}_ns": date for name, date in dates.items()}
-        return os.stat_result((values[0], number, *values[2:7], *(date // SECOND for date in dates.values())), extra)
+        mode, _, device, links, uid, gid, size = values[:7]
+        seconds = (date // SECOND for date in dates.values())
+        return os.stat_result((mode, number, device, links, uid, gid, size, *seconds), extra)
 
     # The change log
 
     def written(self, sure: int | None = None) -> None:
-        """Log the changes in open files. The file numbered `sure` is compared even if its size and mtime are equal."""
+        """Log the changes in open files. The file numbered `force` is compared even if its size and mtime are equal."""
         for file in [*self.open.values()]:
             is_open = file.is_open
             change = file.change(self._date(), file.number == sure or not is_open)

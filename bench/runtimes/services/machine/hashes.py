@@ -1,8 +1,8 @@
 """Gives a service's objects sequential hashes, so that sets of them have the same order in every process.
 
 By default, Python hashes objects by address. A server that iterates over a set of connections would then use a
-different order in each run with the same seed. A *numbered* class uses `number` as its `__hash__` instead. An object
-that may already be in a set or dict must keep its hash.
+different order in each run with the same seed. A *numbered* class uses `sequential_hash` instead: the first `Task` that
+a node hashes gets 1, the second 2, and so on. An object that may already be in a set or dict must keep its hash.
 """
 
 import asyncio
@@ -91,15 +91,15 @@ def number_library(name: str, *, grown: bool = False) -> None:
     }
     if not kinds:
         return
-    for thing in _objects_of(kinds):
-        if id(thing) not in _numbers and _hidden_hash(type(thing), kinds) is _by_address:
-            _remember(thing, _by_address(thing))
+    for instance in _objects_of(kinds):
+        if id(instance) not in _numbers and _hidden_hash(type(instance), kinds) is _by_address:
+            _remember(instance, _by_address(instance))
     for kind in kinds.values():
         _number_class(kind)
 
 
 def install() -> None:
-    """Number the classes in `SHARED`, and the program's functions."""
+    """Number the standard library classes, and the program's functions."""
     for thread in threading.enumerate():
         _remember(thread, _by_address(thread))
     for kind in SHARED:
@@ -122,7 +122,7 @@ def _remember(instance: Any, value: int) -> int:
 
 
 def _hidden_hash(kind: type, numbered: Container[int] = ()) -> Any:
-    """Return the `__hash__` that `number` shadows, such as that of `str` if a numbered class is mixed into it."""
+    """Return the `__hash__` that numbering shadows, such as that of `str` if a numbered class is mixed into it."""
     inherited = hidden = _by_address
     for base in reversed(kind.__mro__):
         own = vars(base).get("__hash__", inherited)
@@ -134,7 +134,7 @@ def _hidden_hash(kind: type, numbered: Container[int] = ()) -> Any:
 
 
 def _of_callable(callable: Any) -> int:
-    """Hash a function, bound method or partial. Those of libraries keep their default hash."""
+    """Hash a function, bound method or partial. Library callables keep their default hash."""
     if type(callable) is not MethodType:
         return number(callable) if _is_nodes(callable) else _by_address(callable)
     if not _is_nodes(callable):
@@ -171,21 +171,21 @@ def _classes_in(holder: Any, module: str, prefix: str) -> Iterator[Any]:
 
 def _is_plain(kind: Any) -> bool:
     """Return whether a class hashes by address, and none of its subclasses inherits a different hash."""
-    heirs = (heir for heir in type.__subclasses__(kind) if "__hash__" not in vars(heir))
-    return kind.__hash__ is _by_address and all(map(_is_plain, heirs))
+    subclasses = (subclass for subclass in type.__subclasses__(kind) if "__hash__" not in vars(subclass))
+    return kind.__hash__ is _by_address and all(map(_is_plain, subclasses))
 
 
 def _new_modules() -> Iterator[ModuleType]:
     """Yield the loaded library modules that are not numbered yet, following references to other packages."""
-    while names := [
-        name
-        for name in sys.modules.keys() - _modules
-        if (top := name.partition(".")[0]) in _packages and top != OURS and top not in sys.stdlib_module_names
-    ]:
+    while True:
+        libraries = _packages - {OURS} - sys.stdlib_module_names
+        names = [name for name in sys.modules.keys() - _modules if name.partition(".")[0] in libraries]
+        if not names:
+            return
         _modules.update(names)
         for module in [sys.modules[name] for name in names]:
             if issubclass(type(module), ModuleType) and is_shared(module):
-                _packages.update(str(_home_of(each)).partition(".")[0] for each in [*vars(module).values()])
+                _packages.update(str(_home_of(value)).partition(".")[0] for value in [*vars(module).values()])
                 yield module
 
 
@@ -206,7 +206,7 @@ def _objects_of(kinds: dict[int, Any]) -> list[Any]:
             pending += type.__subclasses__(kind)
     gc.unfreeze()  # the collector does not list frozen objects
     try:
-        return [thing for thing in gc.get_objects() if id(type(thing)) in class_ids]
+        return [instance for instance in gc.get_objects() if id(type(instance)) in class_ids]
     finally:
         gc.freeze()
 
@@ -221,6 +221,7 @@ def _new_class(machine: Machine, kind: Any, **options: Any) -> None:
     while frame is not None and OF_PROGRAM not in frame.f_globals:
         frame = frame.f_back
     bodies = [] if frame is None else [each for each in frame.f_code.co_consts if type(each) is CodeType]
+    # The body of a decorated class starts at the decorator's line, so it does not match.
     if any(body.co_qualname == kind.__qualname__ and body.co_firstlineno == frame.f_lineno for body in bodies):
         _number_class(kind)
 

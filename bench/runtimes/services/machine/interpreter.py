@@ -31,7 +31,7 @@ class Interpreter:
         self._policy: Any = None
         self.loop: Any = None
         self.hooks: tuple[Any, ...] = (None, None)
-        """The running loop and the generator hooks of the main thread. For nodes, stand-ins record them (loop.py)."""
+        """The running loop and the async generator hooks of the main thread. For nodes, loop.py records them."""
 
     def modules(self) -> dict[str, ModuleType]:
         """Return the private modules that this process has imported so far."""

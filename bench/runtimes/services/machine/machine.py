@@ -73,7 +73,18 @@ class Machine:
     `failure` is the error that ends the run, even if the program has caught it.
     """
 
-    __slots__ = ("__dict__", "clock", "dead", "failure", "files", "folder", "interpreter", "kernel", "left", "network")
+    __slots__ = (
+        "__dict__",
+        "clock",
+        "dead",
+        "failure",
+        "files",
+        "folder",
+        "interpreter",
+        "kernel",
+        "network",
+        "saved_folder",
+    )
 
     def __init__(self, kernel: Kernel, addresses: Addresses) -> None:
         self.name = kernel.id
@@ -82,7 +93,6 @@ class Machine:
         self.address = addresses.of(kernel.id)
         self.kernel = kernel
         self.process = 1000 + kernel.epoch
-        """Its process id."""
         self.dead = False
         self.random = kernel.random
         self.generator = self.random
@@ -91,7 +101,7 @@ class Machine:
         self.interpreter = Interpreter()
         self.folder: str | None = None
         """The process's working directory, if it has its own."""
-        self.left: str | None = None
+        self.saved_folder: str | None = None
         """Splitbrain's working directory, saved while the process's own is current."""
         self.loggers = Loggers()
         self.files: Files | None = None
@@ -107,9 +117,7 @@ class Machine:
         self.held: dict[int, tuple[object, int]] = {}
         """By address, the hashed objects that allow no weak reference, each with its number."""
         self.is_followed = False
-        """Whether line tracing is on."""
         self.loading = False
-        """Whether it is in the middle of importing a library."""
         self.network: Any = None
         """Its network (network/network.py)."""
         self.scheduler: Any = None
@@ -139,22 +147,22 @@ class Machine:
 
     def enter_folder(self) -> None:
         """Switch to the process's working directory, at the start of a handler."""
-        self.left = getcwd()
+        self.saved_folder = getcwd()
         with suppress(OSError):
-            chdir(self.folder or self.left)
+            chdir(self.folder or self.saved_folder)
 
     def go_to(self, change: Callable[[], None]) -> None:
         """Call `change`, such as a `chdir`, and adopt the result as this process's working directory."""
         before = getcwd()
         change()
-        self.left = self.left or before
+        self.saved_folder = self.saved_folder or before
         self.folder = getcwd()
 
     def leave_folder(self) -> None:
         """Restore Splitbrain's working directory, at the end of a handler."""
-        if self.left is not None:
-            chdir(self.left)
-            self.left = None
+        if self.saved_folder is not None:
+            chdir(self.saved_folder)
+            self.saved_folder = None
 
     def die(self) -> None:
         """Mark the machine as dead, and release its files."""

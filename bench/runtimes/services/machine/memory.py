@@ -22,12 +22,12 @@ _PLAIN: Final = (int, float, str, bytes, type(None), Enum)
 
 def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
     """Return a copy of the program's data, by variable name. `main` is its main coroutine, if any."""
-    own, seen = frozenset(modules), set[int]()
+    own_modules, seen = frozenset(modules), set[int]()
     variables: dict[str, object] = {}
-    for namespace in (*map(vars, modules.values()), *_at_hand(main, own)):
+    for namespace in (*map(vars, modules.values()), *_at_hand(main, own_modules)):
         for name, value in namespace.items():
             if not name.startswith("__"):
-                copied = _copy(value, own, seen, ())
+                copied = _copy(value, own_modules, seen, ())
                 if copied is not _LEFT_OUT:
                     variables[name] = copied
     return variables
@@ -45,6 +45,7 @@ _LEFT_OUT: Final = object()
 
 
 def _copy(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:
+    """Copy a value, or return `_OMITTED`. `own` names the program's modules; the other arguments hold object ids."""
     if issubclass(type(value), _PLAIN):
         return _DIRECTORY.sub("…/", value) if type(value) is str and "/splitbrain-" in value else value
     if len(ancestors) == DEEPEST or id(value) in seen or issubclass(type(value), type):

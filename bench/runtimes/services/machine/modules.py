@@ -28,7 +28,7 @@ def name_service(module: str) -> None:
 
 
 def named_services() -> frozenset[str]:
-    """Return the top-level packages registered with `name_service`."""
+    """Return the top-level packages that were passed to `register_service`."""
     return frozenset(_services)
 
 
@@ -41,7 +41,7 @@ def is_shared(module: ModuleType) -> bool:
 
 @cache
 def is_library(name: str, place: str) -> bool:
-    """Return whether a module is outside the program. `place` is its file or folder."""
+    """Return whether a module is outside the program. `path` is its file or folder."""
     package = name.partition(".")[0]
     if package in _services or package == SDK:
         return False

@@ -19,8 +19,8 @@ FOREIGN_CALLS: Final = {"ctypes", "cffi"}
 def unseeded(imports: Iterable[str]) -> tuple[str, ...]:
     """Return the packages, among these imports and their dependencies, that may use unseeded native randomness."""
     packages = {name.partition(".")[0] for name in imports}
-    drawing = {package for package, draws, _ in _libraries(packages) if draws}
-    return tuple(sorted(drawing | (packages & FOREIGN_CALLS)))
+    random_packages = {package for package, is_random, _ in _libraries(packages) if is_random}
+    return tuple(sorted(random_packages | (packages & FOREIGN_CALLS)))
 
 
 def with_assertions(imports: Iterable[str]) -> list[str]:
@@ -36,23 +36,25 @@ def _libraries(packages: set[str]) -> Iterator[tuple[str, bool, set[str]]]:
         package = waiting.pop()
         seen.add(package)
         if package in sys.modules and is_shared(sys.modules[package]):
-            draws, used = _inspect(package, len(sys.modules))
-            waiting |= used
-            yield package, draws, used
+            is_random, dependencies = _inspect(package, len(sys.modules))
+            waiting |= dependencies
+            yield package, is_random, dependencies
 
 
 @cache
 def _inspect(package: str, loaded: int) -> tuple[bool, set[str]]:
     """Return whether a package uses native randomness, and its dependencies. `loaded` only invalidates the cache."""
     modules = [module for name, module in [*sys.modules.items()] if name.partition(".")[0] == package]
-    spaces = [getattr(module, "__dict__", {}) for module in modules]
+    namespaces = [getattr(module, "__dict__", {}) for module in modules]
     used = set()
-    for value in [value for space in spaces for value in space.values()]:
+    for value in [value for namespace in namespaces for value in namespace.values()]:
         if type(value) is ModuleType:
             used.add(value.__name__)
         elif issubclass(type(value), type | FunctionType | BuiltinFunctionType):
             used.add(str(getattr(value, "__module__", "")))
-    return any(_draws(str(space.get("__file__"))) for space in spaces), {name.partition(".")[0] for name in used}
+    return any(_draws(str(namespace.get("__file__"))) for namespace in namespaces), {
+        name.partition(".")[0] for name in used
+    }
 
 
 @cache

@@ -10,7 +10,7 @@ BLOCK: Final = 4096
 
 
 class OpenFile:
-    """A file that is open for writing. `content` is its last logged content, and `end` is a file descriptor.
+    """A file that is open for writing. `content` is its last logged content.
 
     After each check, the file's mtime is set to the node's time. The next write sets a real mtime, which reveals it.
     """
@@ -48,7 +48,7 @@ class OpenFile:
     def change(self, date: int, sure: bool) -> tuple[int, bytes, int] | None:
         """Return the change since the last call as (offset, data, file size), or None.
 
-        An unchanged size and mtime skip the comparison, unless `sure` is set or the file is memory-mapped.
+        An unchanged size and mtime skip the comparison, unless `force` is set or the file is memory-mapped.
         """
         status = fstat(self._end)
         size = status.st_size
@@ -60,15 +60,15 @@ class OpenFile:
         if content == before:
             return None
         self.content = content
-        start, end = 0, size
         if content.startswith(before):
-            start = len(before)
-        else:
-            while content[start : start + BLOCK] == before[start : start + BLOCK]:
-                start += BLOCK
-            while (
-                size == len(before) and end - BLOCK > start and content[end - BLOCK : end] == before[end - BLOCK : end]
-            ):
+            return len(before), content[len(before) :], size
+
+        # Trim unchanged blocks from the start and, if the size is the same, from the end.
+        start, end = 0, size
+        while content[start : start + BLOCK] == before[start : start + BLOCK]:
+            start += BLOCK
+        if size == len(before):
+            while end - BLOCK > start and content[end - BLOCK : end] == before[end - BLOCK : end]:
                 end -= BLOCK
         return start, content[start:end], size
 
@@ -93,15 +93,15 @@ class OpenFile:
                 with suppress(OSError, ValueError, AttributeError):
                     writer().close()
 
-    def _is_here(self, end: int) -> bool:
+    def _is_here(self, fd: int) -> bool:
         """Return whether the descriptor still refers to this file."""
         try:
-            writer = self._writers.get(end)
+            writer = self._writers.get(fd)
             if writer is not None and not getattr(writer(), "closed", True):
                 return True
         except ValueError:  # its buffer was detached
             pass
         try:
-            return fstat(end).st_ino == self._inode
+            return fstat(fd).st_ino == self._inode
         except OSError:
             return False

@@ -20,12 +20,12 @@ def refuse(what: str, instead: str) -> ContractError:
 
 
 def refused(what: str, instead: str) -> Callable[..., NoReturn]:
-    """Return a stand-in that rejects every call."""
+    """Return a replacement that rejects every call."""
 
-    def answer(*args: Any, **kwargs: Any) -> NoReturn:
+    def replacement(*args: Any, **kwargs: Any) -> NoReturn:
         raise refuse(what, instead)
 
-    return answer
+    return replacement
 
 
 def line_of(frame: FrameType | None) -> str:

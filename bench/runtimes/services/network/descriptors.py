@@ -22,7 +22,7 @@ class RawFile(io.RawIOBase):
 
     def __init__(self, network: Network, number: int, mode: str, closefd: bool) -> None:
         self._closes = False
-        self._network, self._end = network, network.behind(number)
+        self._network, self._end = network, network.endpoint_of(number)
         self.name, self.mode, self._closes = number, mode, closefd
 
     def fileno(self) -> int:
@@ -74,7 +74,7 @@ def _pipe(machine: Machine, flags: int = 0) -> tuple[int, ...]:
     ends = machine.network.new_pair()
     for end in ends:
         end.is_pipe, end.blocking = True, not flags & os.O_NONBLOCK
-    return tuple(map(machine.network.file, ends))
+    return tuple(map(machine.network.new_descriptor, ends))
 
 
 def _fcntl(end: Endpoint, command: int, argument: Any = 0) -> int:
@@ -102,13 +102,13 @@ def _ioctl(end: Endpoint, request: int, argument: Any = 0, mutate: bool = True) 
 
 
 def _or_real(module: ModuleType, handlers: dict[str, Callable[..., Any]]) -> dict[str, Any]:
-    """Build stand-ins that call a handler with a simulated descriptor's endpoint, or else the real function."""
+    """Build replacements that call a handler with a simulated descriptor's endpoint, or else the real function."""
 
     def either(real: Callable[..., Any], handler: Callable[..., Any]) -> Callable[..., Any]:
         def function(machine: Machine, fd: Any, *args: Any, **kwargs: Any) -> Any:
             if fd == -1 or number_of(fd) < NUMBERS:
                 return real(fd, *args, **kwargs)
-            return handler(machine.network.behind(number_of(fd)), *args)
+            return handler(machine.network.endpoint_of(number_of(fd)), *args)
 
         return function
 

@@ -1,6 +1,6 @@
 """The kernel's side of sockets and pipes: buffers, connection states and readiness.
 
-`recv`, `send` and `accept` never wait, and raise BlockingIOError instead. `read`, `write` and `waiting` can wait.
+`recv`, `send` and `accept` never wait, and raise BlockingIOError instead. `read`, `write` and `retry` can wait.
 """
 
 import struct
@@ -86,7 +86,7 @@ class Endpoint:
         """Whether `getpeername` would succeed."""
         return self.remote is not None
 
-    def has(self, option: int, level: int = SOL_SOCKET) -> bool:
+    def has_option(self, option: int, level: int = SOL_SOCKET) -> bool:
         """Whether a socket option is switched on."""
         return any(self.options.get((level, option), b""))
 
@@ -95,12 +95,12 @@ class Endpoint:
         ready = self.ready
         return (POLLIN if ready & READ else 0) | (POLLOUT if ready & WRITE else 0) | (POLLERR if self.error else 0)
 
-    def turn(self, ready: int) -> None:
+    def set_ready(self, ready: int) -> None:
         """Set the readiness mask, and update the selectors that watch this endpoint."""
         self.ready = ready
-        for files, number, wanted, key in self.watches:
-            if ready & wanted:
-                files[number] = key, ready & wanted
+        for files, number, mask, key in self.watches:
+            if ready & mask:
+                files[number] = key, ready & mask
             elif number in files:
                 del files[number]
 
@@ -108,12 +108,13 @@ class Endpoint:
         """Remove a descriptor from all selectors, or from the one whose ready files are `only`."""
         watches, self.watches = self.watches, []
         for watch in watches:
-            if watch[1] == number and (only is None or only is watch[0]):
-                watch[0].pop(number, None)
+            ready_files, descriptor, _, _ = watch
+            if descriptor == number and (only is None or only is ready_files):
+                ready_files.pop(number, None)
             else:
                 self.watches.append(watch)
 
-    def waiting(self, event: int, call: Callable[[], T], timeout: float | None = None, flags: int = 0) -> T:
+    def retry(self, event: int, call: Callable[[], T], timeout: float | None = None, flags: int = 0) -> T:
         """Repeat a call until it does not block, if the file is blocking or Python has a `timeout` (seconds) for it."""
         scheduler = self.network.machine.scheduler
         while True:
@@ -139,20 +140,20 @@ class Endpoint:
         if size < 0:
             raise ValueError("negative buffersize in recv")
         take = self.peek if flags & MSG_PEEK else self.recv
-        return self.waiting(READ, lambda: take(size), timeout, flags) if size else b""
+        return self.retry(READ, lambda: take(size), timeout, flags) if size else b""
 
     def write(self, data: Any, timeout: float | None = None, flags: int = 0) -> int:
         """As the system call `send`, which sends everything if it may block."""
         view = memoryview(data).cast("B")
-        sent = self.waiting(WRITE, lambda: self.send(view), timeout, flags)
+        sent = self.retry(WRITE, lambda: self.send(view), timeout, flags)
         while sent < len(view) and self.blocking and not flags & MSG_DONTWAIT:
-            sent += self.waiting(WRITE, lambda: self.send(view[sent:]))  # noqa: B023 - it is called at once
+            sent += self.retry(WRITE, lambda: self.send(view[sent:]))  # noqa: B023 - it is called at once
         return sent
 
     def fail(self, number: int) -> None:
         """Set the pending error, and wake all waiters."""
         self.error = number
-        self.turn(BOTH)
+        self.set_ready(BOTH)
 
     def take_error(self) -> int:
         """Return and clear the pending errno, which is 0 if there is none."""
@@ -183,9 +184,19 @@ class Endpoint:
 
 
 class Stream(Endpoint):
-    """One end of a connection, or a listening socket. `tell` sends a segment to the peer."""
+    """One end of a connection, or a listening socket. `transmit` sends a segment to the peer."""
 
-    __slots__ = ("_come", "_ended", "_gone", "_open", "_read", "_under_way", "name", "peer", "written")
+    __slots__ = (
+        "_consumed",
+        "_disconnected",
+        "_in_flight",
+        "_read_closed",
+        "_received",
+        "_writable",
+        "name",
+        "peer",
+        "written",
+    )
 
     kind = SOCK_STREAM
 
@@ -195,103 +206,109 @@ class Stream(Endpoint):
         """The connection's name, or "" for a connection within one node."""
         self.peer = ""
         """The node at its other end."""
-        self.tell: Callable[[Segment], None] | None = None
+        self.transmit: Callable[[Segment], None] | None = None
         self.ready = BOTH  # Linux reports an unconnected socket as hung up.
         self.connecting = False
         self.unconfirmed = False
         """Whether `connect` has returned EINPROGRESS, and has not been called again since."""
-        self.arrived: deque[Stream] | None = None
+        self.accept_queue: deque[Stream] | None = None
         """The accept queue, or None unless the socket is listening."""
         self.written: list[bytes] = []
         """Data that has been written but not sent yet."""
-        self._come: deque[bytes | memoryview] = deque()
-        self._under_way = 0
-        self._read = 0
-        """The number of bytes read since the last window update."""
-        self._open = False
-        """Whether it can be written to."""
-        self._ended = self._finished = self._gone = False
-        """Whether reading has been shut down, whether writing has, and whether the connection is closed or reset."""
+        self._received: deque[bytes | memoryview] = deque()
+        self._in_flight = 0
+        self._consumed = 0
+        """The bytes read since the last window update."""
+        self._writable = False
+        self._read_closed = self._write_closed = self._disconnected = False
 
     @property
     def is_connected(self) -> bool:
-        return self.tell is not None and not self.connecting and (self.family == AF_UNIX or not self._gone)
+        return self.transmit is not None and not self.connecting and (self.family == AF_UNIX or not self._disconnected)
 
     def events(self) -> int:
-        over = self._gone or (self._ended and self._finished) or (self.tell is None and self.arrived is None)
-        return super().events() | (POLLRDHUP if self._ended or self._gone else 0) | (POLLHUP if over else 0)
+        is_hung_up = (
+            self._disconnected
+            or (self._read_closed and self._write_closed)
+            or (self.transmit is None and self.accept_queue is None)
+        )
+        return (
+            super().events()
+            | (POLLRDHUP if self._read_closed or self._disconnected else 0)
+            | (POLLHUP if is_hung_up else 0)
+        )
 
     def unread(self) -> int:
         """The number of bytes that can be read."""
-        return sum(map(len, self._come))
+        return sum(map(len, self._received))
 
     # Calls from the program
 
     def listen(self) -> None:
-        if self.tell is not None:
+        if self.transmit is not None:
             raise os_error(EINVAL)
-        if self.arrived is None:
-            self.arrived = deque()
-            self.turn(0)
+        if self.accept_queue is None:
+            self.accept_queue = deque()
+            self.set_ready(0)
 
     def accept(self) -> "Stream":
-        if self.arrived is None:
+        if self.accept_queue is None:
             raise os_error(EINVAL)
-        if not self.arrived:
+        if not self.accept_queue:
             raise os_error(EAGAIN)
-        stream = self.arrived.popleft()
-        if not self.arrived:
-            self.turn(0)
+        stream = self.accept_queue.popleft()
+        if not self.accept_queue:
+            self.set_ready(0)
         return stream
 
     def recv(self, size: int) -> bytes:
         """Remove and return up to `size` received bytes."""
-        received = self._come
+        received = self._received
         if not received:
-            if not self._ended:
+            if not self._read_closed:
                 self.check()
-            if self._ended or self._gone:
-                self.network.machine.scheduler.read_nothing()
+            if self._read_closed or self._disconnected:
+                self.network.machine.scheduler.count_eof_read()
                 return b""
-            if self.tell is None:
+            if self.transmit is None:
                 raise os_error(ENOTCONN)
             raise os_error(EAGAIN)
         data = received.popleft()
         if received or len(data) > size or type(data) is memoryview:
             data = self._gathered(data, size)
-        if not received and not (self._ended or self.error):
-            self.turn(self.ready & WRITE)
-        self._read += len(data)
-        if self._read >= REPORTED and not self._ended and self.tell is not None:
-            self.tell(WindowUpdate(self.name, self._read))
-            self._read = 0
+        if not received and not (self._read_closed or self.error):
+            self.set_ready(self.ready & WRITE)
+        self._consumed += len(data)
+        if self._consumed >= REPORTED and not self._read_closed and self.transmit is not None:
+            self.transmit(WindowUpdate(self.name, self._consumed))
+            self._consumed = 0
         return data
 
     def _gathered(self, data: bytes | memoryview, size: int) -> bytes:
         parts, remaining = [data], size - len(data)
-        while self._come and remaining > 0:
-            parts.append(self._come.popleft())
+        while self._received and remaining > 0:
+            parts.append(self._received.popleft())
             remaining -= len(parts[-1])
         if remaining < 0:
             last = memoryview(parts.pop())
             parts.append(last[:remaining])
-            self._come.appendleft(last[remaining:])
+            self._received.appendleft(last[remaining:])
         return b"".join(parts)
 
     def peek(self, size: int) -> bytes:
         """Return up to `size` received bytes without removing them."""
-        if not self._come:
+        if not self._received:
             return self.recv(size)
-        return b"".join(self._come)[:size]
+        return b"".join(self._received)[:size]
 
     def send(self, data: Any) -> int:
         """Buffer as much data as the window allows, and return the number of bytes accepted."""
-        if not self._open:
+        if not self._writable:
             self.check()
             if self.connecting:
                 raise os_error(EAGAIN)
             raise os_error(EPIPE)
-        room = WINDOW - self._under_way
+        room = WINDOW - self._in_flight
         size = len(data) if type(data) is bytes else memoryview(data).nbytes
         if size > room:
             if room <= 0:
@@ -301,9 +318,9 @@ class Stream(Endpoint):
             if not self.written:
                 self.network.written.append(self)
             self.written.append(data if type(data) is bytes else bytes(data))
-            self._under_way += size
+            self._in_flight += size
             if size == room:
-                self.turn(self.ready & READ)
+                self.set_ready(self.ready & READ)
             if not self.peer:
                 self.flush()
         return size
@@ -311,98 +328,103 @@ class Stream(Endpoint):
     def flush(self) -> None:
         """Send the buffered data as one segment."""
         written = self.written
-        if written and self.tell is not None:
-            self.tell(Data(self.name, b"".join(written)))
+        if written and self.transmit is not None:
+            self.transmit(Data(self.name, b"".join(written)))
         written.clear()
 
     def shutdown(self, how: int) -> None:
-        if self.arrived is not None:  # as on Linux, this ends the wait of a thread in `accept`
+        if self.accept_queue is not None:  # as on Linux, this ends the wait of a thread in `accept`
             self._stop_listening()
-            self.turn(BOTH)
+            self.set_ready(BOTH)
             return
         super().shutdown(how)
-        assert self.tell is not None
+        assert self.transmit is not None
         if how in (SHUT_RD, SHUT_RDWR):
-            self._ended = True
-        if how in (SHUT_WR, SHUT_RDWR) and not self._finished:
+            self._read_closed = True
+        if how in (SHUT_WR, SHUT_RDWR) and not self._write_closed:
             self.flush()
-            self.tell(Fin(self.name))
-            self._finished, self._open = True, False
-        self.turn(BOTH if self._ended else self.ready | WRITE)
+            self.transmit(Fin(self.name))
+            self._write_closed, self._writable = True, False
+        self.set_ready(BOTH if self._read_closed else self.ready | WRITE)
 
     def close(self) -> None:
         """Close the stream. Unread data, a pending connect or a zero SO_LINGER causes a reset instead of a FIN."""
         super().close()
         self._stop_listening()
-        if self.tell is None or self._gone:
+        if self.transmit is None or self._disconnected:
             return
         lingers = self.options.get((SOL_SOCKET, SO_LINGER), b"")
-        if self._come or self.connecting or (any(lingers[:4]) and not any(lingers[4:])):
+        has_zero_linger = any(lingers[:4]) and not any(lingers[4:])  # struct linger: enabled, seconds
+        if self._received or self.connecting or has_zero_linger:
             self.reset()
-        elif not self._finished:
+        elif not self._write_closed:
             self.flush()
-            self.tell(Fin(self.name))
+            self.transmit(Fin(self.name))
         if self.family == AF_UNIX:
-            self.tell(Rst(self.name))
-        self._gone, self._open = True, False
+            self.transmit(Rst(self.name))
+        self._disconnected, self._writable = True, False
 
     def _stop_listening(self) -> None:
-        for stream in self.arrived or ():
+        for stream in self.accept_queue or ():
             stream.reset()
-        self.arrived = None
+        self.accept_queue = None
 
     def reset(self) -> None:
         """Abort the connection with a reset."""
-        if self.tell is not None and not self._gone:
+        if self.transmit is not None and not self._disconnected:
             self.flush()
-            self.tell(Rst(self.name))
-        self._gone, self._open = True, False
+            self.transmit(Rst(self.name))
+        self._disconnected, self._writable = True, False
         self.network.forget(self)
 
     # Calls from the network
 
     def arrive(self, stream: "Stream") -> None:
         """Add an incoming connection to the accept queue."""
-        assert self.arrived is not None
+        assert self.accept_queue is not None
         stream.options = self.options.copy()
-        self.arrived.append(stream)
-        self.turn(READ)
+        self.accept_queue.append(stream)
+        self.set_ready(READ)
 
     def take(self, segment: Segment) -> None:
         """Process a segment from the peer."""
         if type(segment) is Data:
-            if not self._gone:
-                self._come.append(segment.data)
-                self.turn(self.ready | READ)
-            elif self.tell is not None:
-                self.tell(Rst(self.name))
+            if not self._disconnected:
+                self._received.append(segment.data)
+                self.set_ready(self.ready | READ)
+            elif self.transmit is not None:
+                self.transmit(Rst(self.name))
         elif type(segment) is WindowUpdate:
-            self._under_way -= segment.size
+            self._in_flight -= segment.size
             if not self.ready & WRITE:
-                self.turn(self.ready | WRITE)
+                self.set_ready(self.ready | WRITE)
         elif type(segment) is SynAck:
             self.connected()
         elif type(segment) is Fin and not self.connecting:
-            self._ended = True
-            self.turn(BOTH if self._finished else self.ready | READ)
-        elif not self._gone:
+            self._read_closed = True
+            self.set_ready(BOTH if self._write_closed else self.ready | READ)
+        elif not self._disconnected:
             self._broken()
 
     def connected(self) -> None:
         """Mark the connection as established."""
-        self.connecting = self._finished = self._gone = False
-        self._open = True
-        self.turn(WRITE)
+        self.connecting = self._write_closed = self._disconnected = False
+        self._writable = True
+        self.set_ready(WRITE)
 
     def _broken(self) -> None:
         """Handle a refusal or reset by the peer."""
-        error = ECONNREFUSED if self.connecting else EPIPE if self._ended else ECONNRESET
         if self.connecting:
-            self.tell = None
-        elif error == EPIPE and self.family == AF_UNIX:
+            error = ECONNREFUSED
+            self.transmit = None
+        elif not self._read_closed:
+            error = ECONNRESET
+        elif self.family == AF_UNIX:
             error = 0  # The peer closed normally.
-        self.connecting = self._open = False
-        self._finished = self._gone = True
+        else:
+            error = EPIPE
+        self.connecting = self._writable = False
+        self._write_closed = self._disconnected = True
         self.network.forget(self)
         self.fail(error)
 
@@ -415,28 +437,28 @@ class Datagrams(Endpoint):
     def __init__(self, network: "Network", family: int) -> None:
         super().__init__(network, family)
         self.ready = WRITE
-        self._come: deque[tuple[bytes, Any]] = deque()
+        self._received: deque[tuple[bytes, Any]] = deque()
         self._size = 0
 
     def take_error(self) -> int:
-        self.turn(BOTH if self._come else WRITE)
+        self.set_ready(BOTH if self._received else WRITE)
         return super().take_error()
 
     def unread(self) -> int:
         """The size of the next datagram."""
-        return len(self._come[0][0]) if self._come else 0
+        return len(self._received[0][0]) if self._received else 0
 
     def recvfrom(self, peek: bool = False) -> tuple[bytes, Any]:
         """Return the oldest queued datagram and its source address."""
         self.check()
-        if not self._come:
+        if not self._received:
             raise os_error(EAGAIN)
         if peek:
-            return self._come[0]
-        datagram = self._come.popleft()
+            return self._received[0]
+        datagram = self._received.popleft()
         self._size -= len(datagram[0])
-        if not self._come:
-            self.turn(WRITE)
+        if not self._received:
+            self.set_ready(WRITE)
         return datagram
 
     def recv(self, size: int) -> bytes:
@@ -461,6 +483,6 @@ class Datagrams(Endpoint):
     def arrive(self, data: bytes, source: Any) -> None:
         """Queue a datagram, or drop it if the receive buffer is full."""
         if self._size + len(data) <= WINDOW:
-            self._come.append((data, source))
+            self._received.append((data, source))
             self._size += len(data)
-            self.turn(BOTH)
+            self.set_ready(BOTH)

@@ -1,4 +1,4 @@
-"""Stand-ins for Python's network functions."""
+"""Replacements for Python's network functions."""
 
 import os
 import select
@@ -23,7 +23,7 @@ def _pair(machine: Machine, family: int | None = None, type: int = socket.SOCK_S
     """As `socket.socketpair`."""
     if type & 0xF != socket.SOCK_STREAM:
         raise refuse("a datagram socket pair", "use a stream socket pair, or bind two sockets")
-    return tuple(Socket(-1, type, proto, machine.network.file(end)) for end in machine.network.new_pair())
+    return tuple(Socket(-1, type, proto, machine.network.new_descriptor(end)) for end in machine.network.new_pair())
 
 
 def _new_connection(machine: Machine, connection: Any, handle: int, *args: Any, **kwargs: Any) -> None:
@@ -56,7 +56,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
         "getdefaulttimeout": lambda machine: machine.network.default_timeout,
         "setdefaulttimeout": lambda machine, seconds: setattr(machine.network, "default_timeout", seconds),
         "socketpair": _pair,
-        "dup": lambda machine, number: machine.network.file(machine.network.behind(number)),
+        "dup": lambda machine, number: machine.network.new_descriptor(machine.network.endpoint_of(number)),
         "close": lambda machine, number: machine.network.close(number),
     },
 }

@@ -56,14 +56,14 @@ class Network:
 
     # Files
 
-    def file(self, endpoint: Endpoint) -> int:
+    def new_descriptor(self, endpoint: Endpoint) -> int:
         """Allocate a descriptor for the endpoint."""
         self._last += 1
         self.files[self._last] = endpoint
         endpoint.numbers += 1
         return self._last
 
-    def behind(self, number: int) -> Endpoint:
+    def endpoint_of(self, number: int) -> Endpoint:
         """Return a descriptor's endpoint. Raise OSError (EBADF) if it is not open."""
         try:
             return self.files[number]
@@ -74,7 +74,7 @@ class Network:
         """Close a descriptor, and its endpoint too if no other descriptor refers to it."""
         if self.machine.dead:
             return
-        endpoint = self.behind(number)
+        endpoint = self.endpoint_of(number)
         del self.files[number]
         endpoint.unwatch(number)
         endpoint.numbers -= 1
@@ -111,9 +111,9 @@ class Network:
         for other in self._bound.get((endpoint.kind, port), ()):
             pair = endpoint, other
             overlaps = other.address[0] == host or ANY_ADDRESS in (other.address[0], host)
-            apart = other.family != endpoint.family and any(each.has(IPV6_V6ONLY, IPPROTO_IPV6) for each in pair)
-            reused = not _listens(other) and all(each.has(SO_REUSEADDR) for each in pair)
-            shared = all(each.has(SO_REUSEPORT) for each in pair)
+            apart = other.family != endpoint.family and any(each.has_option(IPV6_V6ONLY, IPPROTO_IPV6) for each in pair)
+            reused = not _listens(other) and all(each.has_option(SO_REUSEADDR) for each in pair)
+            shared = all(each.has_option(SO_REUSEPORT) for each in pair)
             if other is not endpoint and overlaps and not (apart or reused or shared):
                 raise os_error(EADDRINUSE)
 
@@ -198,41 +198,52 @@ class Network:
         if stream.is_connected and stream.unconfirmed:
             stream.unconfirmed = False
             return
-        if stream.tell is not None or _listens(stream):
+        if stream.transmit is not None or _listens(stream):
             raise os_error(EISCONN)
+
         if stream.family == AF_UNIX:
-            listener = self._paths.get(_file(_place(address)))
-            if not _listens(listener):
-                raise os_error(ECONNREFUSED)
-            stream.remote = address
-            self._join(stream, listener, "")
-            return
-        host, port = self.resolve(address)
+            self._connect_unix(stream, address)
+        else:
+            self._connect_tcp(stream, *self.resolve(address))
+            raise os_error(EINPROGRESS)
+
+    def _connect_unix(self, stream: Stream, address: Any) -> None:
+        listener = self._paths.get(_file(_place(address)))
+        if not _listens(listener):
+            raise os_error(ECONNREFUSED)
+        stream.remote = address
+        self._join(stream, listener, "")
+
+    def _connect_tcp(self, stream: Stream, host: str, port: int) -> None:
         peer = self._node(host, port)
         if host == ANY_ADDRESS:
             host = LOOPBACK
-        own = self.machine.address if peer or not host.startswith("127.") else host
-        bound, source = stream.address or (ANY_ADDRESS, self._free_port(SOCK_STREAM))
-        if peer and bound.startswith("127.") and not self.machine.addresses.ports:
+        source_host, source_port = stream.address or (ANY_ADDRESS, self._free_port(SOCK_STREAM))
+        if peer and source_host.startswith("127.") and not self.machine.addresses.ports:
             raise os_error(EINVAL)
-        stream.address, stream.remote = (own if bound == ANY_ADDRESS else bound, source), (host, port)
+        if source_host == ANY_ADDRESS:
+            source_host = self.machine.address if peer or not host.startswith("127.") else host
+        stream.address = source_host, source_port
+        stream.remote = host, port
         stream.unconfirmed = True
+
         if peer:
-            stream.name, stream.peer = f"{self.machine.name}.{self.machine.epoch}.{self._connected}", peer
+            stream.name = f"{self.machine.name}.{self.machine.epoch}.{self._connected}"
             self._connected += 1
+            stream.peer = peer
             stream.connecting = True
-            stream.tell = partial(self.send, peer)
-            stream.turn(0)
+            stream.transmit = partial(self.send, peer)
+            stream.set_ready(0)
             self.connections[stream.name] = stream
-            self.send(peer, Syn(stream.name, port, source))
+            self.send(peer, Syn(stream.name, port, source_port))
+            return
+
+        listener = self._who(SOCK_STREAM, host, port)
+        if _listens(listener):
+            self._join(stream, listener, stream.address)
         else:
-            listener = self._who(SOCK_STREAM, host, port)
-            if _listens(listener):
-                self._join(stream, listener, stream.address)
-            else:
-                stream.fail(ECONNREFUSED)
-                self._nobody_at(host, port)
-        raise os_error(EINPROGRESS)
+            stream.fail(ECONNREFUSED)
+            self._nobody_at(host, port)
 
     def associate(self, endpoint: Datagrams, address: Any) -> None:
         """Connect a datagram socket, which sets its default destination and only accepted source."""
@@ -326,7 +337,7 @@ class Network:
             self.send(source, refusal(syn))  # type: ignore[arg-type]
             return
         stream = self.connections[syn.connection] = Stream(self, listener.family, syn.connection)
-        stream.peer, stream.tell = source, partial(self.send, source)
+        stream.peer, stream.transmit = source, partial(self.send, source)
         stream.address, stream.remote = (own, syn.port), (self.machine.addresses.of(source), syn.source)
         stream.connected()
         self.send(source, SynAck(syn.connection))
@@ -356,14 +367,14 @@ class Network:
 
 def _pair(one: Stream, other: Stream) -> tuple[Stream, Stream]:
     """Connect two streams directly to each other."""
-    one.tell, other.tell = other.take, one.take
+    one.transmit, other.transmit = other.take, one.take
     one.connected()
     other.connected()
     return one, other
 
 
 def _listens(endpoint: Endpoint | None) -> TypeGuard[Stream]:
-    return isinstance(endpoint, Stream) and endpoint.arrived is not None
+    return isinstance(endpoint, Stream) and endpoint.accept_queue is not None
 
 
 def shown(family: int, address: Any) -> Any:

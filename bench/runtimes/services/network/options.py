@@ -17,7 +17,7 @@ FACTS: Final[dict[tuple[int, int], Any]] = {
     (SOL_SOCKET, socket.SO_ERROR): lambda end: end.take_error(),
     (SOL_SOCKET, socket.SO_TYPE): lambda end: end.kind,
     (SOL_SOCKET, socket.SO_DOMAIN): lambda end: end.family,
-    (SOL_SOCKET, socket.SO_ACCEPTCONN): lambda end: isinstance(end, Stream) and end.arrived is not None,
+    (SOL_SOCKET, socket.SO_ACCEPTCONN): lambda end: isinstance(end, Stream) and end.accept_queue is not None,
     (SOL_SOCKET, socket.SO_PEERCRED): lambda end: struct.pack("3i", os.getpid(), os.getuid(), os.getgid()),
     (socket.IPPROTO_TCP, socket.TCP_INFO): lambda end: bytes([ESTABLISHED if end.is_connected else CLOSE]),
 }

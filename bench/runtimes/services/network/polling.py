@@ -18,7 +18,7 @@ def watchable(machine: Machine, number: int) -> Endpoint:
     """Return a descriptor's endpoint. Raise OSError if it is closed, and ContractError for a real file."""
     if number < NUMBERS:
         raise refuse("a selector for a terminal or another real file", "use a socket or `os.pipe`")
-    endpoint: Endpoint = machine.network.behind(number)
+    endpoint: Endpoint = machine.network.endpoint_of(number)
     return endpoint
 
 
@@ -26,8 +26,8 @@ def wait_for_files(machine: Machine, readers: Any, writers: Any, others: Any, ti
     """As `select.select`."""
     if timeout is not None and timeout < 0:
         raise ValueError("timeout must be non-negative")
-    wanted = [([*readers], POLLIN | POLLHUP | POLLERR), ([*writers], POLLOUT | POLLERR), ([*others], POLLPRI)]
-    watched = [[(file, watchable(machine, number_of(file)), events) for file in files] for files, events in wanted]
+    requests = [([*readers], POLLIN | POLLHUP | POLLERR), ([*writers], POLLOUT | POLLERR), ([*others], POLLPRI)]
+    watched = [[(file, watchable(machine, number_of(file)), events) for file in files] for files, events in requests]
 
     def ready() -> tuple[list[Any], ...]:
         return tuple([file for file, end, events in files if end.events() & events] for files in watched)

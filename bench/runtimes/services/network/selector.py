@@ -30,7 +30,7 @@ class Selector(selectors._BaseSelectorImpl):
             super().unregister(fileobj)
             raise
         endpoint.watches.append((self._ready, key.fd, events, key))
-        endpoint.turn(endpoint.ready)
+        endpoint.set_ready(endpoint.ready)
         return key
 
     def unregister(self, fileobj: Any) -> SelectorKey:

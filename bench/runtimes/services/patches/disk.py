@@ -1,4 +1,4 @@
-"""Stand-ins for file functions. They record changes in the node's directory, and refuse changes elsewhere."""
+"""Replaces file functions, to record changes in the node's directory and reject changes elsewhere."""
 
 import builtins
 import fcntl
@@ -84,7 +84,7 @@ def _close(machine: Machine, fd: int) -> None:
 def _duplicate(machine: Machine, fd: int) -> int:
     """As `os.dup`."""
     if fd > NUMBERS:
-        return int(machine.network.file(machine.network.behind(fd)))
+        return int(machine.network.new_descriptor(machine.network.endpoint_of(fd)))
     number = DUPLICATE(fd)
     machine.numbers.add(number)
     if machine.files is not None and machine.files.number_of(fd) in machine.files.open:
@@ -114,25 +114,26 @@ FLOCK: Final = fcntl.flock
 
 
 def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
-    """Build the stand-in for a function such as `os.write`. The flags of `pwritev` may request a durable write."""
+    """Build the replacement for a function such as `os.write`. The flags of `pwritev` may request a durable write."""
 
-    def answer(machine: Machine, fd: int, data: Any, *args: Any) -> Any:
+    def replacement(machine: Machine, fd: int, data: Any, *args: Any) -> Any:
         if fd in (1, 2) and real is WRITE:
             machine.print(bytes(data).decode(errors="replace"))
             return len(data)
         if machine.dead:
             raise OSError(EIO, "Input/output error")  # The descriptor may have been reused.
         if fd > NUMBERS:
-            return machine.network.behind(fd).write(data if real is WRITE else b"".join(data))
+            return machine.network.endpoint_of(fd).write(data if real is WRITE else b"".join(data))
         result = real(fd, data, *args)
         files = machine.files
         if files is not None:
-            file = files.number_of(fd) if len(args) > 1 and args[1] & DURABLY else files.synchronous(fd)
+            has_sync_flag = len(args) > 1 and args[1] & DURABLY
+            file = files.number_of(fd) if has_sync_flag else files.synchronous(fd)
             if file is not None:
                 machine.sync(file)
         return result
 
-    return answer
+    return replacement
 
 
 DURABLY: Final = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 0)
@@ -143,7 +144,7 @@ def _sync(machine: Machine, fd: Any) -> None:
     number = fd if isinstance(fd, int) else fd.fileno()
     if machine.files is not None:  # a client has only temporary files
         if S_ISREG(STATUS(number).st_mode):
-            machine.files.changed(f"/proc/self/fd/{number}")  # it may be open in a way that has no stand-in
+            machine.files.changed(f"/proc/self/fd/{number}")  # It may have been opened by unpatched code.
         machine.sync(machine.files.number_of(number))
 
 
@@ -151,9 +152,9 @@ def _sync(machine: Machine, fd: Any) -> None:
 
 
 def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1) -> Callable[..., Any]:
-    """Build the stand-in for a function that changes its first `paths` arguments. `note` records the change."""
+    """Build the replacement for a function that changes its first `paths` arguments. `note` records the change."""
 
-    def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
+    def replacement(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         args += tuple(kwargs.pop(name) for name in ("path", "src", "dst") if name in kwargs)
         folders = (kwargs.get("src_dir_fd", kwargs.get("dir_fd")), kwargs.get("dst_dir_fd"))
         if not os.path.lexists(whole_path(args[0], folders[0])):
@@ -166,7 +167,7 @@ def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1)
             _moved_across(machine, machine.files, *changed)
         return result
 
-    return answer
+    return replacement
 
 
 def _moved_across(machine: Machine, files: Files, source: str, path: str) -> None:
@@ -211,12 +212,12 @@ SYMLINK: Final = os.symlink
 
 
 def _go(real: Callable[..., None]) -> Callable[..., None]:
-    """Build the stand-in for `os.chdir` or `os.fchdir`, which affects only the calling node."""
+    """Build the replacement for `os.chdir` or `os.fchdir`, which affects only the calling node."""
 
-    def answer(machine: Machine, path: Any) -> None:
+    def replacement(machine: Machine, path: Any) -> None:
         machine.go_to(lambda: real(path))
 
-    return answer
+    return replacement
 
 
 def _nothing(files: Files, path: str) -> None:
@@ -228,24 +229,27 @@ def _utime(machine: Machine, path: Any, times: Any = None, *, ns: Any = None, **
     tracked = may_change(machine, path, kwargs.get("dir_fd"))
     UTIME(path, times, **({} if ns is None else {"ns": ns}), **kwargs)
     if tracked and machine.files:
-        date = ns[1] if ns else machine.date if times is None else round(times[1] * SECOND)
-        machine.files.date_as(tracked, date)
+        if ns:
+            _, mtime = ns
+        else:
+            mtime = machine.date if times is None else round(times[1] * SECOND)
+        machine.files.date_as(tracked, mtime)
 
 
 UTIME: Final = os.utime
 
 
 def _status(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
-    """Build the stand-in for a `stat` function."""
+    """Build the replacement for a `stat` function."""
 
-    def answer(machine: Machine, *args: Any, **kwargs: Any) -> os.stat_result:
+    def replacement(machine: Machine, *args: Any, **kwargs: Any) -> os.stat_result:
         file = args[0] if args else kwargs.pop("fd" if "fd" in kwargs else "path")
         if isinstance(file, int) and file > NUMBERS:
-            return status_of(machine.network.behind(file))
+            return status_of(machine.network.endpoint_of(file))
         status = real(own_path(machine, file), *args[1:], **kwargs)
         return status if machine.files is None else machine.files.status(status)
 
-    return answer
+    return replacement
 
 
 def _names(machine: Machine, path: Any = ".") -> list[Any]:

@@ -48,9 +48,13 @@ def buffered(
     if not buffering:
         return raw
     size = buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE
-    binary: Any = (io.BufferedRandom if "+" in mode else io.BufferedReader if "r" in mode else io.BufferedWriter)(
-        raw, size
-    )
+    binary: Any
+    if "+" in mode:
+        binary = io.BufferedRandom(raw, size)
+    elif "r" in mode:
+        binary = io.BufferedReader(raw, size)
+    else:
+        binary = io.BufferedWriter(raw, size)
     if "b" in mode:
         return binary
     return io.TextIOWrapper(binary, encoding, errors, newline, line_buffering=buffering == 1)

@@ -1,7 +1,14 @@
-"""Installs the stand-ins for Python's functions. Outside a simulated node, a stand-in calls the real function.
+"""Patches Python's functions, so that a simulated node calls their replacements.
 
-Functions that were imported by name, as in `from time import monotonic`, are replaced in the importing modules too, and
-so are default arguments and class attributes, as in `def __init__(self, timer=time.monotonic)`.
+A patch module lists its replacements in two tables. Each receives the node's machine, then the usual arguments:
+
+    FUNCTIONS = {os: {"getpid": lambda machine: machine.pid}}
+    METHODS = {(threading.Thread, "start"): _start}
+
+The installed *wrapper* calls the replacement inside a node, and the real function elsewhere.
+
+Functions that were imported by name, as in `from time import monotonic`, are patched in the importing modules too. So
+are default arguments and class attributes, as in `def __init__(self, timer=time.monotonic)`.
 """
 
 import functools
@@ -39,32 +46,31 @@ TABLES: Final[tuple[Any, ...]] = (
     signals,
     threads,
 )
-"""The modules with stand-ins. `FUNCTIONS` has them by module and name, `METHODS` by class and name."""
 
 Function = Callable[..., Any]
 
 
 class StandIns:
-    """Installs all stand-ins, and removes them."""
+    """Installs and removes all wrappers."""
 
     def __init__(self) -> None:
         self._by_id: dict[int, Any] = {id(memory_map.REAL): memory_map.MemoryMap, id(polling.EPOLL): polling.Epoll}
-        """The stand-ins for functions, by the ids of the real ones."""
+        """Keyed by the id of the real function."""
         self._attributes: list[tuple[Any, str, Any, Any]] = []
-        """(object, attribute name, real value, stand-in) for each patch. `_places` has the same for dict entries."""
+        """(object, attribute name, real value, wrapper) for each patch. `_dict_entries` has the same form."""
         self._places: list[tuple[dict[str, Any], str, Any, Function]] = []
         self._searched: set[str] = set()
         for table in TABLES:
             for module, functions in getattr(table, "FUNCTIONS", {}).items():
                 self._add_functions(module, functions)
-            for (kind, name), answer in getattr(table, "METHODS", {}).items():
-                self._add_method(kind, name, answer)
+            for (kind, name), replacement in getattr(table, "METHODS", {}).items():
+                self._add_method(kind, name, replacement)
         self._add_method(SourceFileLoader, "exec_module", self._execute)
         for functions in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
             functions.update([self._by_id[id(real)] for real in functions if id(real) in self._by_id])
 
     def install(self) -> None:
-        """Install the stand-ins in all shared modules and classes."""
+        """Patch all shared modules and classes."""
         self._search(sys.modules.keys() - self._searched)
         self._replace()
         socket.socket.__new__ = _new_socket  # type: ignore[method-assign,assignment]
@@ -78,10 +84,10 @@ class StandIns:
         del socket.socket.__new__
 
     def _replace(self) -> None:
-        for namespace, name, _, stand_in in self._places:
-            namespace[name] = stand_in
-        for holder, name, _, stand_in in self._attributes:
-            set_attribute(holder, name, stand_in)
+        for namespace, name, _, wrapper in self._places:
+            namespace[name] = wrapper
+        for holder, name, _, wrapper in self._attributes:
+            set_attribute(holder, name, wrapper)
 
     def _add_functions(self, module: ModuleType, functions: dict[str, Answer]) -> None:
         for path, simulated in functions.items():
@@ -90,8 +96,8 @@ class StandIns:
             if real is not None and method:
                 self._add_method(real, method, simulated)
             elif real is not None:
-                stand_in = _stand_in(real, simulated)
-                self._by_id[id(real)] = stand_in if isinstance(real, FunctionType) else _Builtin(stand_in)
+                wrapper = _stand_in(real, simulated)
+                self._by_id[id(real)] = wrapper if isinstance(real, FunctionType) else _Builtin(wrapper)
 
     def _add_method(self, kind: type, name: str, simulated: Answer) -> None:
         real = next(vars(base)[name] for base in kind.__mro__ if name in vars(base))
@@ -104,15 +110,17 @@ class StandIns:
         for name in names & libraries.LIBRARIES.keys():
             self._add_functions(sys.modules[name], libraries.LIBRARIES[name])
         for module in [sys.modules[name] for name in names]:
-            space = getattr(module, "__dict__", {})
-            if is_shared(module) and str(space.get("__name__")).partition(".")[0] != OURS:
-                self._search_space(space)
-                for value in _defined_in(space):
+            namespace = getattr(module, "__dict__", {})
+            if is_shared(module) and str(namespace.get("__name__")).partition(".")[0] != OURS:
+                self._search_space(namespace)
+                for value in _defined_in(namespace):
                     self._search_holder(value)
 
-    def _search_space(self, space: dict[str, Any]) -> None:
+    def _search_space(self, namespace: dict[str, Any]) -> None:
         by_id = self._by_id
-        self._places += [(space, name, value, by_id[id(value)]) for name, value in space.items() if id(value) in by_id]
+        self._places += [
+            (namespace, name, value, by_id[id(value)]) for name, value in namespace.items() if id(value) in by_id
+        ]
 
     def _search_holder(self, holder: Any) -> None:
         """Find the real functions among the attributes of a class, or the defaults and the closure of a function."""
@@ -134,27 +142,29 @@ class StandIns:
         self._attributes += [(owner, name, value, by_id[id(value)]) for owner, name, value in matches]
 
     def _execute(self, machine: Machine, loader: Any, module: ModuleType) -> None:
-        """Run a module that a node imports, and install the stand-ins that there are for it."""
+        """Run a module that a node imports, and patch it if it is a known library."""
         libraries.execute(machine, loader, module)
         if module.__name__ in libraries.LIBRARIES:
             self._search({module.__name__})
             self._replace()
 
 
-def _defined_in(space: dict[str, Any]) -> Iterator[Any]:
+def _defined_in(namespace: dict[str, Any]) -> Iterator[Any]:
     """Yield the functions and classes that a module defines, and the methods of those classes."""
-    for value in [*space.values()]:
-        if type(value) is FunctionType and value.__globals__ is space:
+    for value in [*namespace.values()]:
+        if type(value) is FunctionType and value.__globals__ is namespace:
             yield value
-        elif issubclass(type(value), type) and vars(value).get("__module__") == space.get("__name__"):
+        elif issubclass(type(value), type) and vars(value).get("__module__") == namespace.get("__name__"):
             yield value
             yield from (
-                each for each in vars(value).values() if type(each) is FunctionType and each.__globals__ is space
+                member
+                for member in vars(value).values()
+                if type(member) is FunctionType and member.__globals__ is namespace
             )
 
 
 class _Builtin(staticmethod):  # type: ignore[type-arg]
-    """The stand-in for a C function. Like the original, it does not bind as a method, and is pickled by name."""
+    """The wrapper of a C function. Like the original, it does not bind as a method, and is pickled by name."""
 
     def __get__(self, *_: Any) -> Any:
         return self
@@ -173,19 +183,23 @@ def _new_socket(kind: type, *args: Any, **kwargs: Any) -> Any:
 REAL_SOCKET: Final[Any] = socket.socket.__base__
 
 
-def _class_method(real: Any, answer: Answer) -> Any:
+def _class_method(real: Any, replacement: Answer) -> Any:
     def method(kind: Any, *args: Any, **kwargs: Any) -> Any:
         machine = here.machine
-        return real.__get__(None, kind)(*args, **kwargs) if machine is None else answer(machine, kind, *args, **kwargs)
+        return (
+            real.__get__(None, kind)(*args, **kwargs)
+            if machine is None
+            else replacement(machine, kind, *args, **kwargs)
+        )
 
     return classmethod(method)
 
 
-def _stand_in(real: Any, answer: Answer) -> Function:
-    """Return a wrapper that calls `answer` with the machine inside a node, and `real` elsewhere."""
+def _stand_in(real: Any, replacement: Answer) -> Function:
+    """Return a wrapper that calls `replacement` with the machine inside a node, and `real` elsewhere."""
 
     def function(*args: Any, **kwargs: Any) -> Any:
         machine = here.machine
-        return real(*args, **kwargs) if machine is None else answer(machine, *args, **kwargs)
+        return real(*args, **kwargs) if machine is None else replacement(machine, *args, **kwargs)
 
     return functools.update_wrapper(function, real)

@@ -1,4 +1,4 @@
-"""Stand-ins for imports, and for installed libraries whose native code would use the real network."""
+"""Replacements for imports, and for installed libraries whose native code would use the real network."""
 
 import asyncio
 import builtins
@@ -30,7 +30,7 @@ LIBRARIES: Final[dict[str, dict[str, Any]]] = {
     "grpc.aio": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
     "zmq": {"Socket.__init__": refused("ZeroMQ with its native sockets", "use --mode real")},
 }
-"""Stand-ins for functions and methods by module. They are installed once the module is loaded."""
+"""Replacements for functions and methods by module. They are installed once the module is loaded."""
 
 
 def _import(

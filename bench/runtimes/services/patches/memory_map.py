@@ -1,4 +1,4 @@
-"""A stand-in for `mmap.mmap`, whose `flush` makes the file durable."""
+"""A replacement for `mmap.mmap`, whose `flush` makes the file durable."""
 
 import mmap
 from typing import Any, Final

@@ -1,4 +1,4 @@
-"""Stand-ins for signals and processes. A node can signal itself, but no real signal is sent."""
+"""Replacements for signals and processes. A node can signal itself, but no real signal is sent."""
 
 import _posixsubprocess
 import _thread

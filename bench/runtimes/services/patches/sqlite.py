@@ -1,7 +1,18 @@
 """Connects SQLite to a simulated node: its syncs make data durable, and it uses the node's clock and randomness.
 
-SQLite is a C library, so it bypasses Python's file functions. It reaches the operating system through a function table,
-its VFS (https://www.sqlite.org/vfs.html). This module registers a VFS that delegates most calls to the default one.
+SQLite is a C library, so it bypasses Python's file functions. It reaches the operating system through two tables of
+function pointers (https://www.sqlite.org/vfs.html). This module copies both with ctypes, and replaces a few entries:
+
+    table                         entry                    inside a node
+    `Vfs`, one per process        open, delete             also updates the node's change log (machine/files.py)
+                                  randomness, sleep, time  uses the node's generator and clock
+    `IoMethods`, used by a file   sync                     syncs the simulated disk instead of the real one
+                                  close                    also stops tracking the file
+
+Reads and writes go to the real files. For example, a COMMIT writes the WAL file and calls `_on_sync`, which logs the
+new bytes and makes them durable. If the node is killed before that, they may be missing after its restart.
+
+C pointers appear here as integers. Exceptions cannot pass through C, so the callbacks return SQLite's result codes.
 """
 
 import atexit
@@ -20,7 +31,7 @@ from ..machine.paths import may_change
 
 OK: Final = 0
 CANNOT_OPEN: Final = 14
-SYNC_FAILED: Final = 10 | 4 << 8
+SYNC_FAILED: Final = 10 | 4 << 8  # SQLITE_IOERR_FSYNC
 WRITES: Final = 0x2 | 0x4
 """SQLITE_OPEN_READWRITE and SQLITE_OPEN_CREATE."""
 JOURNAL: Final = 0x800 | 0x4000 | 0x80000
@@ -45,7 +56,7 @@ class Vfs(ctypes.Structure):
     _fields_ = [
         ("version", c_int),
         ("size", c_int),
-        ("longest", c_int),
+        ("max_path_length", c_int),
         ("next", c_void_p),
         ("name", c_char_p),
         ("data", c_void_p),
@@ -74,7 +85,7 @@ class Methods(ctypes.Structure):
 
 
 class Database:
-    """A file that SQLite has open."""
+    """A database, journal or WAL file in a node's directory, while SQLite has it open."""
 
     def __init__(self, machine: Machine) -> None:
         self.machine: Machine | None = machine
@@ -82,7 +93,6 @@ class Database:
         self.number = self.directory = 0
         """The file numbers of the file and its directory in the node's `Files`."""
         self.is_new = False
-        """Whether the next sync must include the directory."""
         self.closed = False
 
 
@@ -96,6 +106,7 @@ class Sqlite:
         self._methods: dict[int, tuple[Methods, Methods]] = {}
         """(replacement, copy of the original) for each of SQLite's method tables, by address."""
         self._open: dict[int, Database] = {}
+        """By the address of their `sqlite3_file`."""
         self._synced: set[tuple[Machine, int]] = set()
         """The journals that have been synced. SQLite relies on their deletion being durable."""
         self._is_installed = False
@@ -119,42 +130,48 @@ class Sqlite:
     def forget_dead(self) -> None:
         """Drop references to dead nodes, whose connections close their files only when they are freed."""
         self._synced = {(machine, number) for machine, number in self._synced if not machine.dead}
-        for database in list(self._open.values()):
-            if database.machine is not None and database.machine.dead:
-                database.machine = None
+        for tracked in list(self._open.values()):
+            if tracked.machine is not None and tracked.machine.dead:
+                tracked.machine = None
 
     def _load(self) -> bool:
         """Build the VFS on first use. Return False if SQLite's symbols are unavailable, as in some static builds."""
-        if self._library is None:
-            try:
-                library = ctypes.CDLL(getattr(sys.modules["_sqlite3"], "__file__", None))
-                find = library.sqlite3_vfs_find
-            except (OSError, AttributeError):
-                return False
-            find.restype = POINTER(Vfs)
-            for each in (self._real, self._vfs):
-                ctypes.memmove(ctypes.byref(each), find(None), ctypes.sizeof(Vfs))
-            own, real = self._vfs, self._real
-            own.name, own.next = b"splitbrain", None
-            own.open, own.delete = _Open(self._opened), _Delete(self._deleted)
-            own.randomness = _Bytes(_or(real.randomness, _randomness))
-            own.sleep = _Number(_or(real.sleep, _sleep))
-            own.date = _Date(_or(real.date, _date))
-            own.time = _Time(_or(real.time, _time))
-            self._library = library
-            atexit.register(self._retire)
+        if self._library is not None:
+            return True
+        try:
+            library = ctypes.CDLL(getattr(sys.modules["_sqlite3"], "__file__", None))
+            find_vfs = library.sqlite3_vfs_find
+        except (OSError, AttributeError):
+            return False
+        find_vfs.restype = POINTER(Vfs)
+        self._build_vfs(find_vfs(None))
+        self._library = library
+        atexit.register(self._retire)
         return True
 
+    def _build_vfs(self, default_pointer: Any) -> None:
+        vfs, default = self._vfs, self._real
+        _copy_struct(default, default_pointer)
+        _copy_struct(vfs, default_pointer)
+        vfs.name = b"splitbrain"
+        vfs.next = None
+        vfs.open = _Open(self._opened)
+        vfs.delete = _Delete(self._deleted)
+        vfs.randomness = _Bytes(_or(default.randomness, _randomness))
+        vfs.sleep = _Number(_or(default.sleep, _sleep))
+        vfs.date = _Date(_or(default.date, _date))
+        vfs.time = _Time(_or(default.time, _time))
+
     def _retire(self) -> None:
-        """Put SQLite's own functions into our tables, and keep the tables for ever.
+        """Put SQLite's own functions into our tables, and never free the tables.
 
         A connection that a service left open is closed while Python exits. It still points to these tables, and our
         functions may have been freed by then.
         """
         self.remove()
-        for own, real in ((self._vfs, self._real), *self._methods.values()):
-            ctypes.memmove(ctypes.byref(own), ctypes.byref(real), ctypes.sizeof(own))
-            ctypes.pythonapi.Py_IncRef(ctypes.py_object(own))
+        for patched, real in ((self._vfs, self._real), *self._methods.values()):
+            _copy_struct(patched, ctypes.byref(real))
+            ctypes.pythonapi.Py_IncRef(ctypes.py_object(patched))
 
     def _opened(self, vfs: int, name: int | None, file: int, flags: int, out_flags: int) -> int:
         machine = here.machine
@@ -166,27 +183,30 @@ class Sqlite:
                 return CANNOT_OPEN
         result: int = self._real.open(vfs, name, file, flags, out_flags)
         if result == OK and machine is not None and machine.files is not None and machine.files.owns(path):
-            database = self._open[file] = Database(machine)
-            database.number, database.directory = machine.files.used(path, database)
-            database.is_new = bool(flags & JOURNAL)
+            tracked = self._open[file] = Database(machine)
+            tracked.number, tracked.directory = machine.files.used(path, tracked)
+            tracked.is_new = bool(flags & JOURNAL)
             self._replace_methods(file)
         return result
 
     def _replace_methods(self, file: int) -> None:
         """Intercept the file's `close` and `sync` methods."""
-        table = ctypes.cast(file, POINTER(c_void_p))
-        address = table[0]
+        table_pointer = ctypes.cast(file, POINTER(c_void_p))  # A `sqlite3_file` starts with its table's address.
+        address = table_pointer[0]
         if address not in self._methods:
-            own, real = Methods(), Methods()
-            for each in (own, real):
-                ctypes.memmove(ctypes.byref(each), address, ctypes.sizeof(Methods))
-            own.close, own.sync = _Close(self._closed), _Number(self._sync)
-            self._methods[address] = own, real
-            self._methods[ctypes.addressof(own)] = own, real
-        table[0] = ctypes.addressof(self._methods[address][0])
+            patched, original = Methods(), Methods()
+            _copy_struct(original, address)
+            _copy_struct(patched, address)
+            patched.close = _Close(self._closed)
+            patched.sync = _Number(self._sync)
+            self._methods[address] = self._methods[ctypes.addressof(patched)] = patched, original
+        patched, _ = self._methods[address]
+        table_pointer[0] = ctypes.addressof(patched)
 
     def _real_methods(self, file: int) -> Methods:
-        return self._methods[ctypes.cast(file, POINTER(c_void_p))[0]][1]
+        address = ctypes.cast(file, POINTER(c_void_p))[0]
+        _, original = self._methods[address]
+        return original
 
     def _closed(self, file: int) -> int:
         self._open.pop(file).closed = True
@@ -194,35 +214,39 @@ class Sqlite:
         return result
 
     def _sync(self, file: int, flags: int) -> int:
-        database = self._open[file]
+        tracked = self._open[file]
         machine = here.machine
-        if machine is None or machine is not database.machine:
+        if machine is None or machine is not tracked.machine:
             return OK  # the node is dead
         try:
-            if database.is_new:
-                database.is_new = False
-                self._synced.add((machine, database.number))
-                machine.sync(database.directory)
-            machine.sync(database.number)
+            if tracked.is_new:
+                tracked.is_new = False
+                self._synced.add((machine, tracked.number))
+                machine.sync(tracked.directory)
+            machine.sync(tracked.number)
         except (PowerCut, OSError):
             return SYNC_FAILED
         return OK
 
-    def _deleted(self, vfs: int, name: bytes, durably: int) -> int:
+    def _deleted(self, vfs: int, name: bytes, syncs_directory: int) -> int:
         machine = here.machine
         path = os.fsdecode(name)
         if machine is not None and machine.dead:
             return OK
         if machine is None or machine.files is None or not machine.files.owns(path) or not os.path.exists(path):
-            return int(self._real.delete(vfs, name, durably))
+            return int(self._real.delete(vfs, name, syncs_directory))
         number, directory = machine.files.used(path)
         result = int(self._real.delete(vfs, name, 0))
         if result == OK:
             machine.files.removed(path)
-            if durably or (machine, number) in self._synced:
+            if syncs_directory or (machine, number) in self._synced:
                 with suppress(PowerCut, OSError):
                     machine.sync(directory)
         return result
+
+
+def _copy_struct(target: ctypes.Structure, source_pointer: Any) -> None:
+    ctypes.memmove(ctypes.byref(target), source_pointer, ctypes.sizeof(target))
 
 
 def _or(real: Any, simulated: Callable[..., int]) -> Callable[..., int]:
@@ -235,8 +259,8 @@ def _or(real: Any, simulated: Callable[..., int]) -> Callable[..., int]:
     return function
 
 
-def _randomness(machine: Machine, size: int, into: int) -> int:
-    ctypes.memmove(into, machine.random.randbytes(size), size)
+def _randomness(machine: Machine, size: int, buffer: int) -> int:
+    ctypes.memmove(buffer, machine.random.randbytes(size), size)
     return size
 
 

@@ -1,4 +1,4 @@
-"""Stand-ins that describe the machine: they report the real one, with the node's name and four processors."""
+"""Replaces system information functions. They report the real machine, with the node's name and four processors."""
 
 import ctypes.util
 import os
@@ -13,14 +13,14 @@ from ..machine.machine import Machine, outside
 
 
 def _of_this_machine(real: Callable[..., Any]) -> Callable[..., Any]:
-    """Build a stand-in that caches the real function, and runs it outside the node because it may spawn programs."""
+    """Cache the real function, and run it outside the node because it may spawn programs."""
     cached = cache(real)
 
-    def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
+    def replacement(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         with outside():
             return cached(*args, **kwargs)
 
-    return answer
+    return replacement
 
 
 def _uname(machine: Machine) -> os.uname_result:
@@ -58,4 +58,3 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     ctypes.util: {"find_library": _of_this_machine(ctypes.util.find_library)},
     socket: {"gethostname": lambda machine: machine.name},
 }
-"""The stand-ins, by module and function name."""

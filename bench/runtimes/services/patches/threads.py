@@ -1,4 +1,4 @@
-"""Stand-ins that make threads, locks and queues wait in simulated time.
+"""Replacements that make threads, locks and queues wait in simulated time.
 
 Events, conditions, semaphores, futures and thread pools are built on these, and are Python's own code.
 """

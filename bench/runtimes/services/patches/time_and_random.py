@@ -1,4 +1,4 @@
-"""Stand-ins for time and randomness, which a node takes from the simulation."""
+"""Replacements for time and randomness, which a node takes from the simulation."""
 
 import datetime
 import os
@@ -15,28 +15,31 @@ from splitbrain.support.units import SECOND
 
 from ..machine.machine import Machine
 
+CLOCK_REALTIME_COARSE: Final = 5
+UUID_EPOCH_TICKS: Final = 0x01B21DD213814000
+"""The 100 ns intervals from 1582-10-15 to the Unix epoch."""
 PERFORMANCE: Final = -1
-"""A pseudo clock ID for `perf_counter`, distinct from those of `clock_gettime`."""
+"""A pseudo clock ID for `perf_counter`, which no real clock has."""
 
 Function = Callable[..., Any]
 Answer = Callable[..., Any]
-"""A stand-in. It takes the machine, followed by the arguments of the function that it replaces."""
+"""It takes the machine, followed by the arguments of the function that it replaces."""
 
 
 # Time
 
 
 def _moment(real: Function, at: int = 0) -> Answer:
-    """Build the stand-in for a function whose argument at index `at` defaults to the current time."""
+    """Build the replacement for a function whose argument at index `at` defaults to the current time."""
 
-    def answer(machine: Machine, *args: Any) -> Any:
+    def replacement(machine: Machine, *args: Any) -> Any:
         timestamp = args[at] if len(args) > at else None
         if timestamp is None:
             seconds = machine.date / SECOND
             timestamp = LOCAL_TIME(seconds) if real in OF_A_TUPLE else seconds
         return real(*args[:at], timestamp, *args[at + 1 :])
 
-    return answer
+    return replacement
 
 
 LOCAL_TIME: Final = time.localtime
@@ -46,7 +49,7 @@ OF_A_TUPLE: Final = time.strftime, time.asctime
 def _clock(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
     """Read a clock in nanoseconds. Successive wall-clock readings differ, because programs order writes by them."""
     machine.scheduler.poll()
-    if clock not in (time.CLOCK_REALTIME, 5, PERFORMANCE):
+    if clock not in (time.CLOCK_REALTIME, CLOCK_REALTIME_COARSE, PERFORMANCE):
         return machine.clock
     machine.looked = max(machine.looked + 1000, machine.clock)
     return machine.looked if clock == PERFORMANCE else machine.date + machine.looked - machine.clock
@@ -91,12 +94,12 @@ TIME: Final[dict[str, Answer]] = {
 
 
 def _drawn(name: str) -> Answer:
-    def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
+    def replacement(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         if name in ("seed", "setstate"):
             machine.generator = random.Random(0)
         return getattr(machine.generator, name)(*args, **kwargs)
 
-    return answer
+    return replacement
 
 
 def _bytes(machine: Machine, size: int, *_: Any) -> bytes:
@@ -104,7 +107,7 @@ def _bytes(machine: Machine, size: int, *_: Any) -> bytes:
 
 
 def _uuid1(machine: Machine, node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
-    ticks = _clock(machine, time.CLOCK_REALTIME) // 100 + 0x01B21DD213814000
+    ticks = _clock(machine, time.CLOCK_REALTIME) // 100 + UUID_EPOCH_TICKS
     low, middle, high = ticks & 0xFFFFFFFF, ticks >> 32 & 0xFFFF, ticks >> 48 & 0x0FFF
     sequence = machine.random.getrandbits(14) if clock_seq is None else clock_seq
     fields = (low, middle, high, sequence >> 8 & 0x3F, sequence & 0xFF, _node(machine) if node is None else node)
