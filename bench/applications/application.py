@@ -85,10 +85,10 @@ class Application(Database):
     def as_in_0_6(self) -> "Application":
         """Return a copy that behaves as in release 0.6, for replaying its runs."""
         parts = {
-            name: replace(each, container=replace(each.container, readonly=()), may_be_killed=False)
-            for name, each in self.parts.items()
+            name: replace(service, container=replace(service.container, readonly=()), may_be_killed=False)
+            for name, service in self.parts.items()
         }
-        groups = {name: replace(each, hostname="") for name, each in self.groups.items()}
+        groups = {name: replace(group, hostname="") for name, group in self.groups.items()}
         return replace(self, parts=parts, groups=groups, follows_antithesis=False)
 
     def prepare(self, site: Site) -> None:
@@ -114,7 +114,8 @@ class Application(Database):
 
     def ready(self, site: Site) -> bool:
         """Check the first start only. The test programs verify recovery from faults."""
-        service, ready_marker = self._part(site), mark(site.name, "ready")
+        service = self._part(site)
+        ready_marker = mark(site.name, "ready")
         if ready_marker.exists():
             return True
         # The health check of a database may pass while its entry point sets it up, and it has no port yet.
@@ -126,7 +127,7 @@ class Application(Database):
 
     def set_up(self, site: Site) -> None:
         self._run_jobs("", site)
-        if any(each.service != ON_THIS_MACHINE for each in self.template.values()):
+        if any(program.service != ON_THIS_MACHINE for program in self.template.values()):
             _wait_for_setup()
         if names := named(self.template, FIRST):
             name = random.SystemRandom().choice(names)  # In the simulator, the seed decides this too.
@@ -139,7 +140,8 @@ class Application(Database):
     def checks(self) -> Sequence[Check]:
         def check(name: str) -> Check:
             is_retried = name.startswith(EVENTUALLY) and not self._is_for_antithesis(name)
-            within, timeout = f"{self.within if is_retried else 0}s", f"{self.within}s"
+            within = f"{self.within if is_retried else 0}s"
+            timeout = f"{self.within}s"
             return Check(name, partial(self._check, name), within, timeout, name.startswith(FINALLY))
 
         return [check(name) for name in named(self.template, EVENTUALLY, FINALLY)]
@@ -179,12 +181,11 @@ class Application(Database):
 
     def _healthy_for(self, service: DeployedService, site: Site) -> float:
         """Return the seconds since the health check first passed. Raises Unknown until it passes."""
-        container, healthy_marker = service.container, mark(site.name, "healthy")
+        container = service.container
+        healthy_marker = mark(site.name, "healthy")
         if not healthy_marker.exists():
-            words, variables = (
-                container.words(site.name, container.health),
-                self._variables(service, site.name, site),
-            )
+            words = container.words(site.name, container.health)
+            variables = self._variables(service, site.name, site)
             if (ending := execute("healthcheck", words, variables, HEALTH_TIME)).code != 0:
                 time.sleep(HEALTH_PAUSE)
                 raise Unknown(f"its healthcheck fails: {ending.sentence}")

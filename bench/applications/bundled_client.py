@@ -37,16 +37,14 @@ class WithBundledClient(Application):
         return client_named(self.client).database.translated(error)
 
     def _for_client(self, site: Site) -> Site:
-        client, targets = (
-            client_named(self.client),
-            [each for each in site.servers() if self.groups[each.group].clients],
-        )
-        parts = {each.name: self._part(each) for each in targets}
+        client = client_named(self.client)
+        targets = [server for server in site.servers() if self.groups[server.group].clients]
+        parts = {server.name: self._part(server) for server in targets}
         ports = {
-            name: client.port if client.port in each.ports else next(iter(each.ports), client.port)
-            for name, each in parts.items()
+            name: client.port if client.port in service.ports else next(iter(service.ports), client.port)
+            for name, service in parts.items()
         }
-        addresses = {each.name: each.address for each in targets}
+        addresses = {server.name: server.address for server in targets}
         settings = _login(client, parts[site.name].container)
         return replace(site, addresses=addresses, ports=ports, prefix=PREFIX, settings=settings)
 
@@ -91,7 +89,7 @@ def _login(client: ClusterClient, container: Container) -> dict[str, str]:
     """Extract the user, password and database from the server's flags and environment."""
     configured = {**container.environment, **flags_of(container.command)}
     candidates = {
-        setting: [configured[each] for each in names.split() if each in configured]
+        setting: [configured[key] for key in names.split() if key in configured]
         for setting, names in client.image_logins.items()
     }
     return {setting: values[0] for setting, values in candidates.items() if values}

@@ -155,7 +155,9 @@ def _services(
         definitions = converted(data.get("services") or {}, dict[str, dict[str, Any]])
     if unknown := [name for name in errors.left_out if name not in definitions]:
         raise UsageError(f"-o {WITHOUT}: unknown service {unknown[0]}: choose from {', '.join(sorted(definitions))}")
-    services, excluded = {}, set(definitions)
+
+    services = {}
+    excluded = set(definitions)
     for name in sorted(definitions.keys() - errors.left_out):
         with errors.of(name):
             profiles = converted(definitions[name].get("profiles") or [], list[str])
@@ -165,9 +167,10 @@ def _services(
                     services[name] = service
                     errors.add(name, *service.obstacles)
             excluded.remove(name)
+
     if not services:
         errors.require_none()
-    return {name: _without(each, excluded) for name, each in services.items()}
+    return {name: _without(service, excluded) for name, service in services.items()}
 
 
 def _without(service: Service, gone: set[str]) -> Service:
@@ -176,9 +179,12 @@ def _without(service: Service, gone: set[str]) -> Service:
 
 def _with_jobs(services: Mapping[str, Service]) -> dict[str, Service]:
     """Mark each service as a job if it runs once or another service waits for its completion."""
-    needs = [(name, need.condition) for each in services.values() for name, need in each.needs.items()]
+    needs = [(name, need.condition) for service in services.values() for name, need in service.needs.items()]
     awaited = {name for name, condition in needs if condition == "service_completed_successfully"}
-    return {name: _as_job(each) if each.runs_once or name in awaited else each for name, each in services.items()}
+    return {
+        name: _as_job(service) if service.runs_once or name in awaited else service
+        for name, service in services.items()
+    }
 
 
 def _as_job(service: Service) -> Service:
@@ -198,12 +204,18 @@ def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
                     f"services.{name}: depends_on: service {needed} is undefined or disabled: check its name and "
                     "profile"
                 )
-    needs = {name: [each for each in service.needs if each in services] for name, service in services.items()}
-    sorter, order = TopologicalSorter(needs), list[str]()
+
+    needs = {
+        name: [dependency for dependency in service.needs if dependency in services]
+        for name, service in services.items()
+    }
+    sorter = TopologicalSorter(needs)
+    order = list[str]()
     try:
         sorter.prepare()
     except CycleError as error:
         raise UsageError(f"depends_on: dependency cycle: {', '.join(error.args[1])}") from None
+
     while ready := sorter.get_ready():
         # A job without declared dependencies may still rely on the other services.
         order += sorted(ready, key=lambda name: not (services[name].runs_once and needs[name]))

@@ -49,7 +49,8 @@ _Loader.add_constructor(OVERRIDE, _Loader.construct_tagged)
 
 def files_of(path: Path, variables: Mapping[str, str]) -> list[Path]:
     """Return the files that `docker compose up` would read if they include `path`, and otherwise only `path`."""
-    folder, path = path.absolute().parent, path.absolute()
+    folder = path.absolute().parent
+    path = path.absolute()
     names = variables.get("COMPOSE_FILE", "").split(variables.get("COMPOSE_PATH_SEPARATOR") or os.pathsep)
     for base in (folder, Path.cwd()):
         if path.resolve() in [(base / name).resolve() for name in names]:
@@ -61,11 +62,11 @@ def files_of(path: Path, variables: Mapping[str, str]) -> list[Path]:
 def documents_in(text: str) -> list[dict[str, Any]]:
     """The documents of a file, for `merged`. Raises UsageError."""
     try:
-        documents = [each for each in yaml.load_all(text, _Loader) if each is not None]
+        documents = [document for document in yaml.load_all(text, _Loader) if document is not None]
     except (yaml.YAMLError, RecursionError) as error:
         line = f" on line {mark.line + 1}" if (mark := getattr(error, "problem_mark", None)) else ""
         raise UsageError(f"invalid YAML{line}: {getattr(error, 'problem', error)}") from None
-    if not all(isinstance(each, dict) for each in documents):
+    if not all(isinstance(document, dict) for document in documents):
         raise UsageError("the file has no keys: a compose file begins with `services:`")
     return documents
 
@@ -73,8 +74,8 @@ def documents_in(text: str) -> list[dict[str, Any]]:
 def merged(documents: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
     """Merge documents. Later ones override earlier ones."""
     whole: dict[str, Any] = {}
-    for each in documents:
-        whole = _merge(whole, each, ())
+    for document in documents:
+        whole = _merge(whole, document, ())
     return whole
 
 
@@ -85,16 +86,18 @@ def _merge(old: Any, new: Any, path: tuple[str, ...]) -> Any:
     if new is None:
         is_variable = path[-2:-1] == ("environment",)
         return None if path[-1] in REPLACED or is_variable else old
+
     is_service_key = len(path) == 3 and path[0] == "services"
     if old is not None and is_service_key:
         old, new = _long_form(path[-1], old), _long_form(path[-1], new)
+
     if isinstance(new, dict):
         earlier = old if isinstance(old, dict) else {}
         whole = earlier | {key: _merge(earlier.get(key), value, (*path, key)) for key, value in new.items()}
         return {key: value for key, value in whole.items() if not _is_reset(new.get(key))}
     if isinstance(new, list):
         inherited = old if isinstance(old, list) and path[-1] not in REPLACED else []
-        return inherited + [_merge(None, each, path) for each in new if not _is_reset(each)]
+        return inherited + [_merge(None, item, path) for item in new if not _is_reset(item)]
     return new
 
 
@@ -106,7 +109,7 @@ def _long_form(key: str, value: Any) -> Any:
     """Convert a service key to its long syntax, since two files may use different forms."""
     match key, value:
         case "environment", list():
-            pairs = (str(each).partition("=") for each in value)
+            pairs = (str(entry).partition("=") for entry in value)
             return {name: text if sign else None for name, sign, text in pairs}
         case "depends_on", list():
             return {str(name): {"condition": "service_started", "required": True} for name in value}

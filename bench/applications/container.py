@@ -47,7 +47,9 @@ class Container:
         for mount in self.mounts:
             path = _place(name, mount, disks)
             if mount.kind == "link":
-                home = max((each for each in created if PurePosixPath(mount.target).is_relative_to(each)), key=len)
+                home = max(
+                    (target for target in created if PurePosixPath(mount.target).is_relative_to(target)), key=len
+                )
                 link = created[home] / os.path.relpath(mount.target, home)
                 link.parent.mkdir(parents=True, exist_ok=True)
                 link.symlink_to(mount.source)
@@ -78,8 +80,8 @@ class Container:
 
     def server_words(self, name: str) -> list[str]:
         """Return the server's command line. `env` removes the host search paths that the tracer adds."""
-        foreign = sorted({each for names in SEARCH_PATHS.values() for each in names} - set(self.environment))
-        return ["/usr/bin/env", *(f"--unset={each}" for each in foreign), *self.words(name, self.command)]
+        foreign = sorted({variable for names in SEARCH_PATHS.values() for variable in names} - set(self.environment))
+        return ["/usr/bin/env", *(f"--unset={variable}" for variable in foreign), *self.words(name, self.command)]
 
     def variables(self, name: str, binaries: Mapping[str, str]) -> dict[str, str]:
         """The environment of the programs in the container."""
@@ -98,6 +100,7 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
     user, group, home = _account(image, service.user or image.user)
     base = {**IN_IMAGES, "HOME": home} if image.root else of_program(os.environ, ["sh"])
     environment = {**base, **image.environment, **service.environment}
+
     try:
         mounts = mounts_of(service, image, working_dir, shared)
     except OSError as error:
@@ -109,7 +112,7 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
         mounts=mounts,
         entry=(_unshare(), "--map-root-user", f"--wd={working_dir}", f"--setuid={user}", f"--setgid={group}"),
         server=image.server,
-        readonly=[each.target for each in service.volumes if each.is_readonly],
+        readonly=[volume.target for volume in service.volumes if volume.is_readonly],
     )
 
 

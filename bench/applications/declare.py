@@ -70,7 +70,7 @@ def system_of(name: str, options: Mapping[str, str], workload: str | None) -> Sy
 def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
     """Return short hashes of the test programs, images and service settings, keyed by description."""
     found = _find(Path(name.partition("#")[0]), options)
-    programs = {name: each.file for template in found.templates.values() for name, each in template.items()}
+    programs = {name: program.file for template in found.templates.values() for name, program in template.items()}
     hashes = {name: _hash(file.read_bytes()) for name, file in programs.items()}
     for name, service in found.project.services.items():
         hashes[f"the image of {name}"] = found.images[name].digest or "none"
@@ -93,10 +93,13 @@ def _find(path: Path, options: Mapping[str, str]) -> _Found:
             if not containers[name].command:
                 raise UsageError("neither the service nor its image has a command: add `command`")
     project.obstacles.require_none()
+
     if project.settings.tests and not project.tests.is_dir():
         raise UsageError(f"x-splitbrain.tests: {project.settings.tests} is not a directory")
     templates = templates_of(project.tests, containers)
-    home, mounts = str(project.folder), [mount for each in containers.values() for mount in each.mounts]
+
+    home = str(project.folder)
+    mounts = [mount for container in containers.values() for mount in container.mounts]
     here = Image(origin="", working_dir=home, copies={home: home})
     tests = Service(ON_THIS_MACHINE, environment=project.environment)
     containers[ON_THIS_MACHINE] = container_of(tests, here, bound_below(home, mounts))
@@ -105,11 +108,11 @@ def _find(path: Path, options: Mapping[str, str]) -> _Found:
 
 def _image_of(service: Service, project: Project) -> Image:
     paths = project.settings.images
-    archives = [project.folder / each for each in ([paths] if isinstance(paths, str) else paths)]
+    archives = [project.folder / path for path in ([paths] if isinstance(paths, str) else paths)]
     names = _names_of_image(service, project)
     if image := next(filter(None, (stored(name, archives) for name in names)), None):
         return image
-    builders = (each for each in project.services.values() if each.build and _share_image(each, service, project))
+    builders = (other for other in project.services.values() if other.build and _share_image(other, service, project))
     return stand_in(replace(service, build=service.build or next(builders, service).build))
 
 
@@ -122,7 +125,7 @@ def _share_image(builder: Service, service: Service, project: Project) -> bool:
 
 
 def _with_tests(found: _Found, chosen: str) -> System:
-    templates = {name: each for name, each in found.templates.items() if named(each, *UNDER_FAULTS)}
+    templates = {name: template for name, template in found.templates.items() if named(template, *UNDER_FAULTS)}
     if not templates:
         raise UsageError(
             "no test program drives the services: add an executable file such as tests/parallel_driver_order "
@@ -131,7 +134,8 @@ def _with_tests(found: _Found, chosen: str) -> System:
     chosen = chosen if chosen in templates else next(iter(templates))
     template = templates[chosen]
     options = {**_options_of(found), **({TEMPLATE: tuple(templates)} if len(templates) > 1 else {})}
-    application, workloads = _application(found, template), (workload_of(template),)
+    application = _application(found, template)
+    workloads = (workload_of(template),)
     return _system(
         found, application, _untested(found, chosen), workloads=workloads, options=options, defaults=DEFAULTS
     )
@@ -140,9 +144,10 @@ def _with_tests(found: _Found, chosen: str) -> System:
 def _with_bundled_client(found: _Found, workload: str, choice: str) -> System:
     served = next((name for name, included in INCLUDED.items() if workload in included), workload)
     client, targets = client_for(served, found.project.services, choice)
-    plain, bundled = _application(found, {}), client_named(client)
+    plain = _application(found, {})
+    bundled = client_named(client)
     servers = {plain.parts[name].group for name in targets}
-    groups = {name: replace(each, clients=name in servers) for name, each in plain.groups.items()}
+    groups = {name: replace(group, clients=name in servers) for name, group in plain.groups.items()}
     application = WithBundledClient(**vars(replace(plain, groups=groups)), client=client)
     options = {**_options_of(found), **{name: bundled.system.options[name] for name in bundled.options}}
     system = _system(
@@ -274,13 +279,17 @@ def _limits(found: _Found) -> Iterator[str]:
     for origin, names in by_origin.items():
         verb = "runs" if len(names) == 1 else "run"
         yield f"{', '.join(names)} {verb} {origin}"
+
     yield from (
-        f"not applied to {name}: {', '.join(each.not_applied)}" for name, each in services.items() if each.not_applied
+        f"not applied to {name}: {', '.join(service.not_applied)}"
+        for name, service in services.items()
+        if service.not_applied
     )
-    if len({frozenset(each.networks) for each in services.values()}) > 1:
+    if len({frozenset(service.networks) for service in services.values()}) > 1:
         yield "not applied: networks, so all services reach each other"
+
     if len(files := found.project.files) > 1:
-        yield f"merged compose files: {', '.join(each.name for each in files)}"
+        yield f"merged compose files: {', '.join(file.name for file in files)}"
     for file in (found.project.folder / name for name in OVERRIDES):
         if file.is_file() and file not in files:
             yield f"{file.name} is ignored: list the files in COMPOSE_FILE"

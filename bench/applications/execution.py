@@ -74,6 +74,7 @@ def execute(
     code, output = _run(words, {**variables, **files}, seconds, lifeline)
     lines = [line for file in sorted(folder.glob("*")) for line in _whole_lines(file)]
     shutil.rmtree(folder)
+
     result = Ending(code, output[-LONGEST:])
     failure = [f"{VIOLATION} {result.sentence}"] if must_pass and code and not result.missing else []
     for line in (*output.splitlines(), *failure):
@@ -81,6 +82,7 @@ def execute(
             details = line.removeprefix(VIOLATION).strip(": ")
             assertion = {"assert_type": "always", "message": name, "condition": False, "details": details}
             lines.append(json.dumps({ASSERTION: assertion}).encode() + b"\n")
+
     if lines:
         with open(os.environ[VARIABLE], "ab", buffering=0) as file:
             file.write(b"".join(lines))
@@ -100,8 +102,12 @@ def _run(
         process_group=0,
     )
     assert process.stdout is not None
-    pipe, pidfd = process.stdout.fileno(), pidfd_open(process.pid)
-    output, deadline, watched = bytearray(), time.monotonic() + seconds, [pipe, pidfd]
+    pipe = process.stdout.fileno()
+    pidfd = pidfd_open(process.pid)
+
+    output = bytearray()
+    deadline = time.monotonic() + seconds
+    watched = [pipe, pidfd]
     with process:
         while pipe in (ready := _ready(watched, deadline, lifeline)):
             data = os.read(pipe, LONGEST)

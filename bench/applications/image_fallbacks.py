@@ -39,6 +39,7 @@ def stand_in(service: Service) -> Image:
     """Return the fallback for a service's image. Raises UsageError if there is none."""
     if service.build is not None:
         return _project(service.build, service.working_dir)
+
     publisher, slash, name = service.image.partition("@")[0].rpartition("/")
     name = name.partition(":")[0]
     if name in SERVERS and _PUBLISHERS.fullmatch(publisher + slash):
@@ -73,8 +74,10 @@ def _project(build: Build, working_dir: str) -> Image:
         raise UsageError(
             f"build: {build.context} is not a directory, and no image was built: run `docker compose build`"
         )
+
     file = Path(build.context, build.dockerfile)
     text = build.dockerfile_inline or (file.read_text("utf-8-sig", "replace") if file.is_file() else "")
+
     base = image = Image(origin="host programs, because no image was built")
     stages: dict[str, Image] = {}
     stage = ""
@@ -83,10 +86,12 @@ def _project(build: Build, working_dir: str) -> Image:
             if stage and stage == build.target:
                 break
             parent, *others = [word for word in argument.split() if not word.startswith("--")] or [""]
-            image, stage = stages.get(parent, base), "".join(others[1:])
+            image = stages.get(parent, base)
+            stage = "".join(others[1:])
         else:
             image = stages[stage] = _after(image, instruction, argument, build.context)
-    home = next((each for each in (image.working_dir, working_dir) if each not in ("", "/")), build.context)
+
+    home = next((folder for folder in (image.working_dir, working_dir) if folder not in ("", "/")), build.context)
     copies = {home: build.context, **image.copies, build.context: build.context}
     return replace(image, working_dir=home, copies=copies)
 
@@ -142,7 +147,7 @@ def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, st
 
     *sources, destination = re.findall(r'[^\s",\[\]]+', re.sub(r"(?<!\S)--\S+", "", argument)) or ["."]
     target = os.path.normpath(os.path.join("/", image.working_dir, destination))
-    for source in (os.path.normpath(f"{context}/{each}") for each in sources):
+    for source in (os.path.normpath(f"{context}/{relative}") for relative in sources):
         keeps_name = os.path.isfile(source) and (destination.endswith("/") or is_there(target))
         yield from placed(source, os.path.join(target, os.path.basename(source)) if keeps_name else target)
 

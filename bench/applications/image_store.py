@@ -84,7 +84,7 @@ def _reading(what: str) -> Iterator[None]:
 def _digests(path: Path, modified: int) -> dict[str, str]:
     """Map an archive's image names to digests. `modified` only serves as a cache key."""
     with tarfile.open(path) as archive:
-        tags = [(tag, digest) for digest, each in entries_of(archive).items() for tag in each.repo_tags or ()]
+        tags = [(tag, digest) for digest, entry in entries_of(archive).items() for tag in entry.repo_tags or ()]
     return {name: digest for tag, digest in tags for name in spellings_of(tag)}
 
 
@@ -93,7 +93,8 @@ def _unpacked(path: Path, digest: str, is_only: bool = False) -> Path:
     folder = _cache() / digest
     if not folder.exists():
         with tarfile.open(path) as archive, TemporaryDirectory(dir=folder.parent) as temporary:
-            entries, new = entries_of(archive), Path(temporary, "image")
+            entries = entries_of(archive)
+            new = Path(temporary, "image")
             entry = next(iter(entries.values())) if is_only else entries[digest]
             (new / "files").mkdir(parents=True)
             (new / "config.json").write_bytes(file_in(archive, entry.config).read())
@@ -111,8 +112,8 @@ def _in_engine(name: str, search_path: str | None, host: str | None) -> tuple[Se
     The result is cached, so that all seeds use the same image.
     """
     options = {"docker": (), "podman": ("--url", host) if host else ()}  # Podman does not read the variable.
-    programs = {each: shutil.which(each, path=search_path) for each in options}
-    for engine in [(program, *options[each]) for each, program in programs.items() if program]:
+    programs = {tool: shutil.which(tool, path=search_path) for tool in options}
+    for engine in [(program, *options[tool]) for tool, program in programs.items() if program]:
         with suppress(UsageError):
             output = output_of((*engine, "image", "inspect", "--format={{.Id}}", "--", name)).decode()
             if image_id := re.search(r"[0-9a-f]{64}", output):
@@ -144,11 +145,11 @@ def _image(folder: Path, origin: str) -> Image:
         entrypoint=tuple(config.entrypoint or ()),
         command=tuple(config.cmd or ()),
         health=health_command((config.healthcheck or _Health()).test) or (),
-        environment=dict(each.partition("=")[::2] for each in config.env or ()),
+        environment=dict(entry.partition("=")[::2] for entry in config.env or ()),
         working_dir=config.working_dir,
         user=config.user,
         stop_signal=signal_of(config.stop_signal),
         starts_within=(config.healthcheck or _Health()).start_period / SECOND,
-        ports=tuple(port for each in config.exposed_ports or () for port in tcp_ports(each)),
+        ports=tuple(port for spec in config.exposed_ports or () for port in tcp_ports(spec)),
         volumes=tuple(map(os.path.normpath, config.volumes or ())),
     )

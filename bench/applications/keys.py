@@ -167,7 +167,9 @@ def converted(data: Any, form: type[T]) -> T:
 def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str], list[str]]:
     """Return the simulated keys, the names of ignored keys, and an error message for each rejected key."""
     non_null = {key: value for key, value in written.items() if value is not None}
-    keys, not_applied, refusals = converted(non_null, Keys), [], []
+    keys = converted(non_null, Keys)
+    not_applied = []
+    refusals = []
     for key in _other_keys(non_null):
         if READ_ELSEWHERE.fullmatch(key):
             continue

@@ -39,7 +39,9 @@ def unpack(layer: IO[bytes], root: Path) -> None:
 
 def inside(root: Path, path: str | PurePosixPath) -> Path:
     """Resolve `path` as if chrooted to `root`. Symbolic links cannot escape it."""
-    resolved, parts, links = root, list(PurePosixPath(path).parts), 0
+    resolved = root
+    parts = list(PurePosixPath(path).parts)
+    links = 0
     while parts:
         part = parts.pop(0)
         if part.startswith("/"):

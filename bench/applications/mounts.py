@@ -44,17 +44,21 @@ class Mount(NamedTuple):
 def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable[Mount]) -> list[Mount]:
     """Return the mounts of a service's containers, parents before nested mounts."""
     volumes = {target: Volume("volume", OWN, target) for target in image.volumes}
-    is_mounted = any(_is_below(working_dir, each) for each in (*volumes, *(each.target for each in service.volumes)))
+    is_mounted = any(
+        _is_below(working_dir, folder) for folder in (*volumes, *(volume.target for volume in service.volumes))
+    )
     if image.root and not is_mounted and not _has_files(_content(image, working_dir)):
         volumes[working_dir] = Volume("volume", OWN, working_dir)  # A server keeps its data there.
-    volumes |= {each.target: each for each in service.volumes}
+    volumes |= {volume.target: volume for volume in service.volumes}
+
     mounts = {
         target: Mount("copy" if os.path.isdir(source) else "file", source, target)
         for target, source in image.copies.items()
     }
-    mounts |= {each.target: each for each in shared}
+    mounts |= {mount.target: mount for mount in shared}
     mounts |= {target: _mount_of(volume, image) for target, volume in volumes.items()}
     mounts.setdefault("/dev/shm", Mount("memory", "", "/dev/shm"))
+
     requested = [*mounts.values(), Mount("folder", "", working_dir)]
     base = [Mount("copy", image.root, "/")] if image.root else list(_this_machine(requested))
     return sorted([*base, *_of_the_run(), *requested], key=lambda each: len(PurePosixPath(each.target).parts))
@@ -64,14 +68,14 @@ def disks_of(servers: Mapping[str, Iterable[Mount]]) -> dict[str, str]:
     """Map each named volume to the server that stores it. Volumes shared by several servers are omitted."""
     users: dict[str, list[str]] = {}
     for server, mounts in servers.items():
-        for name in {each.name for each in mounts if each.kind == "disk"}:
+        for name in {mount.name for mount in mounts if mount.kind == "disk"}:
             users.setdefault(name, []).append(server)
     return {name: only[0] for name, only in users.items() if len(only) == 1}
 
 
 def bound_below(folder: str, mounts: Iterable[Mount]) -> list[Mount]:
     """Return the bind mounts from under `folder`, remounted at their host paths so that tests see services' writes."""
-    return [each._replace(target=each.name) for each in mounts if _is_below(each.name, folder)]
+    return [mount._replace(target=mount.name) for mount in mounts if _is_below(mount.name, folder)]
 
 
 def file_name(text: str) -> str:
@@ -99,7 +103,7 @@ def _content(image: Image, target: str) -> str:
     """Return the host path of the image's files at `target`, or ""."""
     if image.root:
         return str(inside(Path(image.root), target))
-    home = max((each for each in image.copies if _is_below(target, each)), key=len, default="")
+    home = max((folder for folder in image.copies if _is_below(target, folder)), key=len, default="")
     return home and os.path.join(image.copies[home], os.path.relpath(target, home))
 
 
@@ -112,7 +116,7 @@ def _is_below(path: str, folder: str) -> bool:
 
 
 def _of_the_run() -> Iterator[Mount]:
-    yield from (Mount("bind", each, each) for each in ("/proc", "/sys", "/sys/nodes"))
+    yield from (Mount("bind", path, path) for path in ("/proc", "/sys", "/sys/nodes"))
     yield Mount("empty", "", "/dev")
     yield from (Mount("bind", f"/dev/{name}", f"/dev/{name}") for name in DEVICES if os.path.exists(f"/dev/{name}"))
     yield from (Mount("link", f"/proc/self/fd{end}", f"/dev/{name}") for name, end in STREAMS.items())
@@ -123,11 +127,13 @@ def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
 
     If the host lacks a mount point such as /srv/app, the entries of /srv are mounted one by one instead of /srv itself.
     """
-    temporary = [each for each in ("/tmp", "/var/tmp") if os.path.realpath(each) == each and os.path.isdir(each)]
+    temporary = [
+        folder for folder in ("/tmp", "/var/tmp") if os.path.realpath(folder) == folder and os.path.isdir(folder)
+    ]
     covered = [*OF_THE_RUN, "/run", *temporary]
-    covers = [*covered, *(each.target for each in requested if each.kind != "folder")]
-    missing = [os.path.realpath(each.target) for each in requested if not _fits(each)]
-    missing = [path for path in missing if not any(path.startswith(f"{each}/") for each in covers)]
+    covers = [*covered, *(mount.target for mount in requested if mount.kind != "folder")]
+    missing = [os.path.realpath(mount.target) for mount in requested if not _fits(mount)]
+    missing = [path for path in missing if not any(path.startswith(f"{cover}/") for cover in covers)]
     systems = _file_systems()
 
     def entries(folder: Path) -> Iterator[Mount]:
@@ -139,7 +145,7 @@ def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
                 continue
             if entry.is_symlink():
                 yield Mount("link", os.readlink(entry), path)
-            elif entry.is_dir() and any(_is_below(each, path) for each in missing):
+            elif entry.is_dir() and any(_is_below(needed, path) for needed in missing):
                 yield from entries(entry)
             elif entry.is_dir():
                 yield _protected(path, systems)
@@ -157,7 +163,7 @@ def _temporary(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
         yield Mount("copy", folder, folder)
         return
     yield Mount("empty", "", folder)
-    inner = (PurePosixPath(each).relative_to(folder).parts for each in os.get_exec_path() if _is_below(each, folder))
+    inner = (PurePosixPath(path).relative_to(folder).parts for path in os.get_exec_path() if _is_below(path, folder))
     for path in filter(os.path.isdir, sorted({os.path.join(folder, parts[0]) for parts in inner if parts})):
         yield _protected(path, systems)
 
@@ -177,7 +183,7 @@ def _can_be_copied(folder: str, systems: Mapping[str, str]) -> bool:
     """Return whether the folder supports an overlay. Without root, it must not contain mount points."""
     if any(mount_point.startswith(f"{folder}/") for mount_point in systems) or not os.access(folder, os.R_OK | os.X_OK):
         return False
-    return systems.get(max((each for each in systems if _is_below(folder, each)), key=len, default="")) in LOCAL
+    return systems.get(max((point for point in systems if _is_below(folder, point)), key=len, default="")) in LOCAL
 
 
 def _fits(mount: Mount) -> bool:

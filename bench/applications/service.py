@@ -101,25 +101,30 @@ def service_of(
         raise UsageError("; ".join(errors) or "the service has neither `image` nor `build`: add one")
     if keys.platform and not re.match(r"linux(/(amd64|x86_64)|$)", keys.platform):
         errors.append(f"platform {keys.platform} is not simulated: use linux/amd64")
+
     restart, has_restart_limit = _restart_policy(keys)
     if has_restart_limit:
         not_applied.append("the restart limit")
     replicas = keys.scale if keys.deploy.replicas is None else keys.deploy.replicas
     if replicas < 0:
         raise UsageError(f"replicas must be 0 or more, not {replicas}")
+
     build = Build(keys.build) if isinstance(keys.build, str) else keys.build
     needs = keys.depends_on if isinstance(keys.depends_on, dict) else dict.fromkeys(keys.depends_on, Need())
     needs = {link.partition(":")[0]: Need() for link in keys.links} | needs
     environment = environment_of(keys.environment, variables, _from_files(keys, folder, variables))
-    volumes = {each.target: each for each in (*_volumes(keys, folder), *_secrets(keys, top, folder, variables))}
-    refused = {target: reason for target, each in volumes.items() if (reason := _obstacle_of(each))}
+
+    volumes = {volume.target: volume for volume in (*_volumes(keys, folder), *_secrets(keys, top, folder, variables))}
+    refused = {target: reason for target, volume in volumes.items() if (reason := _obstacle_of(volume))}
     errors += refused.values()
+
     health = keys.healthcheck
     if _seconds("timeout", health.timeout) > HEALTH_TIME:
         not_applied.append(f"healthcheck.timeout above {HEALTH_TIME:g} s")
-    networks = [each for each in keys.networks.values() if each] if isinstance(keys.networks, dict) else []
-    if any(each.ipv4_address or each.ipv6_address for each in networks):
+    networks = [network for network in keys.networks.values() if network] if isinstance(keys.networks, dict) else []
+    if any(network.ipv4_address or network.ipv6_address for network in networks):
         not_applied.append("its fixed address")
+
     return Service(
         name=name,
         image=keys.image,
@@ -133,8 +138,8 @@ def service_of(
         needs=dict(sorted(needs.items())),
         restart=restart,
         replicas=replicas,
-        volumes=tuple(each for each in volumes.values() if each.target not in refused),
-        ports=tuple(dict.fromkeys(port for each in (*keys.ports, *keys.expose) for port in tcp_ports(each))),
+        volumes=tuple(volume for volume in volumes.values() if volume.target not in refused),
+        ports=tuple(dict.fromkeys(port for spec in (*keys.ports, *keys.expose) for port in tcp_ports(spec))),
         hosts=tuple(sorted({name, keys.container_name, keys.hostname, *_aliases(name, networks, top)} - {""})),
         networks=tuple(sorted(keys.networks)) or ("default",),
         zeros=keys.extension.zeros,
@@ -153,7 +158,7 @@ def service_of(
 def environment_of(written: Variables, variables: Mapping[str, str], earlier: Mapping[str, str] = {}) -> dict[str, str]:
     """Parse an `environment` key. A variable without a value is looked up in `variables`, or omitted."""
     if isinstance(written, list):
-        written = {name: value if sign else None for name, sign, value in (each.partition("=") for each in written)}
+        written = {name: value if sign else None for name, sign, value in (entry.partition("=") for entry in written)}
     resolved = {name: variables.get(name) if value is None else value for name, value in written.items()}
     return {name: value for name, value in sorted({**earlier, **resolved}.items()) if value is not None}
 
@@ -223,8 +228,8 @@ def _path(path: str, folder: Path) -> str:
 def _from_files(keys: Keys, folder: Path, variables: Mapping[str, str]) -> dict[str, str]:
     defined: dict[str, str] = {}
     env_files: Sequence[str | EnvFile] = [keys.env_file] if isinstance(keys.env_file, str) else keys.env_file
-    for each in env_files:
-        file = EnvFile(each) if isinstance(each, str) else each
+    for entry in env_files:
+        file = EnvFile(entry) if isinstance(entry, str) else entry
         path = Path(_path(file.path, folder))
         if path.exists():
             defined |= defined_in(path, {**defined, **variables}, is_raw=file.format == "raw")
@@ -234,16 +239,16 @@ def _from_files(keys: Keys, folder: Path, variables: Mapping[str, str]) -> dict[
 
 
 def _volumes(keys: Keys, folder: Path) -> Iterator[Volume]:
-    for each in keys.volumes:
-        mounted = _mounted(each) if isinstance(each, str) else each
+    for entry in keys.volumes:
+        mounted = _mounted(entry) if isinstance(entry, str) else entry
         source = _path(mounted.source, folder) if mounted.type == "bind" else mounted.source
         target = posixpath.normpath(f"/{mounted.target.lstrip('/')}")
         if mounted.volume.subpath:
             raise UsageError("volumes: subpath is not simulated: mount the whole volume")
         yield Volume(mounted.type, source, target, mounted.read_only)
     tmpfs_mounts = [keys.tmpfs] if isinstance(keys.tmpfs, str) else keys.tmpfs
-    for each in tmpfs_mounts:
-        yield Volume("tmpfs", "", posixpath.normpath(each.partition(":")[0]))
+    for tmpfs in tmpfs_mounts:
+        yield Volume("tmpfs", "", posixpath.normpath(tmpfs.partition(":")[0]))
 
 
 def _obstacle_of(volume: Volume) -> str:
@@ -270,15 +275,16 @@ def _secrets(keys: Keys, top: Mapping[str, Any], folder: Path, variables: Mappin
     for key, granted, home in (("secrets", keys.secrets, "/run/secrets"), ("configs", keys.configs, "/")):
         defined = converted(top.get(key) or {}, dict[str, Secret | None]) if granted else {}
         for entry in granted:
-            each = Granted(entry) if isinstance(entry, str) else entry
-            secret, target = defined.get(each.source) or Secret(), posixpath.join(home, each.target or each.source)
+            reference = Granted(entry) if isinstance(entry, str) else entry
+            secret = defined.get(reference.source) or Secret()
+            target = posixpath.join(home, reference.target or reference.source)
             text = variables.get(secret.environment) if secret.environment else secret.content
             if secret.file and os.path.exists(_path(secret.file, folder)):
                 yield Volume("bind", _path(secret.file, folder), target)
             elif text is not None:
                 yield Volume("text", text, target)
             else:
-                raise UsageError(f"{key}: {each.source} has no content: set `file` to an existing file")
+                raise UsageError(f"{key}: {reference.source} has no content: set `file` to an existing file")
 
 
 def _aliases(name: str, networks: Sequence[Network], top: Mapping[str, Any]) -> Iterator[str]:

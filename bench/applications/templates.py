@@ -61,8 +61,8 @@ def named(template: Template, *prefixes: str) -> list[str]:
 
 def strays_in(folder: Path) -> list[str]:
     """The programs in the folder of the tests whose names have no prefix, perhaps by mistake."""
-    files = (each for each in sorted(folder.glob("*")) if each.is_file() and os.access(each, os.X_OK))
-    return [each.name for each in files if not each.name.startswith((*PREFIXES, HELPER))]
+    files = (file for file in sorted(folder.glob("*")) if file.is_file() and os.access(file, os.X_OK))
+    return [file.name for file in files if not file.name.startswith((*PREFIXES, HELPER))]
 
 
 def _in_folder(folder: Path) -> Iterator[tuple[str, TestProgram]]:
@@ -86,15 +86,15 @@ def _is_test(template: str, name: str, file: Path) -> bool:
 
 def _names_in(container: Container, folder: str) -> list[str]:
     host_path = _place_of(container, folder)
-    targets = (PurePosixPath(each.target) for each in container.mounts)
-    mounted = {each.relative_to(folder).parts[0] for each in targets if PurePosixPath(folder) in each.parents}
+    targets = (PurePosixPath(mount.target) for mount in container.mounts)
+    mounted = {target.relative_to(folder).parts[0] for target in targets if PurePosixPath(folder) in target.parents}
     return sorted({*mounted, *(os.listdir(host_path) if host_path and host_path.is_dir() else ())})
 
 
 def _place_of(container: Container, path: str) -> Path | None:
     """Return the host path of a container file that comes from the image or a bind mount."""
-    mounts = (each for each in reversed(container.mounts) if each.kind != "folder")
-    mount = next(each for each in mounts if PurePosixPath(path).is_relative_to(each.target))
+    mounts = (mount for mount in reversed(container.mounts) if mount.kind != "folder")
+    mount = next(mount for mount in mounts if PurePosixPath(path).is_relative_to(mount.target))
     if mount.kind not in ("copy", "disk", "file") or not mount.source:
         return None
     return inside(Path(mount.source), PurePosixPath(path).relative_to(mount.target))

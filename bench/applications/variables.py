@@ -25,7 +25,9 @@ def filled(data: Any, variables: Mapping[str, str]) -> Any:
         return [filled(value, variables) for value in data]
     if not isinstance(data, str):
         return data
-    done, rest = "", data
+
+    done = ""
+    rest = data
     while found := _DOLLAR.search(rest):
         done, rest = done + rest[: found.start()], rest[found.end() :]
         if found["dollar"] or found["name"]:
@@ -47,7 +49,8 @@ def defined_in(path: Path, known: Mapping[str, str], *, is_raw: bool = False) ->
         return {name: value if sign else known[name] for name, sign, value in pairs if sign or name in known}
     defined: dict[str, str] = {}
     for line in _DEFINITION.finditer(text):
-        name, usable = line["name"], {**defined, **known}
+        name = line["name"]
+        usable = {**defined, **known}
         if line["literal"] is not None:
             defined[name] = line["literal"].replace("\\'", "'")
         elif line["quoted"] is not None:

@@ -33,8 +33,8 @@ class Successes:
     name: str = TESTS
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        succeeded = Counter(each.f for each in history.operations if each.outcome == "ok")
-        if failed := next((each for each in reversed(history.operations) if not succeeded[each.f]), None):
+        succeeded = Counter(op.f for op in history.operations if op.outcome == "ok")
+        if failed := next((op for op in reversed(history.operations) if not succeeded[op.f]), None):
             return Verdict(
                 self.name, Validity.UNKNOWN, f"{failed.f} never succeeded: {failed.error or 'it did not finish'}"
             )
@@ -62,9 +62,10 @@ def workload_of(template: Template) -> Workload:
 
 
 def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
-    used_ids = (each.input for each in test.requests if isinstance(each.input, int))
+    used_ids = (request.input for request in test.requests if isinstance(request.input, int))
     ids = count(1 + max(used_ids, default=BEFORE_IDS if test.rules.has_large_ids else 0))
-    anytime, singleton = named(template, ANYTIME), _singleton(template, rng)
+    anytime = named(template, ANYTIME)
+    singleton = _singleton(template, rng)
     repeated = anytime if singleton else [*named(template, PARALLEL, SERIAL), *anytime]
     requests: Generator = Repeat(lambda: _request(rng.choice(repeated), ids))
     if singleton:
@@ -77,7 +78,8 @@ def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
 
 def _singleton(template: Template, rng: random.Random) -> str:
     """The singleton driver of a run; "" if it has the other drivers."""
-    repeated, singletons = named(template, PARALLEL, SERIAL), named(template, SINGLETON)
+    repeated = named(template, PARALLEL, SERIAL)
+    singletons = named(template, SINGLETON)
     return rng.choice(singletons) if singletons and (not repeated or rng.random() < 0.5) else ""
 
 

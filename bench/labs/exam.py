@@ -52,7 +52,8 @@ def read_secret(file: Path, own: Lab | None = None) -> Exam:
     )
     if not isinstance(name, str) or not are_valid_seeds or not seeds:
         raise UsageError(f'{file} must set LAB and SEEDS, as in LAB = "raft" and SEEDS = [5839201746, 9120384757]')
-    lab, hidden = lab_named(name, own, file), cases_in(module)
+    lab = lab_named(name, own, file)
+    hidden = cases_in(module)
     for case in hidden:
         if all(case.part is not known.part for known in lab.cases):
             raise UsageError(f"{file}: the case {case.name} is for {case.part.name}, which is not a part of {name}")

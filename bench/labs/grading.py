@@ -84,7 +84,7 @@ def grade(name: str, marks: Iterable[Mark]) -> Grade:
 
 def refused(exam: Exam, name: str, reason: str) -> Grade:
     """The grade of a submission that has nothing to run."""
-    return grade(name, (Mark(number, each.name, 0, each.points, reason) for number, each in enumerate(exam.cases, 1)))
+    return grade(name, (Mark(number, case.name, 0, case.points, reason) for number, case in enumerate(exam.cases, 1)))
 
 
 def failure(result: RunResult) -> str:

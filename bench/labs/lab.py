@@ -96,7 +96,7 @@ def cases_of(lab: str) -> tuple[Case, ...]:
 def cases_in(module: ModuleType) -> tuple[Case, ...]:
     """The cases of a module, in the order of their definitions."""
     cases = [(name, value) for name, value in vars(module).items() if isinstance(value, Case)]
-    return tuple(replace(each, name=name, place=f"{module.__name__}:{name}") for name, each in cases)
+    return tuple(replace(case, name=name, place=f"{module.__name__}:{name}") for name, case in cases)
 
 
 def numbered(prefix: str, count: int) -> tuple[str, ...]:

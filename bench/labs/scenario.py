@@ -173,7 +173,7 @@ class Scenario:
 
     def heal(self, *faults: int) -> None:
         """End these faults, by default all. Killed servers start again."""
-        for unit in [each for each in self._faults if each in faults or not faults]:
+        for unit in [fault for fault in self._faults if fault in faults or not faults]:
             self._faults.remove(unit)
             self._perform(Undo(unit))
 
@@ -307,7 +307,9 @@ class Scenario:
     def _unanswered(self, op: Invocation, within: float) -> NoReturn:
         requests, replies = map(int.__sub__, self._messages(op), self._traffic[op.operation])
         roles = ", ".join(f"{name} {role}" for name, role in self.world.roles().items() if role not in ("", "follower"))
-        faults = ", ".join(f"{each.family} {each.detail}" for each in self.world.effects if each.stopped is None)
+        faults = ", ".join(
+            f"{effect.family} {effect.detail}" for effect in self.world.effects if effect.stopped is None
+        )
         self.fail(
             f"{_named(op)} got no response within {within / 1000:g} s; since its invocation the client has sent "
             f"{pluralize(requests, 'message')}, and the servers have sent it {replies:,} "
@@ -318,6 +320,6 @@ class Scenario:
 
 def _named(op: Invocation) -> str:
     arguments = ", ".join(
-        shorten(format_model_value(each), 60, placeholder="…") for each in (op.key, op.input) if each is not None
+        shorten(format_model_value(value), 60, placeholder="…") for value in (op.key, op.input) if value is not None
     )
     return f"{op.f}({arguments}) by {op.node} at {op.time / 1e9:.3f} s"

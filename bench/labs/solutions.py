@@ -47,6 +47,7 @@ def system_of(name: str) -> System:
     if found is None:
         raise UsageError(f"{name}: there is no lab {part_name!r}: choose from {', '.join(LABS)}")
     lab, part = found
+
     # Restore non-UTF-8 bytes, which `encodable` escaped.
     folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)
     sources = read_sources(Path(folder), lab.given)
@@ -90,7 +91,7 @@ def _deploy(part: Part, count: int, sources: Mapping[str, bytes], mode: str) -> 
 
     servers, client = part.layout(count)
     return Deployment(
-        servers={name: maker(each, client=False) for name, each in servers.items()},
+        servers={name: maker(server, client=False) for name, server in servers.items()},
         groups={name: "view-service" if kind == "ViewService" else "server" for name, (kind, _) in servers.items()},
         client=maker(client, client=True),
         platform=sandbox,

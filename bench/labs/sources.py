@@ -24,13 +24,13 @@ VALUE: Final = bool | int | float | str | tuple["Value", ...] | None
 CONTRACT: Final = ModuleType("splitbrain")
 """The package as a solution sees it. It is the same outside the sandbox, so that `import *` gives the same names."""
 vars(CONTRACT).update(
-    {each.__name__: each for each in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=VALUE
+    {exported.__name__: exported for exported in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=VALUE
 )
 
 
 def read_sources(folder: Path, given: Iterable[Path]) -> dict[str, bytes]:
     """Return a solution's modules by name, including the lab's files. Raises UsageError if they cannot be used."""
-    files = sorted(each for each in folder.glob("*.py") if each.stem.isidentifier())
+    files = sorted(file for file in folder.glob("*.py") if file.stem.isidentifier())
     for file in files:
         if file.is_symlink() or not file.is_file():  # A link could lead to the secret, or to the reference.
             raise UsageError(f"{file} is not a regular file: replace it with one")

@@ -70,8 +70,8 @@ def passed_over(entry: Path, lab: str) -> list[PurePosixPath]:
         if os.path.isdir(entry):
             files = list(_files(entry))
             unused = _unused(files, lab, lambda file: _read(entry / file))
-            archives = [each for each in files if each.suffix.lower() == ".zip" and each not in unused]
-            return unused + [archive / each for archive in archives for each in passed_over(entry / archive, lab)]
+            archives = [file for file in files if file.suffix.lower() == ".zip" and file not in unused]
+            return unused + [archive / inner for archive in archives for inner in passed_over(entry / archive, lab)]
         if entry.suffix.lower() == ".zip":
             _require_ordinary(entry)
             with _opened(entry) as (sizes, read):
@@ -101,7 +101,8 @@ def _unused(files: Collection[PurePosixPath], lab: str, read: Read) -> list[Pure
 
 def _imported(solution: PurePosixPath, files: Collection[PurePosixPath], read: Read) -> set[PurePosixPath]:
     """Return the solution and the sibling files that it imports, directly or indirectly."""
-    reached, waiting = {solution}, [solution]
+    reached = {solution}
+    waiting = [solution]
     while waiting:
         lines = re.findall(r"(?m)^.*\bimport\b.*", read(waiting.pop()).decode(errors="replace"))
         named = {solution.with_name(f"{word}.py") for word in re.findall(r"\w+", " ".join(lines))}
@@ -139,8 +140,8 @@ def _opened(file: Path) -> Iterator[tuple[Mapping[PurePosixPath, int], Read]]:
     """The files in a zip file with their sizes, and a function that reads one. Raises UsageError if it is damaged."""
     try:
         with zipfile.ZipFile(file) as archive:
-            named = {PurePosixPath(each.filename.replace("\\", "/")): each for each in archive.infolist()}
-            members = {path: each for path, each in named.items() if not each.is_dir() and not _hidden(path)}
+            named = {PurePosixPath(info.filename.replace("\\", "/")): info for info in archive.infolist()}
+            members = {path: info for path, info in named.items() if not info.is_dir() and not _hidden(path)}
 
             def read(path: PurePosixPath) -> bytes:
                 with archive.open(members[path]) as member:
@@ -160,7 +161,7 @@ def _chosen(files: Collection[PurePosixPath], lab: str, read: Read) -> PurePosix
         is_for_this_lab = folder / MARKER in files and lab_in(read(folder / MARKER)) == lab
         return not is_for_this_lab, len(folder.parts)
 
-    ranks = {each.parent: rank(each.parent) for each in files if each.name == SOLUTION}
+    ranks = {file.parent: rank(file.parent) for file in files if file.name == SOLUTION}
     if not ranks:
         return None
     best = min(ranks.values())
@@ -172,7 +173,7 @@ def _chosen(files: Collection[PurePosixPath], lab: str, read: Read) -> PurePosix
 
 def _only(files: Collection[PurePosixPath]) -> PurePosixPath:
     """Return the only Python or zip file, which must be the solution. Raises UsageError unless there is exactly one."""
-    candidates = [each for each in files if each.suffix.lower() in (".py", ".zip") and each.name != "given.py"]
+    candidates = [file for file in files if file.suffix.lower() in (".py", ".zip") and file.name != "given.py"]
     if len(candidates) != 1:
         raise UsageError(f"it has no {SOLUTION}")
     return candidates[0]

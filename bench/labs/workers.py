@@ -36,7 +36,7 @@ class Workers:
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
         if self._pool is None:
             return
-        if not all(each.done() for each in self._futures):
+        if not all(future.done() for future in self._futures):
             for process in set(active_children()) - self._others:
                 process.kill()
         self._pool.shutdown()
@@ -50,7 +50,7 @@ class Workers:
         with blocked(), _fixed_hashes():  # for the workers that start now; Ctrl-C is only for this process
             futures = [self._pool.submit(task) for task in tasks]
             self._futures += futures
-        return [each.result for each in futures]
+        return [future.result for future in futures]
 
 
 @contextmanager

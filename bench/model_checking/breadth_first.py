@@ -77,6 +77,7 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> B
     """Visit all states by their distance from `first`, until one is a violation or reaches the staged goal."""
     if native:
         return BfsResult(*_search.search(space, first, go_on))
+
     successors = Successors(space)
     parents: dict[Row, tuple[Row, int] | None] = {first: None}
     covering = Covering(space, first) if space.reduced else None
@@ -112,12 +113,14 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> B
                         return result(REACHED, (row, position))
         if not next_level:
             return result(EXHAUSTED)
-        level, depth = next_level, depth + 1
+        level = next_level
+        depth = depth + 1
 
 
 def follow(space: Space, row: Row, path: Sequence[int]) -> tuple[Row, list[Step]]:
     """The last state on a path that is not a violation, and all steps of the path."""
-    successors, steps = Successors(space), []
+    successors = Successors(space)
+    steps = []
     for position in path:
         after, taken = next(islice(successors.of(row), position, None))
         row = after or row
@@ -182,6 +185,7 @@ class Successors:
             if killable >> stalled_node & 1:
                 yield from self._event(row, stalled_node, RESTART)
             return
+
         # `head` is the first message of the current rank. On a lossy FIFO link, a delivery drops the earlier messages.
         head = space.network
         for index in range(space.network, len(row)):
@@ -189,6 +193,7 @@ class Successors:
                 head = index
             if index == head or (space.fifo and not space.reliable):
                 yield from self._event(row, row[index] % space.nodes, RECEIVE, row[index], slice(head, index + 1))
+
         for node in range(space.nodes):
             yield from self._event(row, node, PROMPT)
             if row[TIMERS]:
@@ -232,7 +237,8 @@ class Successors:
         row[NODES + node] = transition.state
         row[ANSWERED] += transition.answers
         row[STALLED] = node + 1 if transition.stalls else 0
-        inputs, first = transition.inputs, NODES + self._space.nodes
+        inputs = transition.inputs
+        first = NODES + self._space.nodes
         for automaton, input_id in zip(inputs[::2], inputs[1::2], strict=True):
             row[first + automaton] = self._space.step_automaton(automaton, row[first + automaton], input_id)
             if row[first + automaton] == BROKEN:
@@ -254,7 +260,8 @@ class Successors:
 
         Such a delivery disables no event and changes the effect of no event, so it need not be tried in other orders.
         """
-        space, steps = self._space, [transition.step]
+        space = self._space
+        steps = [transition.step]
         waiting = self._add(row, transition)
         if space.reduced and not row[STALLED]:
             waiting += [message for message in row[space.network :] if message % space.nodes == node]
@@ -271,7 +278,8 @@ class Successors:
         """Return whether the transition leaves the node and all property automata unchanged."""
         if transition.state != row[NODES + node] or transition.stalls:
             return False
-        states, inputs = row[NODES + self._space.nodes :], transition.inputs
+        states = row[NODES + self._space.nodes :]
+        inputs = transition.inputs
         pairs = zip(inputs[::2], inputs[1::2], strict=True)
         return all(
             self._space.step_automaton(automaton, states[automaton], input_id) == states[automaton]
@@ -286,7 +294,8 @@ class Successors:
 
     def _add(self, row: list[int], transition: Transition) -> list[int]:
         """Put the transition's messages into the network, and return the new ones."""
-        space, added = self._space, []
+        space = self._space
+        added = []
         for message in transition.sends:
             if self._is_new(row, message):
                 insort(row, message, space.network, key=space.rank)

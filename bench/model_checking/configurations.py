@@ -36,7 +36,7 @@ class Configurations:
 
     def key(self) -> Hashable:
         """Return a key that is equal only for instances that allow the same future responses."""
-        possible = frozenset((name, frozenset(each)) for name, each in self.objects.items())
+        possible = frozenset((name, frozenset(configs)) for name, configs in self.objects.items())
         return frozenset(map(repr, self.open.values())), possible
 
     def allows(self, model: Model, event: Invocation | Completed) -> bool:
@@ -52,14 +52,15 @@ class Configurations:
         if event.outcome == "info" or number not in self.open:
             # An operation with an unknown outcome stays open, because it may take effect at any later time.
             return True
+
         name = canonical(model.partition(self.open[number]))
         before = list(self.objects[name].values()) if name in self.objects else [Configuration(model.initial, ())]
         if event.outcome == "fail":
-            after = [each for each in before if number not in dict(each.outputs)]
+            after = [config for config in before if number not in dict(config.outputs)]
         else:
             after = list(self._linearized(model, name, before, event))
         del self.open[number]
-        self.objects[name] = {canonical(tuple(each)): each for each in after}
+        self.objects[name] = {canonical(tuple(config)): config for config in after}
         return bool(after)
 
     def _linearized(

@@ -55,6 +55,7 @@ class Execution:
             self.invoked += 1
             self._check(op)
         self.punctual &= move.clock >= self._earliest(move)
+
         try:
             perform(simulator, self.hosts[move.node], move, step.envelope or op)
         except ContractError:
@@ -69,7 +70,7 @@ class Execution:
     def may_kill(self, name: str) -> bool:
         """Whether the fault model allows a restart of the server now."""
         problem = self.problem
-        return problem.may_kill({each: problem.excerpt(self.hosts[each].node) for each in problem.servers}, name)
+        return problem.may_kill({server: problem.excerpt(self.hosts[server].node) for server in problem.servers}, name)
 
     def repeat(self, steps: Iterable[tuple[int, Step]], *, punctual: bool) -> "Execution":
         """Take the numbered steps of another execution, up to a failure. Steps that are not possible are left out.
@@ -109,11 +110,12 @@ class Execution:
             return step if host.open is None else None
         if move.verb == "fires":
             return step if move.subject in simulator.may_fire(host) else None
+
         envelope = simulator.envelope_of(replace(move, sent=sent))
         if envelope is None or (envelope.delivered and not self.problem.duplicates):
             link = self.hosts[move.src].links[move.node]
-            waiting = (each for each in simulator.sent[:-60:-1] if each.link is link and not each.delivered)
-            same_class = (each for each in waiting if type(each.message).__name__ == move.subject)
+            waiting = (sent for sent in simulator.sent[:-60:-1] if sent.link is link and not sent.delivered)
+            same_class = (sent for sent in waiting if type(sent.message).__name__ == move.subject)
             envelope = next(filter(simulator.may_arrive, same_class), None)
         return None if envelope is None else Step(replace(move, sent=envelope.step, nth=envelope.nth), None, envelope)
 

@@ -91,11 +91,13 @@ def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambd
 
     Raises UsageError for bounds beyond the fault model, and ContractError if the nodes fail to start or share memory.
     """
-    name, bounds = problem.test.system, plan.bounds or Bounds()
+    name = problem.test.system
+    bounds = plan.bounds or Bounds()
     if bounds.kills and not problem.mortal:
         raise UsageError(f"the fault model of {name} does not allow kills: use --kills 0")
     if bounds.duplicates != 0 and not problem.duplicates:
         raise UsageError(f"the fault model of {name} does not allow duplicate messages: use --duplicates 0")
+
     makers = [*problem.deployment.servers.values(), problem.deployment.client]
     begun = process_time()
     with rare_collections():
@@ -110,6 +112,7 @@ def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambd
         except MemoryError:
             exploration.result.verdict = "out of memory"
         shared.check()
+
     result = exploration.result
     return replace(result, verdict="found" if result.failed else result.verdict, seconds=process_time() - begun)
 
@@ -117,7 +120,9 @@ def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambd
 class _Exploration:
     def __init__(self, problem: Problem, plan: Strategy, say: Callable[[str], None]) -> None:
         self.result = Explored()
-        self._problem, self._plan, self._listener = problem, plan, say
+        self._problem = problem
+        self._plan = plan
+        self._listener = say
         self._end = process_time() + plan.seconds
         self._space = Space(problem, plan.wait)
         self._prefix: list[Step] = []
@@ -149,7 +154,8 @@ class _Exploration:
     def _reach(self, goal: str) -> bool:
         """Advance to the nearest state in which a staged goal holds. Return whether one was found."""
         space = self._space
-        space.milestone, self.result.unreached = milestone(goal), goal
+        space.milestone = milestone(goal)
+        self.result.unreached = goal
         if not space.reached(self._row[ANSWERED], *self._row[NODES : NODES + space.nodes]):
             for limit in count():
                 bounds = Bounds(operations=limit, timers=limit, waits=limit // 2)
@@ -160,13 +166,17 @@ class _Exploration:
                     return False
             self._row, steps = follow(space, self._first(bounds), searched.path)
             self._prefix += steps
-        space.milestone, self.result.unreached, self.result.staged = None, "", len(self._prefix)
+
+        space.milestone = None
+        self.result.unreached = ""
+        self.result.staged = len(self._prefix)
         return True
 
     def _breadth_first(self) -> None:
         strategy, result = self._plan, self.result
         bfs_seconds = strategy.seconds * BREADTH_SHARE
         deadline = self._end if strategy.walks == 0 else min(self._end, process_time() + bfs_seconds)
+
         too_large: list[Bounds] = []
         candidates = [strategy.bounds] if strategy.bounds else _ladder(self._problem)
         for bounds in candidates:
@@ -231,7 +241,8 @@ class _Exploration:
 
         A violation there does not count, because it may need more duplicates than the bounds allow.
         """
-        space, wider = self._space, replace(bounds, duplicates=None)
+        space = self._space
+        wider = replace(bounds, duplicates=None)
 
         def should_continue(states: int, depth: int, size: int) -> bool:
             self._say(f"{wider}: {states:,} states, depth {depth}")
@@ -250,10 +261,11 @@ class _Exploration:
 
     def _execute(self, steps: Sequence[Step]) -> Execution:
         """Replay the search's steps on fresh, uncopied nodes. The search identifies messages only by content."""
-        execution, number_of = Execution(self._problem), self._space.number_of
+        execution = Execution(self._problem)
+        number_of = self._space.number_of
         for move, request, envelope in steps:
             if envelope is not None:
-                equal = [each for each in execution.simulator.sent if number_of(each) == number_of(envelope)]
+                equal = [sent for sent in execution.simulator.sent if number_of(sent) == number_of(envelope)]
                 envelope = min(
                     filter(execution.simulator.may_arrive, equal), key=lambda each: each.delivered, default=None
                 )

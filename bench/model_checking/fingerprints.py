@@ -40,6 +40,7 @@ def fingerprint(value: object, *, ordered: bool = True) -> bytes:
             return f"({','.join(map(text, value))})"
         if kind is frozenset:
             return f"<{','.join(sorted(map(text, value)))}>"
+
         if id(value) in seen:
             return f"@{seen[id(value)][0]}"
         seen[id(value)] = (len(seen), value)  # The reference keeps the id from being used again.
@@ -53,6 +54,7 @@ def fingerprint(value: object, *, ordered: bool = True) -> bytes:
         if kind is FunctionType:
             cells = [cell.cell_contents for cell in value.__closure__ or ()]
             return f"{value.__qualname__}:{value.__code__.co_firstlineno}{text((cells, value.__defaults__))}"
+
         # Any other object is described by its pickle protocol, whose last items are optional.
         reduced: list[Any] = [*value.__reduce_ex__(2), None, None, None]
         arguments, state, elements, pairs = reduced[1:5]

@@ -97,7 +97,7 @@ class NodeStates:
             effects = set()
             for result in (0, n - 1):
                 host = self._run(state, replace(move, draws=(*move.draws, result)), subject)
-                sent = [(each.link.dst, each.message) for each in self._simulator.sent]
+                sent = [(envelope.link.dst, envelope.message) for envelope in self._simulator.sent]
                 effects.add(host and fingerprint((host.node, host.disk.visible, sent)))
             self._only_delays[n] = len(effects) == 1
         if self._only_delays[n]:
@@ -107,20 +107,23 @@ class NodeStates:
 
     def _run(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Host | None:
         """The host after the handler, or None if the handler raised."""
-        simulator, known = self._simulator, self.states[state]
+        simulator = self._simulator
+        known = self.states[state]
         host = self._hosts[known.name]
         simulator.forget()
         host.stop()
         host.lines.clear()
         host.blocked = False
         host.epoch, host.open, host.disk = known.epoch, known.open, known.disk.copy()
+
         node, timers = pickle.loads(known.memory)
-        host.parts = {path: Part(host, path, each) for path, each in nested("", node)}
+        host.parts = {path: Part(host, path, instance) for path, instance in nested("", node)}
         for key, delay, arguments in timers:
             path, _, name = key.rpartition("/")
             host.parts[path].context.set_timer(name, delay, *arguments)
             simulator.alarms[host.name, key] = (delay, 0)
         host.outputs.clear()
+
         try:
             perform(simulator, host, move, subject)
         except ContractError:
@@ -134,15 +137,18 @@ class NodeStates:
         return Handled(move, state, tuple(simulator.sent), response, simulator.clock.read)
 
     def _number(self, host: Host) -> int:
-        simulator, name = self._simulator, host.name
+        simulator = self._simulator
+        name = host.name
         if name in simulator.stalled:
             host.timers.clear()
+
         in_order = sorted(host.timers.items(), key=lambda timer: timer[1][0])
         snapshot: Any = (host.node, [(key, simulator.alarms[name, key][0], timer[3]) for key, timer in in_order])
         memory = pickled(snapshot, name)
         if memory not in self._fingerprints:
             self._fingerprints[memory] = fingerprint(snapshot)
             self.size += len(memory) + 200
+
         key = (name, self._fingerprints[memory], repr(host.disk), host.epoch, host.open)
         if key not in self._numbers:
             self._numbers[key] = len(self.states)

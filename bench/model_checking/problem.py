@@ -60,27 +60,34 @@ class Problem:
         self.system, workload = resolve(test)
         self.deployment = deploy(self.system, test)
         self._require_copyable_nodes()
+
         self.servers = tuple(self.deployment.servers)
         self.names = (*self.servers, *(f"c{thread}" for thread in range(test.clients)))
         if len(self.names) > MOST_NODES:
             raise UsageError(
                 f"explore supports at most {MOST_NODES} nodes, not {len(self.names)}: use fewer servers or clients"
             )
+
         models = [
-            getattr(each, "model" if each.name == LINEARIZABLE else "as_model", None) for each in workload.checkers
+            getattr(checker, "model" if checker.name == LINEARIZABLE else "as_model", None)
+            for checker in workload.checkers
         ]
         self._choose_goals(next((model for model in models if isinstance(model, Model)), None))
         has_live_checker = any(isinstance(checker, StreamedChecker) for checker in workload.checkers)
         self.stops = self.monitors == self.system.monitors and (has_live_checker or bool(self.monitors))
         """Whether a run can stop at the first violation without missing a goal."""
+
         self.faults = self.system.fault_model.among(self.deployment.groups)
         tolerances = {name: self.faults.tolerance(group) for name, group in self.deployment.groups.items()}
         self.mortal = tuple(name for name in self.servers if tolerances[name].kill)
         has_link_guarantees = self.faults.fifo or self.faults.reliable
-        self.duplicates = not has_link_guarantees and all(each.cut for each in tolerances.values())
+        self.duplicates = not has_link_guarantees and all(tolerance.cut for tolerance in tolerances.values())
         """Whether the fault model lets a message arrive twice."""
+
         self._calls, sample_calls = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
-        self._unprobed = {each.f for each in self._sample(sample_calls)} - {probe().f for probe in sample_calls.probes}
+        self._unprobed = {request.f for request in self._sample(sample_calls)} - {
+            probe().f for probe in sample_calls.probes
+        }
         """The operation types that the workload's probes do not cover, which must be sampled from its generator."""
         self._choices: list[tuple[Request, ...]] = []
         self.choices(0)
@@ -142,4 +149,4 @@ class Problem:
                 raise UsageError(f"{test.system} has no property {goal!r}: choose from {', '.join(known)}")
         goals = self.goals or known
         self.model = model if LINEARIZABLE in goals else None
-        self.monitors = tuple(each for each in monitors if INVARIANTS in goals or each.name in goals)
+        self.monitors = tuple(monitor for monitor in monitors if INVARIANTS in goals or monitor.name in goals)

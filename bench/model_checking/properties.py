@@ -36,6 +36,7 @@ class InvariantJudge:
             return BROKEN  # Replaying the trace reports the error.
         if isinstance(after, Broken):
             return BROKEN
+
         data = pickled(after, f"the monitor {self._monitor.name}")
         if data not in self._by_pickle:
             number = self._by_fingerprint.setdefault(fingerprint(after, ordered=False), len(self._states))

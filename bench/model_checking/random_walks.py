@@ -24,7 +24,9 @@ class Walk:
     """Continues an execution with random steps, within the bounds if there are any."""
 
     def __init__(self, execution: Execution, random: Random, bounds: Bounds | None = None) -> None:
-        self._execution, self._simulator, self._problem = execution, execution.simulator, execution.problem
+        self._execution = execution
+        self._simulator = execution.simulator
+        self._problem = execution.problem
         self._random = random
         limits = vars(bounds) if bounds else {}
         self._most: dict[str, int] = {name: limit for name, limit in limits.items() if limit is not None}
@@ -100,7 +102,7 @@ class Walk:
             index = -1 - int(len(envelopes) * chance() ** recency_bias)
             link = envelopes[index].link
             if link.ordered:
-                index = next(index for index, each in enumerate(envelopes) if each.link is link)
+                index = next(index for index, other in enumerate(envelopes) if other.link is link)
             envelope = envelopes.pop(index)
             if envelope.delivered and not (self._problem.duplicates and self._spend("duplicates")):
                 continue
@@ -121,6 +123,7 @@ class Walk:
             return None
         if self._random.random() < self._overtakes:
             hosts = [self._random.choice(hosts)]
+
         alarms = self._simulator.alarms
         deadline, _, node, name = min(
             [

@@ -58,7 +58,8 @@ class Space:
 
     def __init__(self, problem: Problem, tick: int) -> None:
         self.problem = problem
-        self.nodes, self.servers = len(problem.names), len(problem.servers)
+        self.nodes = len(problem.names)
+        self.servers = len(problem.servers)
         self.fifo, self.reliable = problem.faults.fifo, problem.faults.reliable
         self.lasting = False
         """Whether messages stay in the network after they have arrived."""
@@ -173,7 +174,7 @@ class Space:
             inputs = self._watched(argument, envelope.message, state) if envelope else self._watched(name, name, state)
         elif self.problem.model is not None:
             events = filter(None, (request and subject, response))
-            inputs = [each for event in events for each in (len(self._judges) - 1, self._input(repr(event), event))]
+            inputs = [item for event in events for item in (len(self._judges) - 1, self._input(repr(event), event))]
         succeeds = response is not None and response.outcome == "ok"
         return Transition(state, timed, move.stalls, succeeds, tuple(map(self.number_of, sent)), tuple(inputs), step)
 

@@ -27,7 +27,9 @@ def as_test(execution: Execution) -> Test:
     requests = [replace(step.request, thread=int(step.move.node[1:]), at=at) for at, step in timed if step.request]
     restarts = [(at, step.move.node) for at, step in timed if step.move.verb == "restarts"]
     clients = [int(step.move.node[1:]) for step in steps if step.move.node not in problem.servers]
-    addressed = [int(each.link.dst[1:]) for each in execution.simulator.sent if each.link.dst not in problem.servers]
+    addressed = [
+        int(envelope.link.dst[1:]) for envelope in execution.simulator.sent if envelope.link.dst not in problem.servers
+    ]
     return structs.replace(
         problem.test,
         trace=tuple(str(step.move) for step in steps),
@@ -49,6 +51,7 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
     if explored.failed is not None:
         yield from _found(explored.failed, explored)
         return
+
     verdict = explored.verdict
     sentence = {
         "exhausted": "no violation within the bounds",
@@ -59,12 +62,14 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
     if explored.unreached:
         sentence = f"--first {explored.unreached!r} was not reached: pass a role, answered=N or module:function"
     yield Line(f"{verdict_label(verdict)}  {sentence}", "good" if verdict == "exhausted" else "unsure")
+
     yield Line(f"  properties  {', '.join(problem.checked)}")
     yield Line(
-        f"  nodes       {' '.join(problem.names)}; operations: {', '.join(each.f for each in problem.choices(0))}"
+        f"  nodes       {' '.join(problem.names)}; operations: {', '.join(request.f for request in problem.choices(0))}"
     )
     if explored.staged:
         yield Line(f"  first       {explored.staged} steps to meet the --first conditions")
+
     done = [bounds for bounds, searched in explored.searches if searched.end == EXHAUSTED]
     for bounds, searched in explored.searches:
         figures = f"{searched.states:,} states, {pluralize(searched.answered, 'operation')} completed"
@@ -92,7 +97,9 @@ def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
         yield Line(
             "A timer fires early in this trace. If the system relies on its clocks, use --search walks.", "unsure"
         )
-    clock, delivered = 0, set()
+
+    clock = 0
+    delivered = set()
     for number, step in enumerate(failed.steps, 1):
         text = _sentence(step) + (" again" if step.envelope and step.envelope in delivered else "")
         if response := failed.answers.get(number):
@@ -112,7 +119,7 @@ def _sentence(step: Step) -> str:
         message = repr(envelope.message)
         return f"{move.node} receives from {move.src}: {message if len(message) <= 150 else message[:149] + '…'}"
     if request is not None:
-        arguments = ", ".join(format_value(each) for each in (request.key, request.input) if each is not None)
+        arguments = ", ".join(format_value(value) for value in (request.key, request.input) if value is not None)
         return f"{move.node} invokes {request.f}({arguments})"
     if move.verb == "fires":
         return f"{move.node}: timer {move.subject} fires"

@@ -105,7 +105,9 @@ def competing_proposers(run: Scenario) -> None:
 @case(LOG, 3, servers=5, clients=5)
 def minority_decides_nothing(run: Scenario) -> None:
     """Two peers are cut off, or hear no other peer. They decide nothing, and later learn the majority's decision."""
-    peers, minority, majority = Peers(run), run.servers[:2], run.servers[2:]
+    peers = Peers(run)
+    minority = run.servers[:2]
+    majority = run.servers[2:]
     run.duplicate(1.0, 20, "servers")
     for instance, shape in enumerate(("isolate", "deaf")):
         cut = run.inject("partition", *minority, shape=shape)
@@ -169,12 +171,14 @@ class Rules:
 
     def __call__(self) -> None:
         run = self._run
-        probes, leaders = run.probes(SERVER), run.having("leader")
+        probes = run.probes(SERVER)
+        leaders = run.having("leader")
         for name, probe in probes.items():
             if tuple(map(type, probe["promised"])) != (int, str):
                 run.fail(f"{name}'s probe()['promised']: expected (number, name), got {probe['promised']!r:.60}", name)
         for name, probe in probes.items():
-            new, incarnation = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
+            new = {**probe, "leads": name in leaders}
+            incarnation = (name, run.world.epoch(name))
             if new != self._before.get(incarnation):
                 self._check(incarnation, self._before.get(incarnation, new), new, probes)
                 self._before[incarnation] = new
@@ -182,19 +186,21 @@ class Rules:
     def _check(
         self, incarnation: tuple[str, int], old: dict[str, Any], new: dict[str, Any], probes: dict[str, Any]
     ) -> None:
-        name, ballot, fail = incarnation[0], new["promised"], self._run.fail
+        name = incarnation[0]
+        ballot = new["promised"]
+        fail = self._run.fail
         for key in ("promised", "executed"):
             if new[key] < old[key]:
                 fail(f"{name}'s {key!r} decreased from {old[key]} to {new[key]} without a restart", name)
-        most_cleared, least_executed = (
-            max(probes, key=lambda server: probes[server]["cleared"]),
-            min(probes, key=lambda server: probes[server]["executed"]),
-        )
+
+        most_cleared = max(probes, key=lambda server: probes[server]["cleared"])
+        least_executed = min(probes, key=lambda server: probes[server]["executed"])
         if (cleared := probes[most_cleared]["cleared"]) > (executed := probes[least_executed]["executed"]):
             fail(
                 f"{most_cleared} has cleared {cleared} slots, although {least_executed} has executed only {executed}",
                 name,
             )
+
         if old["leads"] and not new["leads"]:
             self._given_up.add((*incarnation, old["promised"]))
         if new["leads"] and (*incarnation, ballot) in self._given_up:
@@ -296,9 +302,10 @@ def promises_are_synced(run: Scenario) -> None:
         run.heal()
         promises = {name: probe["promised"] for name, probe in run.probes(SERVER).items()}
         run.require(
-            2 * sum(each >= ballot for each in promises.values()) > len(promises),
+            2 * sum(promise >= ballot for promise in promises.values()) > len(promises),
             f"{elected} became leader with ballot {ballot}, but after a restart the promises are {promises}",
         )
+
     leader, absent = replicated.misses_an_election(run)
     ballot = run.probes(SERVER)[leader]["promised"]
     stores.appends(run)

@@ -151,9 +151,12 @@ def clients_remember_the_view(run: Scenario) -> None:
     """During 100 operations without faults, the view service gets at most 10 messages from the client, and at most two
     in 25 ms from each server. Then the view service is cut off, and the store must still respond."""
     _members(run)
-    begun, queries, pings = run.now, run.world.sent(["c0"], ["vs"]), run.world.sent(run.servers, ["vs"])
+    begun = run.now
+    queries = run.world.sent(["c0"], ["vs"])
+    pings = run.world.sent(run.servers, ["vs"])
     stores.appends(run, 100)
-    queries, pings = run.world.sent(["c0"], ["vs"]) - queries, run.world.sent(run.servers, ["vs"]) - pings
+    queries = run.world.sent(["c0"], ["vs"]) - queries
+    pings = run.world.sent(run.servers, ["vs"]) - pings
     run.require(
         queries <= 10, f"c0 sent {queries} messages to the view service during 100 operations (limit: 10)", "c0"
     )
@@ -288,6 +291,7 @@ def dead_primary_and_late_pings(run: Scenario) -> None:
     servers.expect(A, B, "after c0 came back", 2)
     servers.ping(400, B, synced=False)
     servers.expect(B, None, "after c1 had been synced, and c0 was silent for 400 ms", 3)
+
     run.duplicate(1.0, 1000, "requests")
     servers.ping(400, B, C)
     run.heal()

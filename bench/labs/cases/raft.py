@@ -20,9 +20,11 @@ class Rules:
 
     def __call__(self) -> None:
         run = self._run
-        probes, leaders = run.probes(PROBE), run.having("leader")
+        probes = run.probes(PROBE)
+        leaders = run.having("leader")
         for name, probe in probes.items():
-            new, incarnation = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
+            new = {**probe, "leads": name in leaders}
+            incarnation = (name, run.world.epoch(name))
             if new != self._before.get(incarnation):
                 self._check(name, self._before.get(incarnation, new), new)
                 self._before[incarnation] = new
@@ -30,8 +32,11 @@ class Rules:
                     self._check_leader(name, new["term"], probes)
 
     def _check(self, name: str, old: dict[str, Any], new: dict[str, Any]) -> None:
-        term, commit, entry_term = new["term"], new["commit"], new["commit_term"]
+        term = new["term"]
+        commit = new["commit"]
+        entry_term = new["commit_term"]
         fail = self._run.fail
+
         for key in ("term", "commit"):
             if new[key] < old[key]:
                 fail(f"{name}'s {key} decreased from {old[key]} to {new[key]} without a restart", name)
@@ -67,7 +72,8 @@ def first_election(run: Scenario) -> None:
     """A leader is elected. After 1 s more, all terms stay the same for 2 s, with at most 400 messages."""
     run.only("leader")
     run.wait(1000)
-    term, before = run.probes(PROBE)[run.only("leader")]["term"], run.world.sent(run.servers, run.servers)
+    term = run.probes(PROBE)[run.only("leader")]["term"]
+    before = run.world.sent(run.servers, run.servers)
     run.wait(2000)
     for name, probe in run.probes(PROBE).items():
         run.require(
@@ -133,7 +139,7 @@ def term_and_vote_survive(run: Scenario) -> None:
     before = run.probes(PROBE)
     run.restart()
     for name, probe in run.probes(PROBE).items():
-        old, now = ((each["term"], each["vote"]) for each in (before[name], probe))
+        old, now = ((state["term"], state["vote"]) for state in (before[name], probe))
         run.require(old == now, f"{name}'s term and vote changed from {old} to {now} across a restart", name)
     stores.reads(run)
 
@@ -168,6 +174,7 @@ def votes_are_synced(run: Scenario) -> None:
             2 * sum(vote == (term, elected) or vote[0] > term for vote in votes.values()) > len(votes),
             f"{elected} was elected in term {term}, but after a restart the terms and votes are {votes}",
         )
+
     leader, absent = replicated.misses_an_election(run)
     term = run.probes(PROBE)[leader]["term"]
     stores.appends(run)

@@ -42,7 +42,8 @@ def misses_an_election(run: Scenario) -> tuple[str, str]:
 
 def turmoil(run: Scenario, rounds: int, kinds: Sequence[str], most: int = 2) -> None:
     """Apply faults of these kinds in quick succession, most often to a leader. At most `most` are active at once."""
-    random, active = run.random, []
+    random = run.random
+    active = []
     for _ in range(rounds):
         run.wait(1000, lambda: run.having("leader"))
         run.wait(random.choice((0, 3, 10, 40, 150)))
@@ -69,9 +70,11 @@ def turmoil(run: Scenario, rounds: int, kinds: Sequence[str], most: int = 2) -> 
 def speed(run: Scenario) -> None:
     """Without faults, 100 appends of one client take at most 3.3 s, and at most 15 messages for each server each."""
     leader(run)
-    begun, before = run.now, run.world.sent(run.servers, run.servers)
+    begun = run.now
+    before = run.world.sent(run.servers, run.servers)
     appends(run, 100)
-    sent, most = run.world.sent(run.servers, run.servers) - before, 1500 * len(run.servers)
+    sent = run.world.sent(run.servers, run.servers) - before
+    most = 1500 * len(run.servers)
     run.require(run.now - begun <= 3300, f"100 appends took {(run.now - begun) / 1000:.2f} s (limit: 3.3 s)")
     run.require(sent <= most, f"the servers sent {sent:,} messages for 100 appends (limit: {most:,})")
 

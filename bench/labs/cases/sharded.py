@@ -22,8 +22,9 @@ def _append_all(run: Scenario) -> None:
 def orders(run: Scenario) -> None:
     """Impossible orders are refused, a move changes one shard, and old configurations stay as they were."""
     old = [configuration(run, number) for number in range(3)]
-    groups = [each[2] for each in old]
+    groups = [config[2] for config in old]
     run.require(groups == [(), GROUPS[:1], GROUPS[:2]], f"configurations 0 to 2 have unexpected groups: {groups}")
+
     owners = old[2][1]
     for f, argument in (
         ("join", "g1"),
@@ -34,10 +35,12 @@ def orders(run: Scenario) -> None:
     ):
         order(run, f, argument, possible=False)
     run.expect(None, "query", CONFIGURATION, 3)
+
     moved = ("g2" if owners[0] == "g1" else "g1", *owners[1:])
     order(run, "move", (0, moved[0]))
     now = configuration(run)[:2]
     run.require(now == (3, moved), f"configuration number and owners after a move: expected {(3, moved)}, got {now}")
+
     order(run, "leave", "g1")
     order(run, "leave", "g2", possible=False)
     for number, before in enumerate(old):
@@ -52,12 +55,13 @@ def balance(run: Scenario) -> None:
         order(run, f, group)
         _, new, groups = configuration(run)
         run.require({*groups} == {*before} ^ {group}, f"unexpected groups after {f}({group}): {groups}")
-        counts = {each: new.count(each) for each in groups}
+        counts = {name: new.count(name) for name in groups}
         run.require(
             max(counts.values()) - min(counts.values()) <= 1,
             f"after {f}({group}) the shards are not balanced: {counts}",
         )
-        moved, least = sum(map(str.__ne__, old, new)), least_moves(old, counts)
+        moved = sum(map(str.__ne__, old, new))
+        least = least_moves(old, counts)
         run.require(moved == least, f"{f}({group}) moved {moved} shards, but the minimum is {least}")
 
 

@@ -18,7 +18,8 @@ KEYS: Final = tuple(next(key for key in numbered("k", 99) if shard_of(key) == sh
 
 def layout(count: int) -> tuple[Mapping[str, Constructor], Constructor]:
     """A master and three groups, each with this number of servers."""
-    masters, groups = numbered("m", count), {group: numbered(f"{group}s", count) for group in GROUPS}
+    masters = numbered("m", count)
+    groups = {group: numbered(f"{group}s", count) for group in GROUPS}
     servers: dict[str, Constructor] = dict.fromkeys(masters, ("Master", (masters, groups)))
     servers |= {name: ("Server", (group, peers, masters)) for group, peers in groups.items() for name in peers}
     return servers, ("Client", (masters, groups))
@@ -56,7 +57,8 @@ def keep_moving(run: Scenario, pause: float) -> None:
     """Keep the last client sending random joins, leaves and moves."""
 
     def request(client: int) -> Request:
-        f, group = run.random.choice(("join", "leave", "move", "move")), run.random.choice(GROUPS)
+        f = run.random.choice(("join", "leave", "move", "move"))
+        group = run.random.choice(GROUPS)
         return Request(f, CONFIGURATION, (run.random.randrange(SHARDS), group) if f == "move" else group)
 
     run.busy(request, run.clients[-1:], pause=pause)

@@ -23,7 +23,8 @@ class Group:
 
         Most victims are followers, because a leader's damaged state is often repaired by its successor.
         """
-        run, fault = self.run, None
+        run = self.run
+        fault = None
         self.write()
         for done in range(count):
             if fault is None:
@@ -89,7 +90,8 @@ def tearing(run: Scenario, pause: float) -> Iterator[None]:
 
     def steps() -> Iterator[None]:
         while True:
-            fault, until = run.tear(*run.others()[:3]), run.now + 500
+            fault = run.tear(*run.others()[:3])
+            until = run.now + 500
             while not run.down() and run.now < until:
                 yield
             run.heal(fault)

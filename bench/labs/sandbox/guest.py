@@ -66,15 +66,18 @@ class Guest:
         make = partial(node_class(kind, client=client), *self._packer.unpacked(arguments))
         host = self._host = Host(self._name, make, seed, self, client)
         host.links = {name: Link(self._name, name) for name in names}
-        host.epoch, host.disk = epoch - 1, _ReportingDisk(self._actions, self._packer)
+        host.epoch = epoch - 1
+        host.disk = _ReportingDisk(self._actions, self._packer)
         host.disk.visible = self._packer.unpacked(disk)
         for part in host.boot():
             part.instance.start(part.context)
 
     def deliver(self, src: str, path: str, data: Any) -> None:
-        message, part = self._packer.unpacked(data), self._host.parts.get(path)
+        message = self._packer.unpacked(data)
+        part = self._host.parts.get(path)
         if part is None or type(message) not in part.handlers:
-            name, node = type(message).__name__, type(part.instance if part else self._host.node).__name__
+            name = type(message).__name__
+            node = type(part.instance if part else self._host.node).__name__
             raise ContractError(f"{src} sent a {name}, but {node} has no method on_{name} for it")
         part.handlers[type(message)](part.instance, part.context, src, message)
 
@@ -111,6 +114,7 @@ class Guest:
                 _, op, outcome, result, error = output
                 actions.append(wire.Complete(op.operation, outcome, self._packer.packed(result), error))
         host.outputs.clear()
+
         if value is None and self._offers_probe:
             try:
                 value = self.probe()
@@ -173,7 +177,7 @@ def _sentence(error: BaseException) -> str:
         text = f"a solution cannot import {error.name}: the handout lists the modules that it can import"
     else:
         text = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}".rstrip(": ")
-    frames = [each for cause in (error, error.__cause__) if cause for each in traceback.walk_tb(cause.__traceback__)]
+    frames = [entry for cause in (error, error.__cause__) if cause for entry in traceback.walk_tb(cause.__traceback__)]
     student_frames = [
         (frame.f_code, line) for frame, line in frames if not frame.f_code.co_filename.startswith(("/", "<"))
     ]

@@ -31,7 +31,7 @@ class Launcher:
     def __init__(self, sources: Mapping[str, bytes]) -> None:
         self._sources = sources
         packages = (sys.modules[__name__.partition(".")[0]], msgspec)
-        folders = os.pathsep.join(str(Path(str(each.__file__)).absolute().parents[1]) for each in packages)
+        folders = os.pathsep.join(str(Path(str(package.__file__)).absolute().parents[1]) for package in packages)
         loader = {name: os.environ[name] for name in ("LD_LIBRARY_PATH", "PYTHONHOME") if name in os.environ}
         self._control, theirs = _pair()
         with theirs:

@@ -57,6 +57,7 @@ class Packer:
         if not isinstance(value, Message):
             check_value(value, "a value" if owner is None else f"a field of {type(owner).__name__}")
             return value
+
         fields: Sequence[object] = astuple(value)
         if not _SCALARS.issuperset(map(type, fields)):
             fields = [item if type(item) in _SCALARS else self.packed(item, value) for item in fields]

@@ -86,7 +86,8 @@ class Sandbox:
         """The channel to a new confined process. Raises WorldError if there cannot be one."""
         try:
             if self._launcher is None:
-                self.traffic, self.deadline = 0, monotonic() + WHOLE
+                self.traffic = 0
+                self.deadline = monotonic() + WHOLE
                 self._launcher = Launcher.of(self._sources)
             self._channels[name] = self._launcher.fork(name)
             refusal = msgspec.msgpack.decode(wire.receive(self._channels[name].recv))
@@ -182,12 +183,16 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
     def _handle(self, ctx: Context, method: str, *arguments: object) -> None:
         now = ctx.now
         if now // SECOND != self._second:
-            self._second, self._outputs = now // SECOND, 0
+            self._second = now // SECOND
+            self._outputs = 0
+
         effects, size = self._line.call(method, now, arguments)
-        self._role, self._offered = effects.role[:40], effects.value
+        self._role = effects.role[:40]
+        self._offered = effects.value
         self._sandbox.traffic += size - len(effects.value) + 50 * len(effects.actions)
         if self._sandbox.traffic > TRAFFIC:
             raise self._line.failure(f"the nodes have sent, stored and printed more than {TRAFFIC >> 20} MB in all")
+
         try:
             self._act(ctx, effects.actions)
         except Exception as error:

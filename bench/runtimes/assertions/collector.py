@@ -85,14 +85,14 @@ class Collector:
                 self._list(entry)
         assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
         findings = sorted(self._findings.values(), key=lambda each: each.time)
-        events = sorted((each for own in self._events.values() for each in own), key=lambda each: each.time)
+        events = sorted((event for own in self._events.values() for event in own), key=lambda each: each.time)
         if problem := self._problem or self._unflushed():
             record = replace(record, objection=("unknown", problem), doubts=("lost-assertions",))
         return replace(
             record,
             assertions=assertions,
-            findings=tuple(replace(each, time=within_run(each.time)) for each in findings),
-            events=tuple(replace(each, time=within_run(each.time)) for each in events),
+            findings=tuple(replace(finding, time=within_run(finding.time)) for finding in findings),
+            events=tuple(replace(event, time=within_run(event.time)) for event in events),
             facts=(*record.facts, ("assertions", run_sentence(assertions))) if assertions else record.facts,
             warnings=(*record.warnings, *self._all_warnings()),
         )
@@ -193,7 +193,8 @@ class Collector:
 
 
 def _finding(server: str, evaluation: Evaluation, location: str, time: int) -> Finding:
-    function, details = evaluation.function, shown(evaluation.details)
+    function = evaluation.function
+    details = shown(evaluation.details)
     sentence = "unreachable code was reached" if evaluation.kind == "unreachable" else "the assertion is false"
     sentence += f" at {location}" if location else ""
     sentence += f" in {function}" if function else ""

@@ -119,7 +119,9 @@ class GrowingFile:
 
     def _forget(self, problem: str) -> None:
         self._deliver(Chunk(self._name, is_last=True, problem=problem))
-        self._position, self._checksum, self._overlap = 0, 0, b""
+        self._position = 0
+        self._checksum = 0
+        self._overlap = b""
 
 
 def folder_of(server: str, workspace: Path) -> Path:

@@ -82,7 +82,8 @@ class Evaluation(msgspec.Struct, frozen=True):
         """The source location, such as `store.py:25`, or "" if the file is unknown."""
         if self.location is None or not self.location.file:
             return ""
-        file, line = truncate_text(self.location.file, LONGEST_NAME), self.location.begin_line
+        file = truncate_text(self.location.file, LONGEST_NAME)
+        line = self.location.begin_line
         return f"{file}:{line}" if line else file
 
     @property

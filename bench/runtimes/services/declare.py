@@ -84,6 +84,7 @@ def service(
         raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
     if iscoroutinefunction(leads):
         raise UsageError("leads is called inside each server and must not block: write `def leads() -> bool`")
+
     leads_path = None if leads is None else place_of(leads, "leads")
     ready_path = None if ready is None else place_of(ready, "ready")
     ports = _per_server_ports(port, servers)
@@ -91,6 +92,7 @@ def service(
     declared = Declaration(
         place_of(main, "main"), place_of(session, "session"), ready_path, first_port, leads_path, ports
     )
+
     package_names = (packages,) if isinstance(packages, str) else packages
     for package in package_names:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
@@ -98,6 +100,7 @@ def service(
         name_service(package)
     for path in filter(None, (declared.main, declared.session, leads_path)):
         name_service(path.module)
+
     simulated = System(
         name=name,
         summary=summary or f"the service {declared.main}",

@@ -158,7 +158,9 @@ class ServerNode(Service):
 
     def _has_no_threads(self) -> bool:
         """Return whether Python would exit now. Daemon threads and pool threads do not keep it running."""
-        return all(each.ended or each.thread.daemon or each.thread in POOL_THREADS for each in self.scheduler.started)
+        return all(
+            thread.ended or thread.thread.daemon or thread.thread in POOL_THREADS for thread in self.scheduler.started
+        )
 
     def _end(self, what: str, error: BaseException | None = None) -> None:
         failure = ContractError(f"{self.cluster.service.main} {what}")
@@ -214,7 +216,8 @@ class SessionNode(Service, ClientNode):
                     raise
             output = await asked(self.session, op)
         except (Refused, Unknown) as error:
-            outcome, reason = outcome_of(op, error, self.cluster.is_read), str(error)
+            outcome = outcome_of(op, error, self.cluster.is_read)
+            reason = str(error)
             if isinstance(error, Unknown) and self.session is not None:
                 session, self.session = self.session, None
                 await ended(session)

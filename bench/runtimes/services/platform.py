@@ -84,7 +84,9 @@ class ServicePlatform:
         """Return a copy of the program's own data."""
         assert isinstance(node, Service)
         modules = node.machine.interpreter.modules()
-        own = {name: each for name, each in modules.items() if self.is_own(getattr(each, "__file__", None) or "<")}
+        own = {
+            name: module for name, module in modules.items() if self.is_own(getattr(module, "__file__", None) or "<")
+        }
         return data_of(own, first_task(node.machine) if isinstance(node, ServerNode) else None)
 
     def is_own(self, filename: str) -> bool:
@@ -137,6 +139,7 @@ class ServicePlatform:
         blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
         unhandled = {node.machine.unhandled: node.machine.name for node in services if node.machine.unhandled}
         imports = {name for node in services for name in node.machine.imports}
+
         for node in services:
             node.machine.die()
             node.scheduler.end()
@@ -147,6 +150,7 @@ class ServicePlatform:
         finally:
             if services:
                 _collect(services)
+
         stuck = (
             f"{name} blocked its event loop indefinitely at {line}; end that loop or await that call"
             for name, line in dict.fromkeys(blocked)
@@ -168,9 +172,11 @@ def _collect(nodes: list[Service]) -> None:
     Finalizers run in a separate dead machine, so that they cannot reach the real disk, network or terminal.
     """
     machine = Machine(nodes[0].machine.kernel, nodes[0].machine.addresses)
-    machine.network, machine.scheduler = Network(machine), Scheduler(machine, lambda: None)
+    machine.network = Network(machine)
+    machine.scheduler = Scheduler(machine, lambda: None)
     machine.die()
     machine.scheduler.end()
+
     hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
     here.machine = machine
     try:
@@ -179,7 +185,8 @@ def _collect(nodes: list[Service]) -> None:
         bench.activate()
         gc.collect(0)
     finally:
-        here.machine, sys.unraisablehook = None, hook
+        here.machine = None
+        sys.unraisablehook = hook
         machine.die()
 
 
@@ -189,7 +196,8 @@ class _Process:
     def __init__(self) -> None:
         self._stand_ins = StandIns()
         self._streams: tuple[Any, ...] = ()
-        self._collects, self._frozen = True, False
+        self._collects = True
+        self._frozen = False
         self._warnings = warnings.catch_warnings()
 
     def lend(self) -> None:
@@ -202,10 +210,12 @@ class _Process:
         sys.argv = sys.argv[:1]  # Hide Splitbrain's own arguments.
         loggers.install()
         SQLITE.install()
+
         # Ignore unclosed resources, as Python does by default.
         self._warnings = warnings.catch_warnings()
         self._warnings.__enter__()
         warnings.simplefilter("ignore", ResourceWarning)
+
         # The timing of garbage collection must not affect a node's behaviour.
         self._collects = gc.isenabled()
         gc.disable()

@@ -33,7 +33,8 @@ class ServiceProcesses(Database):
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         service = self.service
-        port, addresses = self._with_port(site).port, dict(site.addresses)
+        port = self._with_port(site).port
+        addresses = dict(site.addresses)
         server = Server(service.main, site.name, port, addresses, str(site.directory), service.leads, service.ports)
         return [[sys.executable, "-m", f"{__package__}.process", msgspec.json.encode(server).decode()]]
 

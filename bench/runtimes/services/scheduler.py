@@ -114,7 +114,8 @@ class Scheduler:
 
     def blocked_at(self) -> str:
         """Return the line where the main thread has blocked its event loop without a timeout for a second, or ""."""
-        since, frame = self._blocked_since, self.main.frame
+        since = self._blocked_since
+        frame = self.main.frame
         return line_of(frame) if frame and since is not None and self._machine.clock - since >= SECOND else ""
 
     def end(self) -> None:
@@ -122,7 +123,8 @@ class Scheduler:
         here.machine = self._machine
         self._machine.interpreter.activate()
         try:
-            self._power_cuts, self._chance = POWER_CUTS, None
+            self._power_cuts = POWER_CUTS
+            self._chance = None
             abandon(self._machine)
             for thread in (self.main, *self.started):
                 if not thread.ended:
@@ -168,7 +170,8 @@ class Scheduler:
         """Suspend the thread until the time `due`, or until the condition holds. It must not be inside a task."""
         if not self._power_cuts:
             thread = self.running
-            thread.due, thread.condition = due, condition
+            thread.due = due
+            thread.condition = condition
             thread.suspend()
         if self._power_cuts:
             self._power_cuts -= 1

@@ -112,7 +112,7 @@ def _unforeseen(session: Session, error: Exception) -> ContractError:
     name = kind.__qualname__ if kind.__module__ == "builtins" else f"{kind.__module__}.{kind.__qualname__}"
     if is_mistake(error):
         return ContractError(f"{type(session).__name__} raised {name}: {error}")
-    known = ", ".join(each.__qualname__ for each in _unknown(session))
+    known = ", ".join(declared.__qualname__ for declared in _unknown(session))
     return ContractError(
         f"{type(session).__name__} raised {name}: {error}; if this exception means that the outcome is unknown, list "
         f"it in the class: unknown = ({known}, {name})"

@@ -45,7 +45,9 @@ class Thread:
         raise NotImplementedError
 
     def _end(self) -> None:
-        self.due, self.condition, self.ended = None, never, True
+        self.due = None
+        self.condition = never
+        self.ended = True
 
 
 class MainThread(Thread):
@@ -89,8 +91,10 @@ class StartedThread(Thread):
         self._resumed, self._suspended = threading.Lock(), threading.Lock()
         ACQUIRE(self._resumed)
         ACQUIRE(self._suspended)
-        run, daemon = thread.run, thread.daemon
-        thread.run, thread._daemonic = lambda: self._run(run), True  # It must not keep Splitbrain from exiting.
+        run = thread.run
+        daemon = thread.daemon
+        thread.run = lambda: self._run(run)
+        thread._daemonic = True  # It must not keep Splitbrain from exiting.
         try:
             with outside():
                 threading.Thread.start(thread)

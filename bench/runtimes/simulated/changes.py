@@ -29,6 +29,7 @@ def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
         return value
     if id(value) in seen:
         return _REPEATED
+
     is_container = issubclass(kind, dict | list | deque)
     if is_container:
         seen.add(id(value))

@@ -79,9 +79,11 @@ class LineTracer:
         return self._step(frame, event, argument) if self._is_own(frame.f_code.co_filename) else None
 
     def _step(self, frame: FrameType, event: str, argument: Any) -> Any:
-        handler, code = self._current, frame.f_code
+        handler = self._current
+        code = frame.f_code
         if handler is None:
             return self._step
+
         if code not in handler.entries:
             handler.entries[code] = file_of(frame), frame.f_lineno or code.co_firstlineno, self._depth(frame, handler)
         if event == "line":
@@ -125,7 +127,8 @@ class _Tracing:
     handler: _Handler | None
 
     def __enter__(self) -> None:
-        self._previous_handler, self._previous_trace = self.tracer._current, sys.gettrace()
+        self._previous_handler = self.tracer._current
+        self._previous_trace = sys.gettrace()
         self.tracer._current = self.handler
         sys.settrace(None if self.handler is None else self.tracer._enter)
 

@@ -163,6 +163,7 @@ class Loop:
             self._fire("deliver", message, host)
         if host.blocked:
             return self._queue_or_drop(host, src, message, path, sent)
+
         self._pending.append((self.now, "deliver", host.name, src, message, sent))
         try:
             part = host.parts[path]
@@ -303,6 +304,7 @@ class Loop:
         host.held.append(Held(mark is not None, outputs, event))
         if mark is None:
             return
+
         done = self.now + pick(self._syncs, host.key, host.syncs, self._root)
         host.syncs += 1
         if done > host.last_sync:

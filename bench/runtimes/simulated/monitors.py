@@ -36,7 +36,8 @@ class Monitors:
         watches = self._watches.get(type(event))
         if watches is None:
             return
-        node, name = host.parts[""].instance, host.name
+        node = host.parts[""].instance
+        name = host.name
         for watch in watches:
             state = watch.state
             try:

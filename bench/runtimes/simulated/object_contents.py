@@ -40,9 +40,9 @@ def _items(value: Any) -> Iterator[object]:
     if isinstance(value, defaultdict) and value.default_factory is not None:
         # Reading a missing key inserts the default, which does not count as a change.
         default = value.default_factory()
-        yield from (each for item in value.items() if item[1] != default for each in item)
+        yield from (part for item in value.items() if item[1] != default for part in item)
     elif isinstance(value, Mapping):
-        yield from (each for item in value.items() for each in item)
+        yield from (part for item in value.items() for part in item)
     elif isinstance(value, Collection):
         try:
             yield bytes(memoryview(value))  # type: ignore[arg-type]  # arrays, of whatever library

@@ -112,16 +112,19 @@ class ObservedSimulator(Simulator):
 
     def kill(self, name: str, family: Family = "kill") -> None:
         """Kill a node, and record the writes that its disk loses."""
-        host, is_watching = self._hosts[name], self._is_watching()
+        host = self._hosts[name]
+        is_watching = self._is_watching()
         disk = self._disk(host)
         operations = self._histories[name].operations | self._files[name]
         written = dict(host.disk.visible)
+
         super().kill(name, family)
         self._histories[name] = FileHistory()
         disk_after = self._disk(host)
         if is_watching:
             disk = self._known[name].disk
             self._known[name] = replace(self._known[name], disk=disk_after)
+
         intact = {
             key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))
         }
@@ -170,7 +173,8 @@ class ObservedSimulator(Simulator):
         position = self._begun.pop(host.name, len(self._log) - 1)
         with self._tracer.resting():
             if host.parts and self._tracer.has_followed(host.name):
-                host.outputs, host.mark = [], None
+                host.outputs = []
+                host.mark = None
                 self._observe(host, position, "")
                 self._take_lines(host, position)
             return super()._failed(host, function, error)

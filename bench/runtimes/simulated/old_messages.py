@@ -87,6 +87,7 @@ class OldMessages:
         classes = self._received[host.name]
         if not classes or draw(0) >= self._fault.rate:
             return None
+
         # `draw(i)` is a fixed random fraction for each i, so one choice does not shift the others.
         _, link, request, _, _ = output
         response = self._answers.get(type(request))
@@ -94,6 +95,7 @@ class OldMessages:
         paths = [path for path, part in host.parts.items() if kind in part.handlers]
         if len(paths) != 1 or self._fault.type not in ("", kind.__name__):
             return None
+
         first = int(draw(3) * len(classes[kind]))
         old = classes[kind][first : first + BURST]
         self._effect.count += len(old)

@@ -42,7 +42,8 @@ class Redelivery:
         self._effect = effect
         self._hosts = hosts
         self._round = 0
-        self._phase, self._role = -1, ""
+        self._phase = -1
+        self._role = ""
         self._roles: dict[str, str] = {}
         """The role of each node when it last sent a message."""
         self._sent: defaultdict[str, dict[str, dict[Link, list[Sent]]]] = defaultdict(dict)
@@ -64,10 +65,13 @@ class Redelivery:
         self._redelivered = []
         if not self._sent:
             return []
+
         phase = self._round // ROUNDS_PER_PHASE
         if phase != self._phase:  # A role that many nodes have is chosen more often.
             sender = max(self._roles, key=lambda name: self._draw(root, name, phase))
-            self._phase, self._role = phase, self._roles[sender]
+            self._phase = phase
+            self._role = self._roles[sender]
+
         for name, by_link in self._sent[self._role].items():
             draw = partial(self._draw, root, name)
             is_chosen = self._fault.type or draw(phase, 0) < CLASS_SHARE

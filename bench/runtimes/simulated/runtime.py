@@ -89,6 +89,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._remarks = Remarks()
         self._guard: AbstractContextManager[object] = self._platform or Guard()
         self._collections = rare_collections()
+
         self._hosts: dict[str, Host] = {}
         kinds = (Steering, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
         self._simulator = simulator = kinds[observed](
@@ -104,6 +105,7 @@ class Simulation(BaseRuntime[FaultInjector]):
             self._assertions = Collector(lambda: simulator.now)
             self._platform.report_to(self._assertions)
         simulator.loses_unsent = model.sockets
+
         factories: dict[str, Callable[[], Node]] = dict(deployment.servers)
         threads = [f"c{thread}" for thread in range(clients)]
         factories |= dict.fromkeys(threads, deployment.client)
@@ -112,6 +114,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._create_hosts(factories, deployment, seed, model)
         callers = {name: SimulatedClient(simulator, host) for name, host in self._hosts.items() if host.is_client}
         self._clients = [callers[name] for name in threads]
+
         primitives = FaultPrimitives(
             time=simulator,
             servers=simulator,
@@ -132,9 +135,11 @@ class Simulation(BaseRuntime[FaultInjector]):
         simulator.attach(self._injector)
         if codec:
             self._simulator.codec = Codec({type(node) for make in factories.values() for _, node in nested("", make())})
+
         self._boot()
         if isinstance(self._simulator, Steering):
             self._simulator.follow(parse(moves))
+
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
         self._shared = Shared(factories.values(), nodes, trusted=[_OURS])
         self._check_every = min(4 + self._shared.size // 16, 50)
@@ -214,6 +219,7 @@ class Simulation(BaseRuntime[FaultInjector]):
             "because the nodes now send different messages or set different timers; explore again to find a new trace"
         )
         lost = [f"step {step} of the trace could not be replayed, {reason}" for step in skipped[:1]]
+
         try:
             digest = self.event_log_hash()
         except ContractError:
@@ -225,7 +231,9 @@ class Simulation(BaseRuntime[FaultInjector]):
             hash=digest,
             unseeded=self._remarks.unseeded,
         )
-        warnings, roles = (*self._remarks.warnings, *lost), role_spans(self._injector.role_changes, self.now)
+
+        warnings = (*self._remarks.warnings, *lost)
+        roles = role_spans(self._injector.role_changes, self.now)
         links = (link for host in self._hosts.values() for link in host.links.values())
         affected = [message for link in links for message in link.affected_messages()]
         record = RuntimeRecord(

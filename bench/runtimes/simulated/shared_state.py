@@ -83,7 +83,7 @@ class Shared:
             elif isinstance(value, _WRAPPERS):
                 self._waiting += [(name, getattr(value, part, None)) for part in _WRAPPED]
             elif type(value) in (tuple, frozenset):
-                self._waiting += [(name, each) for each in value]
+                self._waiting += [(name, item) for item in value]
             elif isinstance(value, random.SystemRandom):
                 raise ContractError(f"{name} would make the run nondeterministic: use ctx.random, which is seeded")
             elif isinstance(value, Iterator) and type(value).__module__ in ("builtins", "itertools"):
@@ -94,10 +94,11 @@ class Shared:
     def _note(self, name: str, read: Callable[[], Contents]) -> None:
         snapshot = read()
         self._places.append((name, read, snapshot))
-        self._waiting += [(name, each) for each in snapshot]
+        self._waiting += [(name, item) for item in snapshot]
 
     def _function(self, function: types.FunctionType) -> None:
-        name, namespace = function.__qualname__, function.__globals__
+        name = function.__qualname__
+        namespace = function.__globals__
         if namespace.get("__name__") in sys.stdlib_module_names and hasattr(function, "__wrapped__"):
             self._waiting.append((name, function.__wrapped__))  # Skip the internal state of a stdlib wrapper.
             return
@@ -105,7 +106,7 @@ class Shared:
             for dotted in _names(function.__code__):
                 self._follow(namespace, dotted)
         defaults = (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values())
-        self._waiting += [(f"a default argument of {name}", each) for each in defaults]
+        self._waiting += [(f"a default argument of {name}", default) for default in defaults]
         if vars(function):
             self._waiting.append((f"an attribute of {name}", vars(function)))
         for variable, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):

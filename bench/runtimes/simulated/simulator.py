@@ -152,11 +152,13 @@ class Simulator(Loop):
             self._hooks.remove(self._repeat_old)
         if redelivery := self._redeliveries.pop(unit, None):
             self._hooks.remove(redelivery.note_responses)
+
         link = self._hosts[src].links[dst]
         if link.ordered and unit in link.kept and link.latest >= self.now:
             self._call_back(link, link.kept[unit])
         if not (parcels := link.mend(unit)):
             return
+
         is_in_order = self._faults.effects[unit].family == "links.hold"
         due = self.now
         for number, (sequence, message, path, sent) in enumerate(parcels):
@@ -204,7 +206,8 @@ class Simulator(Loop):
 
     def _call_back(self, link: Link, held: list[Parcel]) -> None:
         """Move in-flight messages into `held` if they were sent after a held message and would overtake it."""
-        first, events = min(map(place, held)), [*self._heap]
+        first = min(map(place, held))
+        events = [*self._heap]
         self._heap.clear()
         for event in events:
             if event[2] == MESSAGE and event[3] is link and place(parcel := (event[1], *event[4:])) > first:
@@ -290,7 +293,8 @@ class Simulator(Loop):
             return
         host.outputs = []
         self._platform.killed(host.node, host.parts[""].context, family)
-        final_outputs, backlog = host.outputs, host.backlog
+        final_outputs = host.outputs
+        backlog = host.backlog
         host.stop()
         for method, arguments in backlog:
             if method == self._deliver:

@@ -103,7 +103,8 @@ class Steering(Simulator):
     def take_over(self) -> None:
         """Take control of the clocks and random generators. The nodes must have started."""
         for host in self._hosts.values():
-            host.clock, host.random = self.clock, self.draws
+            host.clock = self.clock
+            host.random = self.draws
 
     def follow(self, moves: Sequence[Move]) -> None:
         """Schedule the moves, followed by ordinary simulation. The runner performs invocations and restarts."""
@@ -119,8 +120,10 @@ class Steering(Simulator):
         """Begin the next step. Handlers now see the clock and the draws of this move."""
         self.step += 1
         self._move = move
-        self.clock.shows, self.clock.read = move.clock, False
-        self.draws.given, self.draws.taken = move.draws, []
+        self.clock.shows = move.clock
+        self.clock.read = False
+        self.draws.given = move.draws
+        self.draws.taken = []
 
     def forget(self) -> None:
         """Drop the record of all messages and events so far."""
@@ -137,10 +140,10 @@ class Steering(Simulator):
         link = envelope.link
         if not link.ordered:
             return not (link.reliable and envelope.delivered)
-        queue = [each for each in self.sent if each.link is link]
+        queue = [other for other in self.sent if other.link is link]
         index = queue.index(envelope)
         overtakes = link.reliable and index > 0 and not queue[index - 1].delivered
-        return not overtakes and not any(each.delivered for each in queue[index:])
+        return not overtakes and not any(other.delivered for other in queue[index:])
 
     def may_fire(self, host: Host) -> list[str]:
         """Return the timers that may fire next. A timer cannot overtake an earlier one with the same or less delay."""

@@ -27,7 +27,8 @@ class WriteLines:
                 self._last[key] = number, self._running
         while len(self._outputs) < len(host.outputs):
             self._outputs.append(self._running)
-        self._running, self._writes = line, disk.writes
+        self._running = line
+        self._writes = disk.writes
 
     def take_outputs(self, count: int) -> tuple[str, ...]:
         """Remove and return the source lines of the handler's `count` outputs, with "" for unknown ones."""

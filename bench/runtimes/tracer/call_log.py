@@ -39,7 +39,7 @@ _NUMBERED: Final = """
     299=recvmmsg 306=syncfs 307=sendmmsg 309=getcpu 318=getrandom 333=io_pgetevents 424=pidfd_send_signal
     441=epoll_pwait2 449=futex_waitv
 """
-NAMES: Final = {int(number): name for number, name in (each.split("=") for each in _NUMBERED.split())}
+NAMES: Final = {int(number): name for number, name in (entry.split("=") for entry in _NUMBERED.split())}
 """The calls of _native/calls/table.hpp that take time, by their numbers on x86-64."""
 
 

@@ -76,7 +76,7 @@ def of_adapter(caller: Mapping[str, str]) -> dict[str, str]:
 
 def of_tracer(caller: Mapping[str, str]) -> dict[str, str]:
     """Return the tracer's environment. PATH is made absolute, because the tracer runs in a different directory."""
-    folders = (os.path.abspath(each) for each in caller.get("PATH", os.defpath).split(os.pathsep))
+    folders = (os.path.abspath(folder) for folder in caller.get("PATH", os.defpath).split(os.pathsep))
     inherited = {name: caller[name] for name in ("HOME", "LD_LIBRARY_PATH") if name in caller}
     return {**inherited, **FIXED, "PATH": os.pathsep.join(folders)}
 

@@ -28,7 +28,9 @@ class FileCalls:
     def add(self, details: bytes, time: int, *, is_stopped: bool) -> None:
         """Record a call that the machine is about to make."""
         step, extent = step_of(details)
-        start, size, data = extent.start, extent.size, self._simulation.kept("write", extent.data)
+        start = extent.start
+        size = extent.size
+        data = self._simulation.kept("write", extent.data)
         call = FileCall(self._name, time, step.call, step.path, step.new_path, start, size, data, is_stopped)
         self.calls.append(replace(call, number=next(self._numbers)))
         self._asked = self.calls[-1] if step.call == "sync" else None
@@ -50,7 +52,8 @@ class FileCalls:
             self._asked = None
 
     def kill(self) -> None:
-        self._syncs, self._asked = 0, None
+        self._syncs = 0
+        self._asked = None
         self._end_sync(is_cut_short=True)
 
     def _end_sync(self, ended: int | None = None, *, is_cut_short: bool = False) -> None:

@@ -64,8 +64,8 @@ class InlineMachine:
         if self._greenlet:
             self._greenlet.parent = getcurrent()
             self._greenlet.throw()
-        for each in [*self.sockets.values()]:
-            each.close()
+        for sock in [*self.sockets.values()]:
+            sock.close()
 
     # Called by the program
 
@@ -87,8 +87,8 @@ class InlineMachine:
 
     def dial(self, address: str, port: int, timeout: float) -> "InlineSocket":
         local_end, loop_end = socket.socketpair()
-        for each in (local_end, loop_end):
-            each.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER)
+        for sock in (local_end, loop_end):
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER)
         end = self._relay.dial(self._number, self._address, (address, port), loop_end.detach())
         link = self.sockets[end] = InlineSocket(self, end, local_end, timeout)
         link.await_handshake()

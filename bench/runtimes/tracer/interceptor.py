@@ -107,17 +107,21 @@ class Interceptor:
 
     def _passes_traps(self, wire: Wire, end: int, messages: Collection[InFlightMessage]) -> bool:
         call, is_response = self._ends[end]
-        kinds = [] if wire.is_holding(end) else [each.kind for each in messages]
+        kinds = [] if wire.is_holding(end) else [message.kind for message in messages]
         now = self._simulation.now
-        eligible = (each for each in self._traps.values() if now >= self._next_delay or not each.fault.is_plain_delay)
-        active = next((each for each in eligible if each.catches(call, kinds, is_answer=is_response)), None)
+        eligible = (
+            active for active in self._traps.values() if now >= self._next_delay or not active.fault.is_plain_delay
+        )
+        active = next((active for active in eligible if active.catches(call, kinds, is_answer=is_response)), None)
         if active is None:
             return True
+
         active.effect.count += 1
         self.caught(active.fault.unit, call.caller if call.caller in self._groups else call.callee)
         if active.fault.family == "requests.loss":
             self._finish(active)
             return False
+
         active.held[end] = wire
         wire.hold(end)
         if active.fault.is_plain_delay:

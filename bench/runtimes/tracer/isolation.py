@@ -23,7 +23,7 @@ _ADDR_NO_RANDOMIZE: Final = 0x40000
 def allowed_isolations() -> tuple[Isolation, ...]:
     """Return the isolations that the environment allows, best first. Raises UsageError for an unknown name."""
     requested = os.environ.get(VARIABLE) or "auto"
-    allowed = tuple(each for each in ISOLATIONS if requested in (each, "auto"))
+    allowed = tuple(isolation for isolation in ISOLATIONS if requested in (isolation, "auto"))
     if not allowed:
         raise UsageError(f"{VARIABLE} is {requested!r}: set it to auto, namespaces or translation")
     return allowed

@@ -71,7 +71,8 @@ class Machine:
                 self.number, command, directory, log, seed, simulation.epoch, self._address, environment, self.look
             )
             self._loop.start(self.number, self.number * APART + seed % APART)
-        self.up, self.code = True, None
+        self.up = True
+        self.code = None
         self._namers = {name: kind.namer() for name, kind in KINDS.items() if kind.namer}
 
     def write(self, data: bytes) -> None:
@@ -99,7 +100,8 @@ class Machine:
         if self.file_calls is not None:
             self.file_calls.kill()
         self._loop.kill(self.number)
-        self.up, self.code = False, None
+        self.up = False
+        self.code = None
 
     def release(self) -> list[StoppedProcess]:
         """Permanently stop the processes so that a debugger can attach, and return them."""

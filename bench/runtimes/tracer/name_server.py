@@ -36,7 +36,7 @@ class NameServer:
     def _reply(self, node: str, query: bytes) -> bytes:
         name, end = _name_in(query)
         question = query[_NAME : end + len(_ADDRESS)]
-        known = [address for each, address in self._hosts if each == name]
+        known = [address for host, address in self._hosts if host == name]
         addresses = self._random.sample(known, len(known)) if question.endswith(_ADDRESS) else []
         if not known and question.endswith(_ADDRESS):
             self.unknown[node] = name
@@ -47,7 +47,8 @@ class NameServer:
 
 def _name_in(query: bytes) -> tuple[str, int]:
     """Return the queried name in lowercase, and the offset just past it."""
-    labels, offset = [], _NAME
+    labels = []
+    offset = _NAME
     while offset < len(query) and (size := query[offset]):
         labels.append(query[offset + 1 : offset + 1 + size])
         offset += 1 + size

@@ -155,7 +155,8 @@ def _arrange(root: Path, current: Tree, target: Tree, files: dict[int, Path]) ->
 
     Files and directories pass through a temporary folder, so that they keep their inodes, modes and owners.
     """
-    extra, missing = [*_differences(current, target)], [*_differences(target, current)]
+    extra = [*_differences(current, target)]
+    missing = [*_differences(target, current)]
     with TemporaryDirectory(dir=root.parent) as folder:
         spare = Path(folder)
         for inode in {inode for _, inode in missing if inode in files}:

@@ -61,12 +61,14 @@ class Relay:
         self._trace = trace
         self._capture = capture
         self._digest = hashlib.blake2b(digest_size=16)
+
         self._simulation = simulation
         self._loop = simulation.loop
         self._timers = simulation.timers
         self._seed = simulation.seed
         self._tracer = simulation.tracer
         self._dialled = simulation.tracer.dialled
+
         self._addresses = {name: socket.inet_aton(address) for name, address in addresses.items()}
         self._names = {address: name for name, address in self._addresses.items()}
         self._machines = machines
@@ -75,7 +77,10 @@ class Relay:
         """The machine of each socket that has sent a datagram. A worker may have the address of a server."""
         self._without_power: set[str] = set()
         self._localhost_owners: dict[bytes, str] = {}
-        self.contacts = Contacts(self._loop, {name: int.from_bytes(each) for name, each in self._addresses.items()})
+
+        self.contacts = Contacts(
+            self._loop, {name: int.from_bytes(address) for name, address in self._addresses.items()}
+        )
         self.outside: dict[str, str] = {}
         """The first address outside the run that each node has tried to connect to."""
         self.backs_off = False
@@ -209,6 +214,7 @@ class Relay:
         self.contacts.tried(src, Route(machine, dst, socket.inet_ntoa(handover.address), dst_port))
         if not dst:
             self.outside.setdefault(src, f"{socket.inet_ntoa(handover.address)}:{dst_port}")
+
         if self._trace and src != dst:
             self._traffic.connect((near, far), src, dst_port)
         if self.interceptor is not None and handover.address[0] != _LOOPBACK:
@@ -216,7 +222,9 @@ class Relay:
         if self._capture is not None:
             source = handover.host if handover.address[0] != _LOOPBACK else socket.inet_aton("127.0.0.1")
             self._capture.connect((near, source, src_port), (far, handover.address, dst_port))
-        host, far_host = int.from_bytes(handover.host), int.from_bytes(self._addresses.get(dst, b""))
+
+        host = int.from_bytes(handover.host)
+        far_host = int.from_bytes(self._addresses.get(dst, b""))
         listener = self._machines[dst].number if dst in self._machines else None
         self._loop.dial(
             (near, host, src_port, descriptors[0], self._wire(src, dst).number, machine),

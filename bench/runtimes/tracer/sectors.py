@@ -51,7 +51,8 @@ class SectorChange(NamedTuple):
 
 def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Iterator[SectorChange]:
     """Split a call into pieces, in order, skipping pieces that change nothing. `write` is the call's effect."""
-    change, size = overwrite.number, overwrite.size_before
+    change = overwrite.number
+    size = overwrite.size_before
     if write.size != size and (holes or not write.data):
         yield SectorChange(change, Write(write.file, write.size, b"", write.size), resizes=True)
         size = write.size
@@ -59,7 +60,8 @@ def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Ite
     while start < end:
         stop = min(end, start - start % SECTOR + SECTOR, size if start < size else end)
         first, last = start - write.start, stop - write.start
-        data, before = write.data[first:last], overwrite.replaced[first:last].ljust(last - first, b"\0")
+        data = write.data[first:last]
+        before = overwrite.replaced[first:last].ljust(last - first, b"\0")
         if stop > size or data != before:
             yield SectorChange(change, Write(write.file, start, data, ANY_SIZE), resizes=stop > size)
         start = stop
@@ -108,8 +110,10 @@ def in_cut_block(
     size, lost = _lost_sizes(size, pieces, kept)
     if not lost or lost[0].end >= size:
         return []
+
     truncation = lost[0]
-    start, end = truncation.end, min(size, truncation.end + -truncation.end % PAGE)
+    start = truncation.end
+    end = min(size, truncation.end + -truncation.end % PAGE)
     later = [
         piece
         for piece in pieces
@@ -149,7 +153,8 @@ def _possible(size: int, pieces: Sequence[SectorChange], chosen: Sequence[bool])
     eligible: list[tuple[SectorChange, bool]] = []
     reach = ANY_SIZE  # The lowest offset affected by a lost size change.
     for piece, is_chosen in zip(pieces, chosen, strict=True):
-        write, end = piece.write, piece.end
+        write = piece.write
+        end = piece.end
         if piece.resizes and is_chosen:
             size = end
             eligible.append((piece, True))

@@ -23,7 +23,7 @@ def obstacle() -> str:
 def best_isolation() -> Isolation:
     """Return the first allowed isolation that works here, or else the last one, which needs the fewest rights."""
     *preferred, last = allowed_isolations()
-    return next((each for each in preferred if not obstacle_to(each)), last)
+    return next((isolation for isolation in preferred if not obstacle_to(isolation)), last)
 
 
 def isolation_note() -> str:

@@ -103,10 +103,12 @@ class Simulation:
         """The machine names, indexed by the tracer's node numbers."""
         self.forced = False
         """Whether a thread was interrupted at a point that depended on real time."""
+
         self.fire: Callable[[TriggerEvent, str, Named], object] = lambda event, type_, machine: None
         """Notifies the injector of a machine's disk event (`Slice.disk_event`). Set by the runtime."""
         self.at_point: Callable[[str, Point], bool] = lambda machine, point: False
         """Asks the injector whether a fault starts at the crash point that a machine reached. Set by the runtime."""
+
         self.machines: dict[str, Machine] = {}
         self._is_overloaded = False
         self._asked: set[str] = set()
@@ -120,6 +122,7 @@ class Simulation:
         self._room = {"transfer": MOST_KEPT, "write": MOST_KEPT}
         self._log = TracerFiles()
         self._started_ns = time_ns()
+
         self.tracer = Tracer(
             workspace,
             best_isolation(),

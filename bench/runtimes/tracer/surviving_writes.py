@@ -56,7 +56,8 @@ class Unsynced:
     def after_kill(self, family: Family, draw: Callable[..., float]) -> Survivors:
         """Keep or lose whole writes, using the same disk model as services."""
         log = _log_of(after_kill(self._model(self.written), family, draw))
-        survivors, lost = {*log.writes}, defaultdict[int, list[int]](list)
+        survivors = {*log.writes}
+        lost = defaultdict[int, list[int]](list)
         for number, write in self.written.items():
             if write not in survivors:
                 lost[write.file].append(number)
@@ -79,7 +80,8 @@ class Unsynced:
             survivors = some_of([*files.values()], random, or_all=has_lost_names and not is_former)
         survivors_by_file = {file: [*group] for file, group in groupby(survivors, lambda piece: piece.write.file)}
 
-        writes, lost = [], {}
+        writes = []
+        lost = {}
         for file, (size, pieces) in files.items():
             file_survivors = survivors_by_file.get(file, [])
             writes += [piece.write for piece in file_survivors]
@@ -128,11 +130,12 @@ class Unsynced:
         log.name(*self.durable.entries())
         log.synced_all()
         disk.finish(disk.mark())
+
         forgotten = self._removed_files() if self.naming == Naming.FILE else ()
         for number, group in groupby(self.changes, lambda change: change.number):
             change, *others = group
             if isinstance(change, Relink):
-                relinks = [each for each in (change, *others) if isinstance(each, Relink)]
+                relinks = [item for item in (change, *others) if isinstance(item, Relink)]
                 entries = [Entry(it.directory, it.name, it.after, self.durable.kind_of(it.after)) for it in relinks]
                 is_move = change.directory != relinks[-1].directory and not change.after and not change.was_directory
                 if splits_moves and is_move:
@@ -153,7 +156,7 @@ def _log_of(disk: Disk) -> FileLog:
 
 def _lost_data(pieces: Sequence[SectorChange], survivors: Sequence[SectorChange], zeros: int) -> LostData:
     lost = {*pieces} - {*survivors}
-    sectors, lost_sectors = (len({piece.sector for piece in each if piece.write.data}) for each in (pieces, lost))
+    sectors, lost_sectors = (len({piece.sector for piece in group if piece.write.data}) for group in (pieces, lost))
     description = pluralize(sectors, "sector")
     if survivors:
         description = f"torn: {lost_sectors:,} of {description}"

@@ -143,6 +143,7 @@ class Tracer:
         self._translation_folder = TemporaryDirectory() if isolation == "translation" else None
         if self._translation_folder is not None:
             variables["SPLITBRAIN_TRANSLATION_FOLDER"] = str(self._translation_folder.path)
+
         self._failure = ""
         self.dialled, tracer_end = socket.socketpair()
         """The socket that sends requests, and receives programs' connections and datagrams (_native/handover.hpp)."""
@@ -156,10 +157,12 @@ class Tracer:
                 env=variables,
                 start_new_session=True,  # Ctrl-C is for the bench
             )
+
         self._processor = SharedProcessor()
         assert self._process.stdout is not None
         assert self._process.stderr is not None
-        self._replies, self._errors = self._process.stdout, self._process.stderr
+        self._replies = self._process.stdout
+        self._errors = self._process.stderr
         self.loop: Loop = import_module(_NATIVE, __package__).Loop(
             self.dialled.fileno(), self._replies.fileno(), self._processor.choose, self._fail
         )

@@ -55,14 +55,17 @@ class TrafficLog:
 
     def posted(self, src: str, dst: str, packet: bytes, sent: int) -> int:
         """Record an outgoing datagram, given as an IP packet, and return its number."""
-        number, port, data = next(self._numbers), int.from_bytes(packet[_PORT]), packet[_PAYLOAD]
+        number = next(self._numbers)
+        port = int.from_bytes(packet[_PORT])
+        data = packet[_PAYLOAD]
         recorded = self._simulation.kept("transfer", data)
         self._datagrams[number] = Transfer(0, src, port, src, dst, len(data), sent, sent, False, recorded)
         return number
 
     def delivered(self, number: int) -> None:
         """Record that the datagram with this number has just arrived."""
-        datagram, now = self._datagrams.pop(number), self._simulation.now
+        datagram = self._datagrams.pop(number)
+        now = self._simulation.now
         self.transfers.append(replace(datagram, arrived=now, is_late=now - datagram.sent > LATE))
 
     def undelivered(self, waiting: Iterable[tuple[str, str, Packet]]) -> list[Transfer]:
@@ -71,7 +74,9 @@ class TrafficLog:
         return sorted((*self._lost, *self._datagrams.values(), *held), key=lambda each: each.sent)
 
     def _transfer(self, src: str, dst: str, packet: Packet) -> Transfer:
-        sent, now, data = packet.sent, self._simulation.now, self._simulation.kept("transfer", packet.data)
+        sent = packet.sent
+        now = self._simulation.now
+        data = self._simulation.kept("transfer", packet.data)
         connection = self._connections[packet.receiver]
         return Transfer(*connection, src, dst, len(packet.data), sent, now, now - sent > LATE, data)
 

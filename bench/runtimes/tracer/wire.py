@@ -185,6 +185,7 @@ class Wire(Link):
             self._tell_loop()
             self._deliver(packet)
             return
+
         self._kept.append(packet)
         if packet.is_control:
             self._keeps_control = True
@@ -267,7 +268,8 @@ class Wire(Link):
 
     def _deliver_at_pace(self, packet: Packet) -> Packet | None:
         """Deliver as much of the packet as the rate limit allows. Return any remainder, and schedule its release."""
-        now, data = self._timers.now, packet.data
+        now = self._timers.now
+        data = packet.data
         size = self.valve.admit(len(data), now) if data else 0
         if size == len(data):
             self._deliver(packet)

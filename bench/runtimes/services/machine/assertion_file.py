@@ -31,7 +31,8 @@ class AssertionFile:
         """Return the path that the real process must open, creating the file if necessary."""
         if self._file is None:
             descriptor = memfd_create("assertions")
-            self._file, self._real_path = GrowingFile(PATH, descriptor, self._deliver), f"/proc/self/fd/{descriptor}"
+            self._file = GrowingFile(PATH, descriptor, self._deliver)
+            self._real_path = f"/proc/self/fd/{descriptor}"
         return self._real_path
 
     def hold(self, writer: IO[Any]) -> IO[Any]:

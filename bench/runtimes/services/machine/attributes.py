@@ -21,14 +21,6 @@ class _Hashed:
         return id(self)
 
 
-def _update_hash_slot(kind: type, method: Any) -> None:
-    """`hash()` calls a C class's `tp_hash` directly. Make that call the new `__hash__`, or restore it."""
-    slot = ctypes.c_void_p.from_address(id(kind) + HASH)
-    original = _hashes.setdefault(kind, slot.value)
-    is_restored = method is None or isinstance(method, WrapperDescriptorType)
-    slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + HASH).value
-
-
 def set_attribute(holder: Any, name: str, value: Any) -> None:
     """Replace an attribute. None deletes it."""
     if isinstance(holder, type) and holder.__flags__ & IMMUTABLE:
@@ -44,3 +36,11 @@ def set_attribute(holder: Any, name: str, value: Any) -> None:
         delattr(holder, name)
     else:
         setattr(holder, name, value)
+
+
+def _update_hash_slot(kind: type, method: Any) -> None:
+    """`hash()` calls a C class's `tp_hash` directly. Make that call the new `__hash__`, or restore it."""
+    slot = ctypes.c_void_p.from_address(id(kind) + HASH)
+    original = _hashes.setdefault(kind, slot.value)
+    is_restored = method is None or isinstance(method, WrapperDescriptorType)
+    slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + HASH).value

@@ -35,10 +35,13 @@ class Directories:
             except RunDirectoryError as error:
                 self._failure = error
                 raise
-        previous, root = self._files.get(node), self._top.path / node
+
+        previous = self._files.get(node)
+        root = self._top.path / node
         if previous is None:
             files = self._files[node] = Files(root, storage, date, {}, self._is_in_use)
             return files
+
         # Move the old files aside, so that leftover writers cannot affect the new ones.
         self._boots += 1
         old = self._top.path / f"before {self._boots}"
@@ -62,7 +65,9 @@ class Directories:
 
     def remove(self) -> None:
         """Remove all directories. Raise an error if they could not be created or became unusable."""
-        top, self._top, self.in_use = self._top, None, False
+        top = self._top
+        self._top = None
+        self.in_use = False
         self._files.clear()
         if top is not None:
             top.close()

@@ -158,7 +158,8 @@ class Files:
         if number is None:
             self._name(Entry(*after, GONE))
             return
-        kind, target = self._tree.kind_of(number), self._tree.targets.get(number, "")
+        kind = self._tree.kind_of(number)
+        target = self._tree.targets.get(number, "")
         self._name(Entry(*before, GONE), Entry(*after, number, kind, target))
 
     def removed(self, path: str) -> None:
@@ -267,7 +268,8 @@ class Files:
             with outside():
                 path = os.path.realpath(path) if follow else os.path.join(os.path.realpath(parent), name)
         *parents, name = path[len(self._below) :].split(os.sep)
-        directory, prefix = ROOT, str(self.root)
+        directory = ROOT
+        prefix = str(self.root)
         for part in parents:
             prefix = os.path.join(prefix, part)
             child = self._tree.find(directory, part)
@@ -286,9 +288,11 @@ class Files:
         status = self.root.stat()
         self._device = status.st_dev
         self._inodes[status.st_ino] = ROOT
+
         created: dict[int, Path] = {}
         for name, number in self._tree.walk():
-            path, kind = self.root / name, self._tree.kind_of(number)
+            path = self.root / name
+            kind = self._tree.kind_of(number)
             if number in created:
                 path.hardlink_to(created[number])
                 continue

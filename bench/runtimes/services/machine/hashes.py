@@ -55,7 +55,8 @@ def number(thing: Any) -> int:
     known = _numbers.get(id(thing))
     if known is not None:
         return known[1]
-    kind, machine = type(thing), here.machine
+    kind = type(thing)
+    machine = here.machine
     if (hidden := _hidden_hash(kind)) is not _by_address:
         return int(hidden(thing))
     if machine is None:
@@ -83,6 +84,7 @@ def number_library(name: str, *, grown: bool = False) -> None:
     if package in _packages and not grown:
         return
     _packages.add(package)
+
     kinds = {
         id(kind): kind
         for module in _new_modules()
@@ -91,6 +93,7 @@ def number_library(name: str, *, grown: bool = False) -> None:
     }
     if not kinds:
         return
+
     for instance in _objects_of(kinds):
         if id(instance) not in _numbers and _hidden_hash(type(instance), kinds) is _by_address:
             _remember(instance, _by_address(instance))
@@ -116,7 +119,8 @@ def remove() -> None:
 
 
 def _remember(instance: Any, value: int) -> int:
-    address, numbers = id(instance), _numbers
+    address = id(instance)
+    numbers = _numbers
     numbers[address] = weakref.ref(instance, lambda _: numbers.pop(address, None)), value
     return value
 
@@ -198,7 +202,8 @@ def _home_of(value: Any) -> object:
 
 def _objects_of(kinds: dict[int, Any]) -> list[Any]:
     """Return all instances of these classes and their subclasses."""
-    class_ids, pending = set(), [*kinds.values()]
+    class_ids = set()
+    pending = [*kinds.values()]
     while pending:
         kind = pending.pop()
         if id(kind) not in class_ids:
@@ -220,7 +225,7 @@ def _new_class(machine: Machine, kind: Any, **options: Any) -> None:
     frame: Any = sys._getframe() if "<locals>" in kind.__qualname__ else None
     while frame is not None and OF_PROGRAM not in frame.f_globals:
         frame = frame.f_back
-    bodies = [] if frame is None else [each for each in frame.f_code.co_consts if type(each) is CodeType]
+    bodies = [] if frame is None else [constant for constant in frame.f_code.co_consts if type(constant) is CodeType]
     # The body of a decorated class starts at the decorator's line, so it does not match.
     if any(body.co_qualname == kind.__qualname__ and body.co_firstlineno == frame.f_lineno for body in bodies):
         _number_class(kind)

@@ -44,7 +44,8 @@ class Interpreter:
         unknown = {name: modules[name] for name in [*filterfalse(SHARED.__contains__, modules)]}
         SHARED.update(name for name, module in unknown.items() if is_shared(module))
         self._modules = {name: module for name, module in unknown.items() if name not in SHARED}
-        self._names, self._loaded = tuple(self._modules), len(modules)
+        self._names = tuple(self._modules)
+        self._loaded = len(modules)
 
     def activate(self) -> None:
         """Save the active process's state, and swap this one in."""
@@ -52,6 +53,7 @@ class Interpreter:
         old = _active
         if old is self:
             return
+
         if len(modules) != old._loaded:
             old.find_modules()
         if old._names != self._names:
@@ -59,8 +61,10 @@ class Interpreter:
                 modules.pop(name, None)
         modules.update(self._modules)
         self._loaded = len(modules)
+
         if old is bench:
-            old.loop, old.hooks = _get_running_loop(), get_asyncgen_hooks()
+            old.loop = _get_running_loop()
+            old.hooks = get_asyncgen_hooks()
         ENVIRONMENT._data = self._environment
         old._policy, EVENTS["_event_loop_policy"] = EVENTS["_event_loop_policy"], self._policy
         _set_running_loop(self.loop)

@@ -99,6 +99,7 @@ class Machine:
         """The generator of the module `random`. `random.seed` replaces it, and so leaves `os.urandom` alone."""
         self.failure: Exception | None = None
         self.interpreter = Interpreter()
+
         self.folder: str | None = None
         """The process's working directory, if it has its own."""
         self.saved_folder: str | None = None
@@ -112,12 +113,14 @@ class Machine:
         """The raw file descriptors that the program has opened, and must close itself."""
         self.temporary: TemporaryDirectory | None = None
         """The directory for `tempfile`, created on first use."""
+
         self.hashed: dict[str, int] = {}
         """How many objects of each class it has hashed (hashes.py)."""
         self.held: dict[int, tuple[object, int]] = {}
         """By address, the hashed objects that allow no weak reference, each with its number."""
         self.is_followed = False
         self.loading = False
+
         self.network: Any = None
         """Its network (network/network.py)."""
         self.scheduler: Any = None
@@ -135,6 +138,7 @@ class Machine:
         self.imports: set[str] = set()
         """The names of the modules that its code has imported."""
         self._line = ""
+
         self.clock = BOOTED
         """The monotonic clock, in nanoseconds."""
         self.looked = 0

@@ -22,7 +22,8 @@ _PLAIN: Final = (int, float, str, bytes, type(None), Enum)
 
 def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
     """Return a copy of the program's data, by variable name. `main` is its main coroutine, if any."""
-    own_modules, seen = frozenset(modules), set[int]()
+    own_modules = frozenset(modules)
+    seen = set[int]()
     variables: dict[str, object] = {}
     for namespace in (*map(vars, modules.values()), *_at_hand(main, own_modules)):
         for name, value in namespace.items():
@@ -67,17 +68,17 @@ def _copy_parts(value: Any, own: frozenset[str], seen: set[int], ancestors: tupl
     elif isinstance(value, Mapping) and type(value).__module__ not in own:
         items = [*value.items()]
     elif isinstance(value, list | tuple | deque):
-        parts = tuple(part for each in value if (part := _copy(each, own, seen, ancestors)) is not _LEFT_OUT)
+        parts = tuple(part for item in value if (part := _copy(item, own, seen, ancestors)) is not _LEFT_OUT)
         return parts if parts or not value else _LEFT_OUT
     elif isinstance(value, set | frozenset):
-        plain = frozenset(each for each in value if isinstance(each, _PLAIN))
+        plain = frozenset(item for item in value if isinstance(item, _PLAIN))
         return plain if plain or not value else _LEFT_OUT
     elif type(value).__module__ in own:
         seen.add(id(value))  # objects refer to each other
         items = [*_attributes(value)]
     else:
         return _LEFT_OUT
-    copies = ((name, _copy(each, own, seen, ancestors)) for name, each in items)
+    copies = ((name, _copy(item, own, seen, ancestors)) for name, item in items)
     result = {name: copied for name, copied in copies if copied is not _LEFT_OUT}
     return result if result or not items else _LEFT_OUT
 

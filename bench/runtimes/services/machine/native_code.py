@@ -31,7 +31,8 @@ def with_assertions(imports: Iterable[str]) -> list[str]:
 
 def _libraries(packages: set[str]) -> Iterator[tuple[str, bool, set[str]]]:
     """Yield each shared package among these and their dependencies, with the result of `_inspect`."""
-    waiting, seen = packages, {OURS, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
+    waiting = packages
+    seen = {OURS, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
     while waiting := waiting - seen:
         package = waiting.pop()
         seen.add(package)

@@ -56,7 +56,8 @@ class OpenFile:
             return None
         utime(self._end, ns=(date, date))
         self._seen = size, date
-        before, content = self.content, pread(self._end, size, 0)
+        before = self.content
+        content = pread(self._end, size, 0)
         if content == before:
             return None
         self.content = content

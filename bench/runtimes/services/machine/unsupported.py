@@ -34,7 +34,8 @@ def line_of(frame: FrameType | None) -> str:
     python: list[str] = []
     while frame is not None:
         name = str(frame.f_globals.get("__name__"))
-        package, location = name.partition(".")[0], f"{frame.f_code.co_filename}:{frame.f_lineno}"
+        package = name.partition(".")[0]
+        location = f"{frame.f_code.co_filename}:{frame.f_lineno}"
         if package in sys.stdlib_module_names:
             python.append(location)
         elif not is_library(name, frame.f_code.co_filename):

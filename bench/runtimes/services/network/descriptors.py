@@ -22,8 +22,11 @@ class RawFile(io.RawIOBase):
 
     def __init__(self, network: Network, number: int, mode: str, closefd: bool) -> None:
         self._closes = False
-        self._network, self._end = network, network.endpoint_of(number)
-        self.name, self.mode, self._closes = number, mode, closefd
+        self._network = network
+        self._end = network.endpoint_of(number)
+        self.name = number
+        self.mode = mode
+        self._closes = closefd
 
     def fileno(self) -> int:
         return self.name
@@ -73,7 +76,8 @@ def _pipe(machine: Machine, flags: int = 0) -> tuple[int, ...]:
     """As `os.pipe` and `os.pipe2`."""
     ends = machine.network.new_pair()
     for end in ends:
-        end.is_pipe, end.blocking = True, not flags & os.O_NONBLOCK
+        end.is_pipe = True
+        end.blocking = not flags & os.O_NONBLOCK
     return tuple(map(machine.network.new_descriptor, ends))
 
 

@@ -273,11 +273,13 @@ class Stream(Endpoint):
             if self.transmit is None:
                 raise os_error(ENOTCONN)
             raise os_error(EAGAIN)
+
         data = received.popleft()
         if received or len(data) > size or type(data) is memoryview:
             data = self._gathered(data, size)
         if not received and not (self._read_closed or self.error):
             self.set_ready(self.ready & WRITE)
+
         self._consumed += len(data)
         if self._consumed >= REPORTED and not self._read_closed and self.transmit is not None:
             self.transmit(WindowUpdate(self.name, self._consumed))
@@ -285,7 +287,8 @@ class Stream(Endpoint):
         return data
 
     def _gathered(self, data: bytes | memoryview, size: int) -> bytes:
-        parts, remaining = [data], size - len(data)
+        parts = [data]
+        remaining = size - len(data)
         while self._received and remaining > 0:
             parts.append(self._received.popleft())
             remaining -= len(parts[-1])
@@ -308,12 +311,15 @@ class Stream(Endpoint):
             if self.connecting:
                 raise os_error(EAGAIN)
             raise os_error(EPIPE)
+
         room = WINDOW - self._in_flight
         size = len(data) if type(data) is bytes else memoryview(data).nbytes
         if size > room:
             if room <= 0:
                 raise os_error(EAGAIN)
-            data, size = memoryview(data).cast("B")[:room], room
+            data = memoryview(data).cast("B")[:room]
+            size = room
+
         if size:
             if not self.written:
                 self.network.written.append(self)
@@ -344,7 +350,8 @@ class Stream(Endpoint):
         if how in (SHUT_WR, SHUT_RDWR) and not self._write_closed:
             self.flush()
             self.transmit(Fin(self.name))
-            self._write_closed, self._writable = True, False
+            self._write_closed = True
+            self._writable = False
         self.set_ready(BOTH if self._read_closed else self.ready | WRITE)
 
     def close(self) -> None:
@@ -362,7 +369,8 @@ class Stream(Endpoint):
             self.transmit(Fin(self.name))
         if self.family == AF_UNIX:
             self.transmit(Rst(self.name))
-        self._disconnected, self._writable = True, False
+        self._disconnected = True
+        self._writable = False
 
     def _stop_listening(self) -> None:
         for stream in self.accept_queue or ():
@@ -374,7 +382,8 @@ class Stream(Endpoint):
         if self.transmit is not None and not self._disconnected:
             self.flush()
             self.transmit(Rst(self.name))
-        self._disconnected, self._writable = True, False
+        self._disconnected = True
+        self._writable = False
         self.network.forget(self)
 
     # Calls from the network

@@ -111,9 +111,9 @@ class Network:
         for other in self._bound.get((endpoint.kind, port), ()):
             pair = endpoint, other
             overlaps = other.address[0] == host or ANY_ADDRESS in (other.address[0], host)
-            apart = other.family != endpoint.family and any(each.has_option(IPV6_V6ONLY, IPPROTO_IPV6) for each in pair)
-            reused = not _listens(other) and all(each.has_option(SO_REUSEADDR) for each in pair)
-            shared = all(each.has_option(SO_REUSEPORT) for each in pair)
+            apart = other.family != endpoint.family and any(sock.has_option(IPV6_V6ONLY, IPPROTO_IPV6) for sock in pair)
+            reused = not _listens(other) and all(sock.has_option(SO_REUSEADDR) for sock in pair)
+            shared = all(sock.has_option(SO_REUSEPORT) for sock in pair)
             if other is not endpoint and overlaps and not (apart or reused or shared):
                 raise os_error(EADDRINUSE)
 
@@ -139,7 +139,7 @@ class Network:
         if endpoint in self._bound.get(key, ()):
             self._bound[key].remove(endpoint)
         if self._paths:
-            self._paths = {file_id: each for file_id, each in self._paths.items() if each is not endpoint}
+            self._paths = {file_id: other for file_id, other in self._paths.items() if other is not endpoint}
 
     def forget(self, stream: Stream) -> None:
         """Remove a stream from this node's connection table."""
@@ -155,10 +155,10 @@ class Network:
     def _who(self, kind: int, host: str, port: int, remote: Any = None) -> Endpoint | None:
         """Return the socket that receives at an address, preferring an IPv4 listener or a connected UDP socket."""
         hosts = (host, ANY_ADDRESS, LOOPBACK) if port in self.machine.addresses.ports else (host, ANY_ADDRESS)
-        candidates = [each for each in self._bound.get((kind, port), ()) if each.address[0] in hosts]
+        candidates = [endpoint for endpoint in self._bound.get((kind, port), ()) if endpoint.address[0] in hosts]
         if kind == SOCK_STREAM:
             return min(filter(_listens, candidates), key=lambda each: each.family == AF_INET6, default=None)
-        candidates = [each for each in candidates if each.remote in (None, remote)]
+        candidates = [endpoint for endpoint in candidates if endpoint.remote in (None, remote)]
         return max(candidates, key=lambda each: each.remote is not None, default=None)
 
     # Addresses
@@ -261,7 +261,8 @@ class Network:
     def _join(self, stream: Stream, listener: Stream, source: Any) -> None:
         """Connect two sockets of this node."""
         accepted = Stream(self, listener.family)
-        accepted.address, accepted.remote = stream.remote, source
+        accepted.address = stream.remote
+        accepted.remote = source
         _pair(stream, accepted)
         listener.arrive(accepted)
 
@@ -290,6 +291,7 @@ class Network:
                 raise os_error(ECONNREFUSED)
             receiver.arrive(data, endpoint.address)
             return
+
         host, port = self.resolve(address)
         if not port:
             raise os_error(EINVAL)
@@ -301,6 +303,7 @@ class Network:
                 raise os_error(EINVAL)
             self.send(peer, Datagram(port, endpoint.address[1], data))
             return
+
         own = endpoint.address[0]
         source = (host if own == ANY_ADDRESS else own), endpoint.address[1]
         receiver = self._who(SOCK_DGRAM, host, port, source)
@@ -316,7 +319,7 @@ class Network:
             self.misaddressed(f"looked for a server at {host}:{port}")
 
     def _nobody_outside(self, kind: int, port: int) -> None:
-        if any(each.address[0] == LOOPBACK for each in self._bound.get((kind, port), ())):
+        if any(endpoint.address[0] == LOOPBACK for endpoint in self._bound.get((kind, port), ())):
             self.misaddressed(f"listens only at {LOOPBACK}:{port}")
 
     def receive(self, source: str, segment: Segment) -> None:
@@ -337,8 +340,10 @@ class Network:
             self.send(source, refusal(syn))  # type: ignore[arg-type]
             return
         stream = self.connections[syn.connection] = Stream(self, listener.family, syn.connection)
-        stream.peer, stream.transmit = source, partial(self.send, source)
-        stream.address, stream.remote = (own, syn.port), (self.machine.addresses.of(source), syn.source)
+        stream.peer = source
+        stream.transmit = partial(self.send, source)
+        stream.address = (own, syn.port)
+        stream.remote = (self.machine.addresses.of(source), syn.source)
         stream.connected()
         self.send(source, SynAck(syn.connection))
         listener.arrive(stream)

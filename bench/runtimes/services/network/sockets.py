@@ -28,7 +28,8 @@ class Socket(socket.socket):
     def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
         # Skip the base constructor, which would open a real socket.
         assert here.machine is not None
-        self._closed, self._io_refs = False, 0
+        self._closed = False
+        self._io_refs = 0
         self._network: Network = here.machine.network
         if fileno is None:
             family = socket.AddressFamily(socket.AF_INET if family < 0 else family)
@@ -130,11 +131,16 @@ class Socket(socket.socket):
     def _real_close(self, *_: Any) -> None:
         """Close the descriptor. The base class calls this once no `makefile` object uses the socket."""
         if self._fd >= 0:
-            number, self._fd, self._endpoint = self._fd, -1, CLOSED
+            number = self._fd
+            self._fd = -1
+            self._endpoint = CLOSED
             self._network.close(number)
 
     def detach(self) -> int:
-        number, self._fd, self._endpoint, self._closed = self._fd, -1, CLOSED, True
+        number = self._fd
+        self._fd = -1
+        self._endpoint = CLOSED
+        self._closed = True
         return number
 
     def __del__(self) -> None:

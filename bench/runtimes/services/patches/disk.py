@@ -44,6 +44,7 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
         return opened
     if file in (1, 2, "/dev/stdout", "/dev/stderr"):
         return buffered(lambda *_: Printed(machine), mode, *args, **kwargs)
+
     path = "" if isinstance(file, int) else may_change(machine, file)
     opened = OPEN(file, mode, *args, **kwargs)
     machine.numbers.discard(opened.fileno())
@@ -59,7 +60,8 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
 def _open_number(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """As `os.open`."""
     if machine.assertions is not None and machine.assertions.is_named(path):
-        tracked, path = "", machine.assertions.real_path()
+        tracked = ""
+        path = machine.assertions.real_path()
     else:
         tracked = may_change(machine, path, dir_fd) if flags & CHANGES else ""
     # Durability is simulated, so do not wait for the real disk.

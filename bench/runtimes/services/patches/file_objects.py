@@ -29,7 +29,8 @@ def synchronous(machine: Machine, file: int, opened: Any, mode: str, closefd: bo
     dup2(spare, descriptor, inheritable=False)
     close(spare)
     raw = SynchronousFile(descriptor, mode, closefd)
-    raw.machine, raw.number = machine, file
+    raw.machine = machine
+    raw.number = file
     return raw
 
 

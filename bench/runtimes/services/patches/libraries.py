@@ -71,10 +71,13 @@ def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
     if module.__name__ == "sqlite3.dbapi2":
         import_module("_sqlite3")
         SQLITE.install()
+
     # Only the first run of a process imports a library, and that run must not differ from later ones.
     before = machine.random, machine.generator, machine.hashed, machine.imports, machine.loading
     machine.random = machine.generator = Random(module.__name__)
-    machine.hashed, machine.imports, machine.loading = {}, set(), True
+    machine.hashed = {}
+    machine.imports = set()
+    machine.loading = True
     try:
         EXECUTE(loader, module)
     finally:

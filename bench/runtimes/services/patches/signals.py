@@ -22,7 +22,7 @@ from ..network.endpoints import os_error
 ALONE: Final = "a simulated node is one process: try it with --mode real"
 HARMLESS: Final = {"SIGCHLD", "SIGCONT", "SIGPIPE", "SIGURG", "SIGWINCH"}
 """Signals that do not end a Python process that has no handler for them."""
-NAMES: Final = {int(each): each.name for each in signal.Signals}
+NAMES: Final = {int(member): member.name for member in signal.Signals}
 
 
 def _handler(machine: Machine, number: int) -> Any:
@@ -48,7 +48,8 @@ def _set_wakeup(machine: Machine, number: int, **_: Any) -> int:
 
 def _raise(machine: Machine, number: int = signal.SIGINT) -> None:
     """Run the handler at once, in the thread that sends the signal."""
-    handler, signals = _handler(machine, number), machine.signals
+    handler = _handler(machine, number)
+    signals = machine.signals
     signals.interrupted |= number == signal.SIGINT
     if callable(handler):
         if signals.wakeup >= 0:

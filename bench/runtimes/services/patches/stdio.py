@@ -117,7 +117,7 @@ class Input(io.TextIOWrapper):
 
 def _emit(machine: Machine, handler: Any, record: logging.LogRecord) -> None:
     """As `StreamHandler.emit`, but redirect a handler that captured the real stream before the run."""
-    if any(isinstance(each, Output) and each._real is handler.stream for each in (sys.stdout, sys.stderr)):
+    if any(isinstance(stream, Output) and stream._real is handler.stream for stream in (sys.stdout, sys.stderr)):
         handler = copy(handler)
         handler.stream = sys.stderr
     EMIT(handler, record)

@@ -35,10 +35,10 @@ def _join(machine: Machine, thread: threading.Thread, timeout: float | None = No
     with outside():
         threading.Thread.join(thread, 0)  # raises if the thread cannot be joined
     scheduler = machine.scheduler
-    joined = [each for each in scheduler.started if each.thread is thread]
+    joined = [started for started in scheduler.started if started.thread is thread]
     if thread is threading.main_thread():
         joined = [scheduler.main]
-    scheduler.wait(timeout, lambda: all(each.ended for each in joined))
+    scheduler.wait(timeout, lambda: all(started.ended for started in joined))
 
 
 def _acquiring(real: Callable[..., bool], is_free: Callable[[Any], bool]) -> Callable[..., bool]:

@@ -55,7 +55,7 @@ class Project:
         if not program:
             return None
         if program not in self._directories:
-            self._directories[program] = {each: _go_module(each) for each in self._search_path(Path(program))}
+            self._directories[program] = {folder: _go_module(folder) for folder in self._search_path(Path(program))}
         is_import_path = path.suffix == ".go" and not path.is_absolute()
         for prefix in reversed(path.parents):
             matches = []
@@ -71,7 +71,7 @@ class Project:
     def _search_path(self, program: Path) -> Iterator[Path]:
         start = self._root or Path.cwd()
         yield from (start, program.parent)
-        yield from (each for each in start.iterdir() if os.path.isdir(each))
+        yield from (child for child in start.iterdir() if os.path.isdir(child))
         for parent in (*start.parents, *program.parents):
             if any(os.path.exists(parent / marker) for marker in (".git", "go.mod", "Cargo.toml")):
                 yield parent
@@ -90,4 +90,4 @@ def _go_module(directory: Path) -> str:
 
 
 def _is_in_goroot(file: Path) -> bool:
-    return file.suffix == ".go" and any(_go_module(each) == "std" for each in file.parents if each.name == "src")
+    return file.suffix == ".go" and any(_go_module(parent) == "std" for parent in file.parents if parent.name == "src")

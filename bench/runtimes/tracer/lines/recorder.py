@@ -112,7 +112,9 @@ class Recorder:
         self._recording.check_time()
         self._slice_start = time
         if self._is_idle:
-            self._window = next((each for each in self._windows_at(time) if self._recording.hits_left[each] > 0), "")
+            self._window = next(
+                (window for window in self._windows_at(time) if self._recording.hits_left[window] > 0), ""
+            )
         if not self._window and self._steps and self._steps[-1].kind != "gap":
             self._steps.append(Step("gap", time))
 
@@ -132,7 +134,8 @@ class Recorder:
             self._steps += (step for step in steps if step.lines or step.kind != "lines")
 
     def _parse(self, records: bytes, slice_end: int) -> Iterator[Step]:
-        stream, time = BytesIO(records), self._slice_start
+        stream = BytesIO(records)
+        time = self._slice_start
         while stream.tell() < len(records):
             kind, subject, value, task = _RECORD.unpack(stream.read(_RECORD.size))
             if kind == _Mark.LINE:

@@ -61,7 +61,8 @@ class LineTables:
         return self.by_path[path]
 
     def _read(self, path: str) -> LineTable:
-        elf, name = Elf(Path(path)), os.path.basename(path)
+        elf = Elf(Path(path))
+        name = os.path.basename(path)
         go = GoTable(elf) if is_go(elf) else None
 
         def is_project_file(file: str) -> bool:
@@ -99,7 +100,7 @@ def _may_have_project_code(path: str) -> bool:
 def _after_padding(elf: Elf, address: int) -> int:
     """Skip leading NOPs. An inlined call may start with the padding before a jump target, which never runs."""
     instructions = Decoder(64, elf.read(address, _MAX_PADDING_BYTES), ip=address)
-    return next((each.ip for each in instructions if each.mnemonic != Mnemonic.NOP), address)
+    return next((instruction.ip for instruction in instructions if instruction.mnemonic != Mnemonic.NOP), address)
 
 
 def _changed_file(lines: set[Line], program: str) -> SourceFile | None:

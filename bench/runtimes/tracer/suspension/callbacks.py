@@ -14,8 +14,10 @@ from splitbrain.nemesis.injection.suspension_points import SuspensionDecision, S
 from . import names, source
 from .code import PAUSE, Code, CodePoint
 
-_HEAD, _BREAKPOINT = struct.Struct("<7q"), struct.Struct("<Ic?xx")
-_QUESTION, _ANSWER = struct.Struct("<qii"), struct.Struct("<4q")
+_HEAD = struct.Struct("<7q")
+_BREAKPOINT = struct.Struct("<Ic?xx")
+_QUESTION = struct.Struct("<qii")
+_ANSWER = struct.Struct("<4q")
 _WITHOUT_GO: Final = (0,) * 5
 _AT_CALL: Final = -1
 _CALLS: Final = {
@@ -35,17 +37,20 @@ class StallQuestions:
         locate: Callable[[Path], Path],
         warn: Callable[[str, str], None],
     ) -> None:
-        self._decide, self._locate, self._warn = decide, locate, warn
+        self._decide = decide
+        self._locate = locate
+        self._warn = warn
         self._files: list[Code] = []
 
     def breakpoints(self, server: str, question: bytes) -> bytes:
         """Return the packed breakpoints for a file. The query holds the paths of the program and of the mapped file."""
-        program, path = (Path(os.fsdecode(each)) for each in question.split(b"\0"))
+        program, path = (Path(os.fsdecode(field)) for field in question.split(b"\0"))
         is_removed = path.name.endswith(" (deleted)")  # as the tracer's copy of libstdc++ is
         if is_removed or names.INTERPRETER.match(program.name) or names.SYSTEM_LIBRARY.match(path.name):
             return b""
         if names.RUNTIME.match(path.name):
             return _HEAD.pack(0, True, *_WITHOUT_GO)
+
         try:
             path = self._locate(path)
             status = path.stat()
@@ -72,8 +77,8 @@ def _read(path: Path, version: object) -> tuple[Code, tuple[int, ...], bytes]:
     """Return a file's code, Go runtime offsets and packed breakpoints. `version` only serves as a cache key."""
     code = Code(path)
     packed = (
-        _BREAKPOINT.pack(code.elf.offset_of(each.address), code.byte_at(each), each.step == PAUSE)
-        for each in code.points
+        _BREAKPOINT.pack(code.elf.offset_of(point.address), code.byte_at(point), point.step == PAUSE)
+        for point in code.points
     )
     return code, _go_runtime(code) if code.go else _WITHOUT_GO, b"".join(packed)
 

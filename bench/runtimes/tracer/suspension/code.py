@@ -54,16 +54,22 @@ class Code:
         self.path = path
         self.elf = Elf(path)
         self.go = GoTable(self.elf) if is_go(self.elf) else None
-        self._functions = {each.start: each for each in (self.go.functions if self.go else self.elf.functions())}
+        self._functions = {
+            function.start: function for function in (self.go.functions if self.go else self.elf.functions())
+        }
         self._slots = {} if self.go else self.elf.slots()
         self._callees: dict[int, tuple[str, int]] = {}
-        steps = {each: self._steps(each) for each in self._functions.values() if self._is_own(each)}
-        called = {step.name for each in steps.values() for step in each}
+        steps = {function: self._steps(function) for function in self._functions.values() if self._is_own(function)}
+        called = {step.name for function_steps in steps.values() for step in function_steps}
         self._locks = {ATOMIC, *filter(names.SYNCHRONIZES.match, called), *filter(names.INPUT_OUTPUT.match, called)}
         self._wrappers = self._find_wrappers(steps)
-        self._is_small = sum(len(steps[each]) for each in steps if not names.STANDARD.match(each.name)) <= MOST_PLAIN
+        self._is_small = (
+            sum(len(steps[function]) for function in steps if not names.STANDARD.match(function.name)) <= MOST_PLAIN
+        )
         by_address = {point.address: point for function in steps for point in self._points(function, steps[function])}
-        self.points: Sequence[CodePoint] = sorted(each for each in by_address.values() if self.byte_at(each) != _INT3)
+        self.points: Sequence[CodePoint] = sorted(
+            point for point in by_address.values() if self.byte_at(point) != _INT3
+        )
 
     def byte_at(self, point: CodePoint) -> bytes:
         return self.elf.read(point.address, 1)
@@ -120,7 +126,7 @@ class Code:
         target = call.near_branch_target
         if target not in self._callees:
             code = Decoder(64, self.elf.read(target, 16), ip=target)
-            first = next((each for each in code if each.mnemonic != Mnemonic.ENDBR64), Instruction())
+            first = next((op for op in code if op.mnemonic != Mnemonic.ENDBR64), Instruction())
             is_stub = first.mnemonic == Mnemonic.JMP and first.is_ip_rel_memory_operand
             self._callees[target] = self._callee(first) if is_stub else self._named(target)
         return self._callees[target]

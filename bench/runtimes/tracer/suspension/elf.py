@@ -34,7 +34,7 @@ class Elf:
             self._bytes = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
         elf = ELFFile(cast("IO[bytes]", self._bytes))
         self._sections = list(elf.iter_sections())
-        self.sections = {each.name: each for each in self._sections}
+        self.sections = {section.name: section for section in self._sections}
         loaded = sorted(elf.iter_segments("PT_LOAD"), key=lambda each: not each["p_flags"] & P_FLAGS.PF_X)
         self._segments: list[tuple[int, int, int]] = [(s["p_vaddr"], s["p_filesz"], s["p_offset"]) for s in loaded]
 
@@ -76,7 +76,8 @@ class Elf:
 
     def _unwound(self) -> Iterator[tuple[int, int]]:
         """Yield the start address and size of each function in the unwind table."""
-        table, text = self.sections.get(".eh_frame"), self.sections[".text"]
+        table = self.sections.get(".eh_frame")
+        text = self.sections[".text"]
         if not table:
             return
         data = table.data()

@@ -65,7 +65,8 @@ class GoTable:
         if not table:
             return
         numbers = self._varints(self._values + table)
-        start, value = function.start, -1
+        start = function.start
+        value = -1
         # A zero delta ends the table, except in its first pair.
         while (delta := next(numbers)) or start == function.start:
             value += -(delta & 1) ^ (delta >> 1)  # zigzag decoding

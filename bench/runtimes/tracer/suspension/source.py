@@ -45,7 +45,8 @@ def place_of(code: Code, point: CodePoint) -> str:
 @cache
 def _source(code: Code, point: CodePoint) -> tuple[str, str, str]:
     """Return the point's function, its `file:line`, and the standard library function inlined there, if any."""
-    address, symbol = point.address - point.is_after, symbol_of(code, point)
+    address = point.address - point.is_after
+    symbol = symbol_of(code, point)
     if code.go:
         file = PurePath(code.go.file_of(point.function)).name
         return _short(symbol), f"{file}:{code.go.line_of(point.function, address)}", ""
