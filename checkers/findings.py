@@ -48,9 +48,9 @@ def verdict(
     unknown: str = "",
     details: Mapping[str, object] | None = None,
 ) -> Verdict:
-    """Return an invalid verdict if `wrong` contains any anomalies.
+    """Return an invalid verdict if `anomalies` contains any anomalies.
 
-    Otherwise, the verdict is unknown if `unknown` gives a reason, and valid with the reason `fine` if it does not.
+    Otherwise, the verdict is unknown if there is an `unknown_reason`, and valid if there is none.
     """
     by_name: dict[str, list[ValueAnomaly]] = {}
     for finding in wrong:

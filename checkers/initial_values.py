@@ -44,7 +44,7 @@ def _fillers(name: str, history: History) -> Iterator[Operation]:
 
 
 class _Filled(Struct, frozen=True):
-    """Wraps a checker, and prepends the operations in `first` to the history."""
+    """Wraps a checker, and prepends the operations in `setup` to the history."""
 
     checker: Checker
     first: tuple[Operation, ...]

@@ -34,7 +34,7 @@ def gated(
 
     Raise OperationError for the first operation that no checker supports, or whose input or output has the wrong shape.
 
-    `requested` means that the checkers' own workload generated the operations, as in a run. Then nothing is rejected: a
+    `from_workload` means that the checkers' workload generated the operations, as in a run. Then nothing is rejected: a
     malformed output is a violation by the system, and unsupported operations are listed in the verdict's reason.
     """
     declared = [signatures_of(checker, history) for checker in checkers]

@@ -20,7 +20,7 @@ DOUBTFUL: Final = (
 """Matches errors that leave it unknown whether the operation took effect."""
 
 NOTHING_SENT: Final = ("no connection: ", "no connection to ")
-"""Prefixes of errors that occur before a request is sent. They take precedence over `DOUBTFUL`."""
+"""Prefixes of errors that occur before a request is sent. They take precedence over `INDETERMINATE_ERROR_PATTERN`."""
 
 READS: Final = ("read", "get")
 """Operations that have no effect."""
@@ -36,15 +36,15 @@ LOOKED_AT: Final = 100_000
 MANY: Final = 3
 ALIKE: Final = 0.98
 LONG: Final = 10
-"""A timeout is suspected if `MANY` failures took at least `ALIKE` times as long as the slowest failure, and that one
-took at least `LONG` times as long as the median successful operation.
+"""A timeout is suspected if this many failures took nearly as long as the slowest failure, and that one took much
+longer than the median successful operation.
 """
 
 
 def lints(history: History, *, understood: bool = False) -> tuple[str, ...]:
     """Return a warning for each sign of a faulty recording.
 
-    If `understood`, the recorder is trusted to classify errors, so failures that look like timeouts are not reported.
+    If `trust_outcomes`, the recorder classifies errors reliably, so failures that look like timeouts are not reported.
     """
     skipped_lints = [*_OF_ERRORS] if understood else []
     if history.reading is not None and history.reading.is_for_own_model:  # Its clients may reuse process numbers.
@@ -221,7 +221,7 @@ def clock_backwards(columns: Columns) -> Iterator[str]:
 
 
 def _times(columns: Columns) -> list[int]:
-    """Return the call and return timestamps of the first `LOOKED_AT` operations, in event order."""
+    """Return the call and return timestamps of the first `MAX_SAMPLED_OPERATIONS` operations, in event order."""
     rows = slice(LOOKED_AT)
     time_by_position = dict(zip(columns.call[rows], columns.invoked[rows], strict=True))
     time_by_position |= zip(columns.return_[rows], columns.completed[rows], strict=True)

@@ -51,8 +51,8 @@ LOCATED = 64
 PATIENCE = 2.0
 PATIENCE_PER_OPERATION = 1e-4
 PATIENCE_OF_BUDGET = 30
-"""The counterexample search gets the largest of three time limits: `PATIENCE` seconds, `PATIENCE_PER_OPERATION` seconds
-per operation, and the time budget divided by `PATIENCE_OF_BUDGET`.
+"""The counterexample search gets the largest of three time limits: a minimum, an allowance per operation, and a
+fraction of the time budget.
 """
 
 LISTED = 1_000

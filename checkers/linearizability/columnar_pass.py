@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 FIRST_LOOK = 20_000
 MORE = 4
-"""The first search of an object is limited to `FIRST_LOOK` configurations, plus `MORE` per operation."""
+"""The configuration limit of an object's first search: a base, plus an allowance per operation."""
 
 LONG = 500
 """Minimum number of operations for the columnar pass, for models other than registers and object stores."""
@@ -62,7 +62,7 @@ class ColumnarResult(Struct):
         return bool(self.keys) and len(self.valid) + len(self.invalid) == len(self.keys)
 
     def judgements(self, evidence: Mapping[Value, Evidence]) -> tuple[KeyVerdict, ...]:
-        """Return the verdict for each key. Requires `is_all()`."""
+        """Return the verdict for each key. Requires `is_complete()`."""
         invalid = {
             key: KeyVerdict(key, register.operations, result, evidence.get(key))
             for key, (result, register) in self.invalid.items()

@@ -76,7 +76,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
 
 
 class _Accounts(Struct, frozen=True):
-    """The transitions of a bank. `balance` is the default initial balance (None if unknown); `first` overrides it."""
+    """The transitions of a bank. An account without its own initial balance starts with `balance` (None if unknown)."""
 
     balance: int | None
     overdraft: bool

@@ -135,7 +135,7 @@ TOKENS = ("fence", "token", "fencing-token", "fencing_token")
 
 
 def token(operation: Operation) -> int | None:
-    """Return an acquire's fencing token, if any: an integer result, or an integer field named in `TOKENS`."""
+    """Return an acquire's fencing token, if any: an integer result, or an integer field named in `TOKEN_FIELDS`."""
     output: Value = operation.output if operation.f == "acquire" and operation.outcome == "ok" else None
     if isinstance(output, tuple):
         fields = [each for each in output if isinstance(each, tuple) and len(each) == 2 and each[0] in TOKENS]

@@ -87,7 +87,7 @@ class _Tags(Struct, frozen=True):
 
     Attributes:
         contents: The content of each known tag. States need not store these pairs.
-        of_content: The tag of each content, if they correspond one to one.
+        tag_by_content: The tag of each content, if they correspond one to one.
         used_once: The tags that only one operation uses. Their contents are never needed again.
     """
 

@@ -80,7 +80,7 @@ def _with_whole_clients(model: Model, history: History) -> History:
 
 
 def _looks_at_process(model: Model, operation: Operation) -> bool:
-    with suppress(Exception):  # as in `_Trial`
+    with suppress(Exception):  # as in `_Probe`
         return model.beside(operation) != model.beside(replace(operation, process=operation.process + 1))
     return False
 

@@ -74,7 +74,7 @@ def all_canonical(values: Sequence[Hashable]) -> Sequence[Hashable]:
 def keys_of(values: Sequence[Hashable]) -> Sequence[Hashable]:
     """Return keys that are equal if and only if the values are the `same`. This is faster than `canonical`.
 
-    A `SIMPLE` value is its own key, and so is a tuple if all tuples contain only such values.
+    A `SIMPLE_TYPES` value is its own key, and so is a tuple if all tuples contain only such values.
     """
     are_flat = SIMPLE.issuperset(map(type, chain.from_iterable(value for value in values if type(value) is tuple)))
     plain = SIMPLE | {tuple} if are_flat else SIMPLE

@@ -75,7 +75,7 @@ def shortest_path(start: int, end: int, successors: Callable[[int], Iterable[int
 def shortest_cycle(after: Sequence[Sequence[int]], most_steps: int) -> list[int]:
     """The nodes of a shortest cycle, in a graph without edges from a node to itself; empty if there is none.
 
-    After `most_steps` edges the search stops with the shortest cycle so far.
+    After `max_steps` edges the search stops with the shortest cycle so far.
     """
     cyclic_components = components(range(len(after)), after.__getitem__)
     component = {node: number for number, nodes in enumerate(cyclic_components) for node in nodes}

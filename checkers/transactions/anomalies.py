@@ -298,7 +298,7 @@ def _reported(transactions: Transactions, k: int, earlier: int, later: int) -> t
 
 
 def _implied(transactions: Transactions, before: int, after: int, path: Sequence[int]) -> Reason:
-    """Build the reason for an inferred edge from the path that proves it (see `Violation.ways`)."""
+    """Build the reason for an inferred edge from the path that proves it (see `Violation.proof_paths`)."""
     via = _without_detours([reason_between(transactions, *pair, missed=False) for pair in pairwise(path)])
     missed = path[-1] == after
     reader, writer, other = (before, path[0], after) if missed else (path[-1], after, before)

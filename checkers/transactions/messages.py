@@ -35,7 +35,7 @@ OF_SEVERAL_STEPS: Final = (Problem.INTERNAL, Problem.INCOMPATIBLE, Problem.MISPL
 class Explanation:
     """The explanation of an anomaly. `names` maps its transactions to the labels T1, T2, …
 
-    For a long cycle, `shown` has the first edges and the last one, and `left_out` counts the edges between them.
+    For a long cycle, `edges` has the first edges and the last one, and `omitted_count` counts the edges between them.
     """
 
     def __init__(self, transactions: Transactions, anomaly: Anomaly) -> None:

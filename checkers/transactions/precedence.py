@@ -120,7 +120,7 @@ def schedule(graph: Graph) -> "array[int] | None":
 
 
 def cycle(graph: Graph) -> "array[int]":
-    """A short cycle: the shortest, unless finding it takes more than STEPS. Empty if there is none."""
+    """A short cycle: the shortest, unless finding it takes more than MAX_STEPS. Empty if there is none."""
     return array("i", shortest_cycle(successors(graph), STEPS))
 
 

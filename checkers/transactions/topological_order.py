@@ -14,7 +14,7 @@ GAP: Final = 1 << 64
 
 
 class TopologicalOrder:
-    """Every edge leads to a node with a greater `place`. `moved` has the nodes that the last `add` moved."""
+    """Every edge leads to a node with a greater `position`. `moved` has the nodes that the last `add` moved."""
 
     def __init__(self, after: list[list[int]], preferred: Iterable[int]) -> None:
         """Order a graph without cycles. The `preferred` nodes keep their order as far as the edges allow."""

@@ -61,12 +61,12 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
 
     @property
     def strongest(self) -> str | None:
-        """The strongest level that holds, excluding monotonic atomic view and repeatable read (`OF_ITEMS`)."""
+        """The strongest level that holds, excluding monotonic atomic view and repeatable read (`ITEM_LEVELS`)."""
         return strongest(self._with(Validity.VALID) - OF_ITEMS)
 
     @property
     def weakest_violated(self) -> str | None:
-        """The weakest violated level, excluding `OF_ITEMS`."""
+        """The weakest violated level, excluding `ITEM_LEVELS`."""
         return weakest(self._with(Validity.INVALID) - OF_ITEMS)
 
     def _with(self, validity: Validity) -> set[str]:
@@ -140,7 +140,7 @@ def judge(
 def _with_items(
     result: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool
 ) -> IsolationVerdict:
-    """Add the verdict on a level in `OF_ITEMS`. Apart from read committed, scans count only for the rows returned."""
+    """Add the verdict on a level in `ITEM_LEVELS`. Apart from read committed, scans count only for returned rows."""
     transactions = result.transactions
     own = result.levels["serializable"]
     further = result.further

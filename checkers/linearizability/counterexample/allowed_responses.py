@@ -27,7 +27,7 @@ WORK: Final = 20_000
 """Maximum number of steps of the search."""
 
 HOPELESS: Final = 4
-"""The breadth-first search gives up early if its projected number of steps exceeds `WORK` by this factor."""
+"""The breadth-first search gives up early if its projected number of steps exceeds `MAX_STEPS` by this factor."""
 
 LONGEST: Final = 2_000
 """Objects with more operations are not searched."""

@@ -40,7 +40,7 @@ class Part(Struct, frozen=True):
     elements: tuple[Value, ...] | None = None
 
     def evidence(self, model: Model, kept: Set[int], operations: Sequence[Operation], culprit: Operation) -> Evidence:
-        """Build an unnamed counterexample from the forms whose indexes are in `kept`, and their recorded operations."""
+        """Build an unnamed counterexample from the forms with these indexes, and their recorded operations."""
         forms = {form.index: form for form in self.forms if form.index in kept}
         recorded = tuple(operation for operation in operations if operation.index in forms)
         elements = (

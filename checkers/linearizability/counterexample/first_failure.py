@@ -13,7 +13,7 @@ from ..engines.search_result import ALL_RULES, PruningRule
 
 CONFIGURATIONS: Final = 50_000
 PER_OPERATION: Final = 12
-"""The search for the culprit is limited to `CONFIGURATIONS`, plus `PER_OPERATION` for each operation."""
+"""The configuration limit of the search for the culprit: a base, plus an allowance per operation."""
 
 
 def culprit_of(model: Model, operations: Sequence[Operation], limits: Limits) -> Operation | None:

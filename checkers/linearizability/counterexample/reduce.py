@@ -28,7 +28,7 @@ def fails(model: Model, operations: Sequence[Operation], clock: Deadline) -> boo
 
 
 class Reduction:
-    """Shrinks one object's `operations`, which are in call order. `kept` holds the list indices of the remaining ones.
+    """Shrinks one object's `operations`, which are in call order. `remaining` holds list indices into them.
 
     A subset is accepted only if it is not linearizable, and none of its operations observes an omitted mutator without
     a reset between them (soundness.py, step 4). Reduction stops at the deadline.

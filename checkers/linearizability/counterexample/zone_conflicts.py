@@ -213,7 +213,7 @@ class _Zone(Struct, frozen=True, dict=True):
         return earliest[::-1]
 
     def called_after(self, moment: float) -> tuple[Operation, ...]:
-        """Return the first member to complete among those called after `moment`, or `limits` if there is none."""
+        """Return the first member to complete among those called after `position`, or `endpoints` if there is none."""
         i = bisect_right(self.members, moment, key=lambda member: member.call)
         return (self._earliest[i],) if i < len(self.members) else self.limits
 

@@ -37,7 +37,7 @@ class Objects(Struct, frozen=True):
     rows: "array[int]"
 
     def rows_of(self, place: int) -> "array[int]":
-        """Return the rows of the object `keys[place]`."""
+        """Return the rows of the object `keys[index]`."""
         return self.rows[self.ends[place - 1] if place else 0 : self.ends[place]]
 
 

@@ -43,7 +43,7 @@ class SearchResult(Struct, frozen=True):
 
     Attributes:
         valid: Whether the history is linearizable, or None if a limit was reached.
-        way: The strategy that decided.
+        method: The strategy that decided.
         reason: The limit that was reached.
         order: A linearization if valid. Otherwise empty, or a partial one up to the return of `operation`.
         operation: The operation at whose return the search got stuck. For an invalid history without the LIVE rule,

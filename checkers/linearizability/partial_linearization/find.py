@@ -56,7 +56,7 @@ def longest_order(
     """Return the partial linearization that reaches the latest return, or None if none is verified in time.
 
     `suspect` is a guess at where the order ends, and only saves time. `before` preserves each client's order where
-    equal timestamps make its operations overlap (see `ties.loosened`). `partial` is the order with which the checker's
+    equal timestamps make its operations overlap (`ties.overlap_ties`). `partial` is the order with which the checker's
     search got stuck; only its end is searched again.
     """
     operations = relevant(model, operations)

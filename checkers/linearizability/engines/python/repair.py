@@ -242,7 +242,7 @@ class _Plan(Struct):
     Attributes:
         called: The position of its call.
         returns: The position of its return.
-        waits: The earliest position at which it is taken to help a target.
+        waits_until: The earliest position at which it is taken to help a target.
         hurries: Whether it is taken at the first harmless opportunity.
         step: Its index in the order, if it is taken.
     """

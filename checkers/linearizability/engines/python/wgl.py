@@ -38,10 +38,10 @@ def search(
     way: SearchMethod = SearchMethod.ALL,
     patience: int = PATIENCE,
 ) -> SearchResult:
-    """Search for a linearization with the strategies that `way` selects.
+    """Search for a linearization with the strategies that `method` selects.
 
     Each strategy runs until it exhausts its configuration budget, which doubles every round. The depth-first search
-    stalls after `patience` configurations without progress; this threshold doubles after every stall.
+    stalls after `stall_threshold` configurations without progress; this threshold doubles after every stall.
 
     Exceptions from `columns.step` propagate.
     """

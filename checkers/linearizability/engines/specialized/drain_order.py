@@ -60,7 +60,7 @@ def drains(turns: Turns, items: list[Item], empties: Sequence[Operation]) -> lis
 def narrow(drains: Iterable[Drain], empties: list[Operation], *, in_order: bool) -> Conflict | None:
     """Narrow the intervals in place to respect each drain's order. Return a conflict if that is impossible.
 
-    `in_order` means that the queue is FIFO.
+    `is_fifo` means that the queue is FIFO.
     """
     for drain in drains:
         latest: Item | None = None

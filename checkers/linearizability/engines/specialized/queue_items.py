@@ -71,7 +71,7 @@ def assign(
     """Assign pending dequeues to values that no client received, but that must have left the queue.
 
     Such a value has a deadline by which its dequeue must be called. It must leave before any received value that was
-    enqueued after it (only if `in_order`), and before any later empty response. The gap of each empty response can be
+    enqueued after it (only if `is_fifo`), and before any later empty response. The gap of each empty response can be
     chosen independently: a later gap requires more values to have left, but none to leave sooner.
     """
     calls = sorted(operation.call for operation in pending)

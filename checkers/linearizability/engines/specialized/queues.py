@@ -41,7 +41,7 @@ Placed: TypeAlias = tuple[Sequence[Item], Sequence[Operation], Sequence[float]]
 def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> Placed | Conflict:
     """Pair enqueues with dequeues and choose a gap for each empty response, or return a conflict.
 
-    `in_order` means that the queue is FIFO. Raise InapplicableError as `decide` does.
+    `is_fifo` means that the queue is FIFO. Raise InapplicableError as `decide` does.
     """
     initial, turns = plain(model)
     if initial != ():
@@ -166,7 +166,7 @@ def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
 
     An item is ready if no remaining item must be enqueued or dequeued before it. The ready item with the earliest
     period goes next. One is always ready: both relations are interval orders, so any cycle would imply a cycle of two
-    items, which `_overtaking` has ruled out.
+    items, which `_fifo_violation` has ruled out.
     """
     indices = range(len(items))
     enqueued_by = [item.came for item in items]

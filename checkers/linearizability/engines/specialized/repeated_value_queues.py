@@ -120,8 +120,8 @@ class _Side:
 class _Place(NamedTuple):
     """A search state. `empties` counts the used empty responses.
 
-    Equally many enqueues and dequeues are used. The next ones cannot take effect before `came` and `left`,
-    respectively.
+    Equally many enqueues and dequeues are used. The next ones cannot take effect before `enqueued_at` and
+    `dequeued_at`, respectively.
     """
 
     enqueues: Used
