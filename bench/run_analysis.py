@@ -29,7 +29,7 @@ from .definition.workload import Workload
 from .diagnosis.servers import servers_of
 from .execution import ExecutedRun
 from .run_result import RunResult, summarize_history
-from .run_settings import Recording, RunSettings
+from .run_settings import Annotations, Recording, RunSettings
 from .run_writer import RunWriter
 from .runner.main_loop import BY_USER, Progress
 from .runner.prepared_run import PreparedRun
@@ -59,7 +59,7 @@ class RunAnalysis:
         self._writer = writer
         self._on_progress = settings.progress or (lambda _: None)
         self._recording = settings.recording
-        self._is_minimal = settings.recording is not None and settings.recording.minimal
+        self._annotations = settings.recording.annotations if settings.recording else Annotations()
         self._remaining_seconds: float | None = None
         self._servers = executed.finished.world.servers
         self._trace: Trace | None = None
@@ -154,13 +154,13 @@ class RunAnalysis:
             checked = with_final_reads(
                 checked, finished.history, prepared.workload.checkers, servers, server_by_operation
             )
-        return named_as(checked, self._recording.anomaly) if self._recording else checked
+        return named_as(checked, self._annotations.anomaly) if self._recording else checked
 
     def _required_fault_count(self, record: RunRecord) -> int:
         """Return how many of the last faults at crash or suspension points the failure is known to require."""
-        if self._is_minimal:
+        if self._annotations.minimal:
             return len(record.effects)
-        return len(self._prepared.plan.blamed) or (self._recording.blamed if self._recording else 0)
+        return len(self._prepared.plan.blamed) or self._annotations.required_fault_count
 
     def _trace_python(self) -> tuple[TraceSummary | None, Sequence[Step]]:
         """Rerun a failure of simulated Python code. Return its key events and the observed steps."""
@@ -169,7 +169,7 @@ class RunAnalysis:
         failed = CheckedRun(self.result.record, self._finished.history, self._checked.verdicts)
         rerun = TraceRerun(self._prepared, failed, self._remaining_seconds, self.result.events)
         with_counterfactuals = self._settings.keep_valid and self._settings.trials
-        self._trace = rerun.trace(tried=with_counterfactuals, minimal=self._is_minimal)
+        self._trace = rerun.trace(tried=with_counterfactuals, minimal=self._annotations.minimal)
         guarantee = replay_guarantee(self._prepared.test, self._finished.world.trace, rerun.equal)
         with INTERRUPTS.held():
             self._update_result(msgspec.structs.replace(self.result.record, again=guarantee), self._checked)
@@ -185,7 +185,7 @@ class RunAnalysis:
             record=self.result.record,
             verdicts=self._checked.verdicts,
             is_application=self._prepared.system.fault_model.application,
-            minimal=self._is_minimal,
+            minimal=self._annotations.minimal,
             blamed=self._required_fault_count(self.result.record),
         )
 
@@ -215,7 +215,7 @@ class RunAnalysis:
     @property
     def _is_replay(self) -> bool:
         recording = self._recording or Recording(None, "")
-        return bool(recording.event_log) or recording.trial_log == self.result.record.event_log
+        return bool(recording.event_log) or recording.attempt_log == self.result.record.event_log
 
     def _check_determinism(self, *, was_replayed: bool) -> None:
         """Rerun a failure of external programs, unless it was replayed already, and record any differences."""
@@ -259,13 +259,14 @@ class RunAnalysis:
 
 
 def _with_annotations(record: RunRecord, recording: Recording) -> RunRecord:
+    annotations = recording.annotations
     return msgspec.structs.replace(
         record,
-        place=record.place or recording.place,
+        place=record.place or annotations.location,
         command=recording.command,
-        warnings=tuple(dict.fromkeys((*recording.warnings, *record.warnings))),
-        ignored=tuple(dict.fromkeys((*recording.ignored, *record.ignored))),
-        carried_on=recording.carried_on,
+        warnings=tuple(dict.fromkeys((*annotations.warnings, *record.warnings))),
+        ignored=tuple(dict.fromkeys((*annotations.ignored, *record.ignored))),
+        carried_on=annotations.client_impact,
     )
 
 

@@ -1,7 +1,7 @@
 """The arguments of `run`: the test, and the settings for running, checking and saving it."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from os import PathLike
 from pathlib import Path
 
@@ -19,35 +19,46 @@ from .runner.main_loop import Progress
 from .runner.prepared_run import PreparedRun
 
 
+@dataclass(frozen=True, kw_only=True)
+class Annotations:
+    """Conclusions from earlier runs that a rerun shows in its report. They do not affect its execution.
+
+    Attributes:
+        minimal: Whether shrinking showed that the failure requires every fault.
+        required_fault_count: How many faults at crash or suspension points the failure required before shrinking.
+        anomaly: The original run's anomaly name, which a shrunk run keeps.
+        location: The `RunRecord.place` of the churn run from which this run was shrunk.
+        client_impact: The outcome of the search for a client-visible violation (`RunRecord.carried_on`).
+        warnings: The warnings of the search that found the run.
+        ignored: The failures that this search ignored (`RunRecord.ignored`).
+    """
+
+    minimal: bool = False
+    required_fault_count: int = 0
+    anomaly: str = ""
+    location: str = ""
+    client_impact: str = ""
+    warnings: tuple[str, ...] = ()
+    ignored: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True)
 class Recording:
-    """The input of a replay, and the annotations that it inherits from the original run.
+    """The input for reproducing an earlier run.
 
     Attributes:
         plan: The fault schedule, or None to take it from the test. Releases up to 0.5 stored only the faults.
         command: The command that reproduces the run.
-        minimal: Whether shrinking showed that the failure requires every fault.
-        event_log: The event hash of the original run, if known.
-        blamed: The number of faults at crash or suspension points that the failure required before shrinking.
-        warnings: The warnings of the search that found the run.
-        carried_on: See `RunRecord`.
-        place: The `RunRecord.place` of the churn run from which this run was shrunk.
-        trial_log: The event hash of a shrink attempt with the same test. A match replaces the determinism check.
-        ignored: See `RunRecord`.
-        anomaly: The original run's anomaly name, which a shrunk run keeps.
+        event_log: The event hash of the saved run that is replayed, if known.
+        attempt_log: The event hash of an unsaved run of the same test. A match replaces the determinism check.
     """
 
     plan: Plan | tuple[Fault, ...] | None
     command: str
-    minimal: bool = False
+    _: KW_ONLY
     event_log: str = ""
-    blamed: int = 0
-    warnings: tuple[str, ...] = ()
-    carried_on: str = ""
-    place: str = ""
-    trial_log: str = ""
-    ignored: tuple[str, ...] = ()
-    anomaly: str = ""
+    attempt_log: str = ""
+    annotations: Annotations = Annotations()
 
 
 @dataclass(frozen=True, kw_only=True)

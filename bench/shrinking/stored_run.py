@@ -18,6 +18,7 @@ from splitbrain.support import output_file
 
 from ..investigation import Investigation, NotSaved
 from ..run import Recording, RunResult, run, store
+from ..run_settings import Annotations
 from ..run_writer import report_of
 from ..runner.main_loop import Progress
 from ..runner.preparation import resolve
@@ -69,15 +70,18 @@ class Shrinking:
     def recording(self, destination: Path, *, minimal: bool) -> Recording:
         """Return the settings for the rerun that saves the smallest run."""
         plan, location = self._recorded.plan, self._recorded.record.place
+        annotations = Annotations(
+            minimal=minimal,
+            required_fault_count=len(plan.blamed),
+            anomaly=anomaly_of(self._recorded),
+            location=f"in the original run, {location}" if plan.walk and location else "",
+            client_impact=self._carried_on,
+        )
         return Recording(
             self.smallest.plan,
             replay_command(destination),
-            minimal,
-            trial_log=self.smallest.record.event_log,
-            blamed=len(plan.blamed),
-            anomaly=anomaly_of(self._recorded),
-            carried_on=self._carried_on,
-            place=f"in the original run, {location}" if plan.walk and location else "",
+            attempt_log=self.smallest.record.event_log,
+            annotations=annotations,
         )
 
     def store(self, destination: Path) -> RunResult:

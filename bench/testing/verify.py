@@ -26,6 +26,7 @@ from ..date_fallback import with_date_fallback
 from ..definition.test import Arguments, Test
 from ..investigation import Investigation, NotSaved
 from ..run import Recording, RunResult, run, store
+from ..run_settings import Annotations
 from ..runner.main_loop import BY_USER
 from ..runner.plan_kind import strategy_name
 from ..runner.replay_command import replay_command
@@ -257,7 +258,7 @@ def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunRes
     test = result.test
     where = run_path(runs, CAMPAIGN, test)
     if runtime_kind_for(test).repeatable and result.grade != "unknown":
-        recording = Recording(result.plan, replay_command(where), anomaly=anomaly_of(result))
+        recording = Recording(result.plan, replay_command(where), annotations=Annotations(anomaly=anomaly_of(result)))
         saved = investigation.save(result, lambda: run(test, where, recording=recording))
         if not isinstance(saved, NotSaved):
             return saved

@@ -27,6 +27,7 @@ from ...definition.input_files import input_hashes
 from ...definition.test import Test
 from ...investigation import Investigation
 from ...run import Progress, Recording, RunResult, run, store
+from ...run_settings import Annotations
 from ...runner.plan_kind import strategy_name
 from ...runner.replay_command import command, replay_command
 from ...runtimes.registry import runtime_kind_for
@@ -169,9 +170,8 @@ class _Work:
         recording = Recording(
             result.test.plan,
             replay_command(directory),
-            trial_log=record.event_log,
-            warnings=record.warnings,
-            ignored=record.ignored,
+            attempt_log=record.event_log,
+            annotations=Annotations(warnings=record.warnings, ignored=record.ignored),
         )
         return self._run(result.test, str(directory), recording)
 

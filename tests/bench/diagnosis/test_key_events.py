@@ -17,6 +17,7 @@ from splitbrain.bench.model_checking.exploration import Strategy, explore
 from splitbrain.bench.model_checking.problem import Problem
 from splitbrain.bench.model_checking.traces import as_test
 from splitbrain.bench.run import Recording
+from splitbrain.bench.run_settings import Annotations
 from splitbrain.bench.shrinking.stored_run import shrink_and_save
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -104,7 +105,11 @@ def test_a_fault_after_the_failure_is_not_required(tmp_path):
     """A shrunk run may keep such a fault, because another one ends with it."""
     result = run(stored("late fault"))
     last = Fault(family="pause", on="one", at=(result.record.healed_at or 0) - 1, lasts="1ms")
-    smallest = traced_run(result.test, tmp_path, recording=Recording(result.plan.with_fault(last), "", minimal=True))
+    smallest = traced_run(
+        result.test,
+        tmp_path,
+        recording=Recording(result.plan.with_fault(last), "", annotations=Annotations(minimal=True)),
+    )
     story = smallest.record.story
     late = {each.unit for each in smallest.record.effects if (each.started or 0) > story.sentences[-1].time}
     assert late

@@ -12,6 +12,7 @@ from splitbrain import run
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.diagnosis import trace_rerun
 from splitbrain.bench.run import Recording
+from splitbrain.bench.run_settings import Annotations
 from splitbrain.bench.runtimes.simulated.file_history import FileHistory
 from splitbrain.bench.runtimes.simulated.observer import ObservedSimulator
 from splitbrain.reports.events.state import states
@@ -100,5 +101,5 @@ def test_many_failures_of_bundled_systems(failures, batch, tmp_path):
     for number in range(batch, len(failures), BATCHES):
         test, plan = failures[number]
         # A run that counts as minimized shows more of its faults.
-        recording = Recording(plan, "", minimal=number % 4 > 0)
+        recording = Recording(plan, "", annotations=Annotations(minimal=number % 4 > 0))
         assert_recorded(traced_run(test, tmp_path / str(number), recording=recording))

@@ -14,6 +14,7 @@ from stored_plans import stored
 from splitbrain import Fault, Request, Test, Trigger, check, load, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.run import Recording, RunResult
+from splitbrain.bench.run_settings import Annotations
 from splitbrain.bench.shrinking.code_format import Bracketed, folded
 from splitbrain.bench.shrinking.failure_hints import clues_of
 from splitbrain.bench.shrinking.guided_passes import each_plain_fault
@@ -144,7 +145,7 @@ def test_little_is_left_of_a_failing_run_and_it_is_the_bugs(name: str, smallest:
     result = smallest[name]
     assert len(result.history) <= 8
     assert len(result.test.schedule) <= 3
-    recording = Recording(None, result.record.command, anomaly=failure_of(result).anomaly)
+    recording = Recording(None, result.record.command, annotations=Annotations(anomaly=failure_of(result).anomaly))
     assert run(result.test, recording=recording).record == result.record
     assert run(replace(result.test, bug=None)).found_by == ()
 

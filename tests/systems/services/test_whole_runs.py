@@ -13,6 +13,7 @@ from click.testing import CliRunner
 from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run, service
 from splitbrain.bench.cli import replay
 from splitbrain.bench.run import Recording
+from splitbrain.bench.run_settings import Annotations
 from splitbrain.bench.runtimes.services.machine.native_code import unseeded
 
 LOCAL = pytest.param("local", marks=[pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="Linux")])
@@ -70,7 +71,9 @@ def test_a_service_that_refuses_all_at_first_is_told_of_ready() -> None:
 def test_a_story_counts_time_from_readiness_and_has_no_variables_of_asyncio(tmp_path: Path) -> None:
     kill = Fault(unit=0, family="kill", on="s1", at=10**8, lasts=10**8)
     test = Test(system="small_services:late", seed=1, schedule=(kill,), operations=20, clients=1, keys=1, time="3s")
-    record = run(test, tmp_path, recording=Recording((kill,), "", minimal=True), trials=False).record
+    record = run(
+        test, tmp_path, recording=Recording((kill,), "", annotations=Annotations(minimal=True)), trials=False
+    ).record
     assert record.story is not None
     assert record.started_at >= 10**9
     assert ("Required faults", "kill at 100.0 ms") in record.story.conclusions
