@@ -253,7 +253,7 @@ class RunAnalysis:
             plan=self._prepared.plan,
             moments=finished.world.moments,
             file_operations=finished.world.file_operations,
-            files_read=finished.world.trace.files_read(),
+            files_read=finished.files_read,
         )
         self.has_failed = bool(self.result.found_by)
 

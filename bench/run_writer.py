@@ -232,7 +232,7 @@ class RunWriter:
         try:
             INTERRUPTS.hear()
             self._complete_journal(finished.history)
-            if files_read := runtime_record.trace.files_read():
+            if files_read := finished.files_read:
                 self._write(lambda run_dir: run_dir.update_test(with_inputs(run_dir.recorded, files_read)))
             differs_from_journal = runtime_record.spans or finished.is_revised  # in its times or outcomes
             if differs_from_journal:

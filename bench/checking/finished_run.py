@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from msgspec.structs import replace
 
@@ -73,6 +74,11 @@ class FinishedRun:
     question: ResponseQuestion | None = None
     is_revised: bool = False
     """Whether `history` has unknown outcomes where the journal has guessed ones (responses/review.py)."""
+
+    @cached_property
+    def files_read(self) -> tuple[str, ...]:
+        """The input files of simulated programs. Finding them takes a `stat` call for each opened file."""
+        return self.world.trace.files_read()
 
     @property
     def effects(self) -> tuple[Effect, ...]:

@@ -72,7 +72,7 @@ class FailedRun:
     @cached_property
     def _traffic(self) -> Traffic:
         recorded = self.played.world.trace
-        return Traffic(recorded.transfers, recorded.undelivered, recorded.file_calls, recorded.files_read())
+        return Traffic(recorded.transfers, recorded.undelivered, recorded.file_calls, self.played.files_read)
 
     @cached_property
     def _messages(self) -> Messages:
