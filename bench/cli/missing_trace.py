@@ -18,17 +18,16 @@ from ..runtimes.registry import runtime_kind_for
 from ..storage.file_names import REPORT
 from ..storage.run_directory import read_plan, wrap_os_errors
 from ..traced_rerun import traced_run
-from .foreign_runs import inspecting
+from .foreign_runs import is_foreign
 from .recorded_runs import recorded_here
 from .terminal import announce
 
 
 def record_trace(directory: Path, record: RunRecord, since: int = 0) -> tuple[PreparedRun, CheckedRun]:
     """Rerun a saved run with tracing. Raises SplitbrainError if it cannot be reproduced, or must not be."""
-    with inspecting(directory):
-        if not catalogue.may_load():
-            advice = f"if you trust it, rerun it with `{replay_command(directory)}`"
-            raise UsageError(f"this run's code is outside the current project: {advice}")
+    if is_foreign(directory) or not catalogue.may_load():
+        advice = f"if you trust it, rerun it with `{replay_command(directory)}`"
+        raise UsageError(f"this run's code is outside the current project: {advice}")
     recorded = recorded_here(directory)
     if not (record.is_complete and runtime_kind_for(recorded.test).repeatable):
         raise UsageError("only a complete simulated run can be traced afterward: see its report and logs")
