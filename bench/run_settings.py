@@ -13,7 +13,7 @@ from splitbrain.nemesis.plan import Plan
 from splitbrain.support.units import Duration
 from splitbrain.systems.system import System
 
-from .definition.test import RunArguments, Test, from_keywords
+from .definition.test import Arguments, Test
 from .run_result import RunResult
 from .runner.main_loop import Progress
 from .runner.prepared_run import PreparedRun
@@ -84,7 +84,7 @@ class RunSettings:
         return not self.keep_valid and prepared.kind.repeatable
 
 
-def resolve_test(test: object, system: str | System | None, options: RunArguments) -> Test:
+def resolve_test(test: object, system: str | System | None, options: Arguments) -> Test:
     """Return the test that the arguments of `run` describe. Raises UsageError if they are missing or conflict."""
     if isinstance(test, Test) and system is None:
         if options:
@@ -94,7 +94,7 @@ def resolve_test(test: object, system: str | System | None, options: RunArgument
     has_both = test is not None and system is not None
     if has_both or not isinstance(target, str | System):
         raise UsageError(f"run() takes one system or a splitbrain.Test, as in run('raft', seed=1), not {test!r:.80}")
-    return from_keywords(target, options)
+    return Test(target, **options)
 
 
 def validate_arguments(directory: object, progress: object, on_result: object) -> None:

@@ -24,6 +24,7 @@ from splitbrain.systems.running.names import is_compose_file
 
 from ..definition.catalogue import canonical, is_solution, system_names
 from ..definition.generators import Request
+from ..definition.keywords import as_keyword
 from ..definition.test import Test, unusual
 from ..definition.user_files import named_paths
 from ..run import RunResult
@@ -194,7 +195,7 @@ def _arguments(test: Test) -> Iterator[Code]:
     for name, value in nondefault.items():
         is_implied = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
         if name not in LEFT_OUT and not is_implied:
-            yield _named(name, value)
+            yield _named(*as_keyword(name, value))
     is_numbered = all(fault.unit == index and _is_long(fault) for index, fault in enumerate(test.schedule))
     implied_field = "unit" if is_numbered else ""
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):

@@ -8,7 +8,7 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, Test
-from splitbrain.bench.shrinking.regression_test import _quoted
+from splitbrain.bench.shrinking.regression_test import _constant, _quoted
 from splitbrain.bench.testing.variants import variants
 
 SAVE, SYNC = 'fopen("data", "w");', 'fclose(file)) err(1, "write");'
@@ -77,3 +77,13 @@ def test_each_server_takes_the_leaders_place_together_with_its_client():
 @pytest.mark.parametrize("text", ["plain", "it's", "a\nb", "it's\nsplit", "it's\0", 'a "b"', "a\\b"])
 def test_an_emitted_string_literal_has_the_original_value(text):
     assert ast.literal_eval(_quoted(text)) == text
+
+
+def test_an_emitted_test_uses_the_keywords_of_the_manual():
+    test = Test("raft", seed=1, mode="real", fail_on="linearizable")
+    source = _constant("TEST", test, indent=0)
+    assert 'mode="real"' in source
+    assert 'fail_on="linearizable"' in source
+    namespace = {"Test": Test, "system": "raft"}
+    exec(source, namespace)
+    assert namespace["TEST"] == test
