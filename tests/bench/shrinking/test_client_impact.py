@@ -43,7 +43,7 @@ def test_the_goal_keeps_the_invariant_as_the_sign_of_a_wrong_answer():
 
 @pytest.mark.parametrize("options", [{"goal": "views"}, {"goal": "linearizable", "stop_on_violation": True}])
 def test_a_goal_without_sense_is_refused(options):
-    with pytest.raises(UsageError, match=r"goal|--fail-on"):
+    with pytest.raises(UsageError, match=r"fail_on|--fail-on"):
         Test("paxos", **options)
 
 
