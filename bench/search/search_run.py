@@ -62,8 +62,8 @@ class SearchRun(ABC):
         """Run the test, and decide its verdict. Raises KeyboardInterrupt if Ctrl-C comes after a failure."""
 
     @abstractmethod
-    def find_place(self, unplaced: Collection[str]) -> None:
-        """Localize the failure, unless its key is in `unplaced`."""
+    def find_place(self, skip_localization: Collection[str]) -> None:
+        """Localize the failure, unless its key is in `skip_localization`."""
 
     def keep(self, run_in: Callable[[RunResult, Path], RunResult]) -> None:
         """Rerun a run that did not pass to record its logs and trace, and replace the saved run with it."""

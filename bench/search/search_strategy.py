@@ -27,7 +27,7 @@ class SearchState:
 
 @dataclass(frozen=True)
 class PlannedRun:
-    """A planned run. Failures with the `unplaced` keys are not localized, because an earlier one was."""
+    """A planned run. Failures with the `skip_localization` keys are not localized, because an earlier one was."""
 
     test: Test
     effort: SearchCost

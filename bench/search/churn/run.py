@@ -54,12 +54,12 @@ class WalkRun(SearchRun):
         else:
             self._hold(result, *self._advice(result))
 
-    def find_place(self, unplaced: Collection[str]) -> None:
+    def find_place(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
         if failure is None or not self.result.plan.walk:
             return
         self.sites = replace(self.sites, unplaced=failure.key)
-        if failure.key not in unplaced:
+        if failure.key not in skip_localization:
             with self._blaming():
                 blame_scenes(self._investigation, lambda shorter: self._hold(shorter, *self._advice(shorter)))
 

@@ -42,11 +42,11 @@ class AimedRun(SearchRun):
             self._notes.append(f"{unknown.record.sentence}: {unknown.record.command}")
         self._hold(result if unknown is None or result.found_by else unknown)
 
-    def find_place(self, unplaced: Collection[str]) -> None:
+    def find_place(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
         if failure is None:
             return
-        if failure.key not in unplaced:
+        if failure.key not in skip_localization:
             with self._blaming():
                 self._hold(blame(self._investigation, self._hold))
         aim = aim_of(self.result.test)

@@ -25,11 +25,11 @@ class StallRun(SearchRun):
             result = self._counted(self._run(random_test))
         self._hold(result)
 
-    def find_place(self, unplaced: Collection[str]) -> None:
+    def find_place(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
         if failure is None or not self.result.plan.stalls:
             return
-        if failure.key not in unplaced:
+        if failure.key not in skip_localization:
             self._investigation.record(self.result)  # Localization may end with a different anomaly.
             with self._blaming():
                 blame_stalls(self._investigation, self._hold)
