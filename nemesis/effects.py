@@ -8,7 +8,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 
 from .display import format_fault_detail
 from .family import KILLS, PROCESSES, REQUESTS, Family
-from .fault import BETWEEN_WRITES, NO_TARGET, Effect, Fault, Unit
+from .fault import BETWEEN_WRITES, NO_TARGET, REJECTING_SUFFIX, Effect, Fault, Unit
 from .loss import Loss
 from .topology import Grudge, sides
 
@@ -82,7 +82,7 @@ def _describe_link_fault(unit: Unit) -> str:
         pace = f", released at {fault.bandwidth / 1000:,.1f} kB/s" if fault.bandwidth else ""
         return cut(unit.grudge) + share + pace
     if fault.family == "partition":
-        return f"{cut(unit.grudge)} ({fault.shape or 'one way'})" + (" (rejecting)" if fault.reject else "")
+        return f"{cut(unit.grudge)} ({fault.shape or 'one way'})" + (REJECTING_SUFFIX if fault.reject else "")
     links = "all" if fault.on == "all" else len(unit.grudge)
     shape = "messages between servers" if fault.shape == "servers" else fault.shape
     message_filter = f" of {' '.join(filter(None, (fault.type, shape)))}" if fault.type or shape else ""

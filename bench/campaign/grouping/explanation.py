@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.record import Finding, Size
 from splitbrain.reports.model.trace_summary import Event, TraceSummary
 
@@ -67,6 +68,11 @@ class Explanation:
     @property
     def needs(self) -> tuple[Family, ...] | None:
         """The type of each required fault. None if unknown."""
+        effects = self.required_effects
+        return None if effects is None else tuple(effect.family for effect in effects)
+
+    @property
+    def required_effects(self) -> tuple[Effect, ...] | None:
         return None if self.results is None else required_faults(self.results, is_shrunk=self.is_shrunk)
 
     @property
@@ -96,8 +102,8 @@ class Explanation:
         return next((event for event in trace.events if event.position == last), None)
 
 
-def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Family, ...] | None:
-    """Return the type of each fault that the failure requires, or None if unknown."""
+def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Effect, ...] | None:
+    """Return the effect of each fault that the failure requires, or None if unknown."""
     if results.violation is None:
         return None
     record = results.record
@@ -106,7 +112,7 @@ def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Family, ...] 
         return ()
     if trace is None or not is_shrunk:
         return None
-    return tuple(effect.family for effect in record.effects if effect.unit in trace.needs) or None
+    return tuple(effect for effect in record.effects if effect.unit in trace.needs) or None
 
 
 def explanation_of(row: ResultRow, directory: Path | None) -> Explanation:

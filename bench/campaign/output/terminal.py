@@ -4,7 +4,9 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
-from splitbrain.reports.formatting.labels import fault_name, group_name, status_name, verdict_label, verdict_name
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.formatting.fault_spans import fault_label
+from splitbrain.reports.formatting.labels import group_name, status_name, verdict_label, verdict_name
 from splitbrain.reports.formatting.text import pluralize as number_of
 from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.metrics.crash_points import SiteCoverage
@@ -263,12 +265,12 @@ def repeated(group: FailureGroup) -> str:
 
 def needs(group: FailureGroup) -> str:
     """The faults that the shrunk run needs, such as `2 × kill, partition`; "" if that is not known."""
-    return fault_list(group.explanation.needs)
+    return fault_list(group.explanation.required_effects)
 
 
-def fault_list(needed: tuple[str, ...] | None) -> str:
+def fault_list(needed: tuple[Effect, ...] | None) -> str:
     """Such as `2 × kill, partition` or `none`; "" for None."""
-    counts = sorted(Counter(map(fault_name, needed or ())).items())
+    counts = sorted(Counter(map(fault_label, needed or ())).items())
     listed = ", ".join(family if count == 1 else f"{count} × {family}" for family, count in counts)
     return "none" if needed == () else listed
 

@@ -3,8 +3,10 @@
 import pytest
 from msgspec import UNSET, Struct, json
 
+from splitbrain.bench.campaign.output.terminal import fault_list
 from splitbrain.bench.runtimes.simulated.changes import changed, frozen
-from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.effects import begin
+from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.events.rows import Row, change_text, row_of
 from splitbrain.reports.events.schema import Change, Event, Message
 from splitbrain.reports.events.values import encode, segment, text
@@ -55,6 +57,13 @@ def test_a_mutable_struct_in_a_state_is_copied():
     entry.value = "a"
     (change,) = changed((), before, frozen(entry, set()))
     assert (change.path, change.before, change.after) == (("value",), "nothing", "a")
+
+
+def test_required_faults_distinguish_rejecting_partitions():
+    faults = [Fault(unit=unit, family="partition", at=0, lasts=1, reject=bool(unit)) for unit in (0, 1)]
+    effects = tuple(begin(Unit(fault=fault, grudge=(("a", "b"),)), fault.unit * 10**6) for fault in faults)
+    assert faults_field(effects, 0).value == "partition at 0.0 ms, partition (rejecting) at 1.0 ms"
+    assert fault_list(effects) == "partition, partition (rejecting)"
 
 
 def test_of_many_faults_the_last_in_time_are_listed():
