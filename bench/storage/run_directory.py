@@ -33,6 +33,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from splitbrain.compat import stored_text
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.formats.jsonl import to_header
 from splitbrain.histories.journal import FileJournal
@@ -40,7 +41,6 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.events.files import as_json, as_line
 from splitbrain.reports.formatting.text import printable
-from splitbrain.reports.model import legacy
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.record import RunRecord, Size
 from splitbrain.reports.model.server_record import ServerRecord
@@ -289,11 +289,11 @@ def read_results(directory: Path) -> Results | None:
         return None
     record = results.record
     if not (record.doubts or record.ignored):
-        record = msgspec.structs.replace(record, **legacy.states_of(record.sentence, record.warnings))
+        record = msgspec.structs.replace(record, **stored_text.states_of(record.sentence, record.warnings))
         results = msgspec.structs.replace(results, record=record)
     if results.violation is None or results.violation.name:
         return results
-    violation = msgspec.structs.replace(results.violation, name=legacy.name_of_run(results.cause))
+    violation = msgspec.structs.replace(results.violation, name=stored_text.name_of_run(results.cause))
     return msgspec.structs.replace(results, violation=violation)
 
 

@@ -7,7 +7,7 @@ from typing import TypeVar
 
 import msgspec
 
-from splitbrain.reports.model import legacy
+from splitbrain.compat import stored_text
 from splitbrain.reports.model.origin import Origin
 
 from ..exit_codes import exit_code_for
@@ -72,7 +72,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         options=test.options,
         operations=results.operations,
         name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
-        failure=(violation.name or legacy.name_of_run(results.cause)) if violation else "",
+        failure=(violation.name or stored_text.name_of_run(results.cause)) if violation else "",
         origin=results.origin,
     )
 

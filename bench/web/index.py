@@ -16,11 +16,11 @@ from urllib.parse import quote
 
 import msgspec
 
+from splitbrain.compat import stored_text
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import variant
 from splitbrain.reports.html.campaign_page import FailureGroupRow
-from splitbrain.reports.model import legacy
 from splitbrain.reports.model.origin import Origin
 
 from ..campaign.execution.row import INCONCLUSIVE, ResultRow
@@ -379,7 +379,7 @@ class RunIndex:
                     self._kept[folder] = changed, load_saved_run(folder)
                 if (run := self._kept[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else normalize_message(run.sentence))
-                    name = run.failure or legacy.name_of(cause, ())
+                    name = run.failure or stored_text.name_of(cause, ())
                     kind = Kind(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
                     entry = Entry(kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended)
                     yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))

@@ -11,6 +11,7 @@ from typing import Final, Literal, Protocol
 
 from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.compat import stored_text
 from splitbrain.compat.crash_wording import released_wording
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -138,7 +139,7 @@ def failures_of(run: Graded) -> Iterator[Failure]:
     liveness = record.liveness
     if liveness.promised and not liveness.met:
         time = record.ended_at if liveness.since is None else liveness.since
-        message = normalize_message(legacy.first_clause(liveness.sentence))
+        message = normalize_message(stored_text.first_clause(liveness.sentence))
         yield Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {message}")
 
 
@@ -177,10 +178,10 @@ def cause(run: Graded) -> str:
     if "unclear-response" in record.doubts:
         return f"unknown: {record.reason_code.replace('-', ' ')}"
     if record.grade == "unknown" and "lost-assertions" in record.doubts:
-        return f"unknown: {legacy.first_clause(record.sentence)}"
+        return f"unknown: {stored_text.first_clause(record.sentence)}"
     if record.grade == "valid":
         return ""
-    return f"{record.grade}: {normalize_message(legacy.without_errors(record.sentence))}"
+    return f"{record.grade}: {normalize_message(stored_text.without_errors(record.sentence))}"
 
 
 def cause_formerly(run: Graded) -> str:
@@ -209,7 +210,7 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
         findings = verdict.details.get("findings")
         first = findings[0] if isinstance(findings, list) and findings else None
         anomaly = normalize_message(str(first.get("anomaly", ""))) if isinstance(first, dict) else ""
-        reason = anomaly or normalize_message(legacy.first_clause(verdict.reason))
+        reason = anomaly or normalize_message(stored_text.first_clause(verdict.reason))
         operation = ""
 
     operations = evidence.operations if evidence else ()

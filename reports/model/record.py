@@ -5,10 +5,10 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from splitbrain.compat import stored_text
 from splitbrain.nemesis.fault import Effect
 from splitbrain.systems.stores.exchange import Exchange
 
-from . import legacy
 from .assertions import Assertion
 from .caveat import Caveat
 from .origin import Origin
@@ -202,7 +202,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def servers(self) -> int:
         """The number of servers; 0 if it is unknown."""
-        return self.server_count or legacy.server_count(dict(self.facts))
+        return self.server_count or stored_text.server_count(dict(self.facts))
 
     @property
     def command_label(self) -> str:

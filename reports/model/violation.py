@@ -8,6 +8,7 @@ import msgspec
 
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Evidence, Verdict
+from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
@@ -26,7 +27,6 @@ from ..formatting.text import (
     sanitize_text,
     truncate_text,
 )
-from . import legacy
 from .failure import Failure, Graded, failure_of, first_sign
 from .record import Crash, Finding, RunRecord
 
@@ -66,7 +66,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def title(self) -> str:
         """A self-contained version of `sentence`, without times."""
-        return self.summary or legacy.violation_title(self.sentence)
+        return self.summary or stored_text.violation_title(self.sentence)
 
     @property
     def label(self) -> str:

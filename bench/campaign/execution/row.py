@@ -5,12 +5,12 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
+from splitbrain.compat import stored_text
 from splitbrain.nemesis.injection.point_kinds import kind_of
 from splitbrain.nemesis.injection.suspension_points import STALL
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model import legacy
 from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.origin import Origin
@@ -143,7 +143,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def name(self) -> str:
         """The name of its failure, or the reason why it has no verdict."""
-        return self.failure or legacy.name_of(self.cause, self.found_by)
+        return self.failure or stored_text.name_of(self.cause, self.found_by)
 
     @property
     def group_origin(self) -> Origin | None:

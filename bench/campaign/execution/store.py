@@ -22,9 +22,9 @@ from typing import IO, Final, TypeVar
 
 import msgspec
 
+from splitbrain.compat import stored_text
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.events.files import as_json
-from splitbrain.reports.model import legacy
 from splitbrain.support import output_file
 from splitbrain.support.file_lock import try_lock
 
@@ -176,7 +176,7 @@ def read_repeats(directory: Path) -> Iterator[RerunRow]:
 def _with_states(row: R) -> R:
     if row.doubts or row.ignored:
         return row
-    return msgspec.structs.replace(row, **legacy.states_of(row.sentence, row.run_warnings))
+    return msgspec.structs.replace(row, **stored_text.states_of(row.sentence, row.run_warnings))
 
 
 def _read(path: Path, kind: type[R]) -> Iterator[R]:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, STALE, UNDECIDED
+from splitbrain.compat import stored_text
 from splitbrain.compat.former_causes import former_causes
 from splitbrain.reports.formatting.labels import group_name
 from splitbrain.reports.model import legacy
@@ -35,7 +36,7 @@ class FailureSignature:
     @classmethod
     def of(cls, row: ResultRow) -> "FailureSignature":
         origin = row.group_origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
-        operation = row.failed_operation if row.group_origin else legacy.operation_of(row.cause)
+        operation = row.failed_operation if row.group_origin else stored_text.operation_of(row.cause)
         return cls(row.system, row.bug, origin, operation, row.place, row.cause, row.formerly)
 
     @property
@@ -54,7 +55,7 @@ class FailureSignature:
         """The cause as this version and as earlier versions have stored it."""
         failure_groups = filter(None, (self.cause, self.formerly))
         versions = dict.fromkeys(each for cause in failure_groups for each in (cause, *former_causes(cause)))
-        return [*versions, *map(legacy.title, versions)]
+        return [*versions, *map(stored_text.title, versions)]
 
 
 def is_known(signature: FailureSignature, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
@@ -63,11 +64,11 @@ def is_known(signature: FailureSignature, name: str, systems: Iterable[str], pat
         return False
     if signature.origin.reason == LOST and legacy.origin_of(signature.formerly).reason in MAYBE_STALE:
         signature = replace(signature, formerly="")  # A pattern for stale reads never hides a witnessed loss.
-    former_names = [legacy.name_of(signature.cause, [signature.origin.finder])]
+    former_names = [stored_text.name_of(signature.cause, [signature.origin.finder])]
     if signature.formerly:
-        former_names.append(legacy.name_of_run(signature.formerly))
+        former_names.append(stored_text.name_of_run(signature.formerly))
     if signature.origin.finder in INCONCLUSIVE:
-        former_names += [legacy.name_of(candidate, ()) for candidate in former_causes(signature.cause)]
+        former_names += [stored_text.name_of(candidate, ()) for candidate in former_causes(signature.cause)]
     aliases = (*_missed_write_names(signature, name), *_in_other_workload(signature.cause))
     failure_names = (name, group_name(name), *former_names, *aliases, *signature.wordings)
     names = (*failure_names, *(f"{system}: {text}" for system in systems for text in failure_names))
@@ -79,7 +80,7 @@ def _missed_write_names(signature: FailureSignature, name: str) -> list[str]:
     operations = [signature.operation] if signature.operation and name != LOST else ["read", "get", signature.operation]
     anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
     failure_groups = [f"{signature.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
-    return [*anomalies, *failure_groups, *map(legacy.title, failure_groups)]
+    return [*anomalies, *failure_groups, *map(stored_text.title, failure_groups)]
 
 
 def _in_other_workload(cause: str) -> list[str]:

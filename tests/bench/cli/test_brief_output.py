@@ -18,7 +18,7 @@ from splitbrain.bench.cli.run_output import brief as lines_of
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.storage.run_directory import find_run, read_results
 from splitbrain.bench.web.index import RunIndex
-from splitbrain.reports.model.legacy import title
+from splitbrain.compat.stored_text import title
 from splitbrain.reports.model.violation import Violation
 
 BUG = ("ping_pong", "--bug", "previous-ping", "--faults", "none")

@@ -5,9 +5,9 @@ from seed_search import failing, first, seeds
 from stored_plans import stored
 
 from splitbrain.bench.run import run
+from splitbrain.compat.stored_text import name_of, title
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.model.failure import cause
-from splitbrain.reports.model.legacy import name_of, title
 
 
 def causes(system: str, bug: str, **options: object) -> list[str]:
