@@ -12,7 +12,8 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.parameters import Parameters
 from splitbrain.nemesis.planning.planner import draw_plan, plan_with
-from splitbrain.nemesis.schedule_file import is_plan, load_schedule, require_sense
+from splitbrain.nemesis.schedule_file import is_plan, load_schedule
+from splitbrain.nemesis.schedule_validation import require_sense
 from splitbrain.nemesis.selection import SIMULATED, SWARM, is_swarm, parse
 from splitbrain.systems.groups import defines, tells_roles
 from splitbrain.systems.system import Deployment, FaultModel, System
