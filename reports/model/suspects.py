@@ -3,7 +3,6 @@
 Some checkers only name operations, and a transaction counterexample may span several keys.
 """
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace as replace_data
 from typing import Any, Final, cast
@@ -12,6 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.data_types.queues import leaves_empty
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
@@ -31,8 +31,7 @@ def named_operations(verdicts: Sequence[Verdict], history: History) -> Iterator[
 
 def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
     """Yield an `Evidence` for each of the first findings. By default, the operation that ended last is the culprit."""
-    indexes_in_reason = re.findall(r"\boperation (\d+)\b", verdict.reason)
-    findings = verdict.details.get("findings") or [{"operations": [int(index)]} for index in indexes_in_reason]
+    findings = verdict.details.get("findings") or stored_text.findings_in(verdict.reason)
     if not isinstance(findings, Sequence):
         return
     by_index = {operation.index: operation for operation in history.operations}
@@ -43,7 +42,7 @@ def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
         ]
         if not operations:
             continue
-        if str(finding.get("anomaly")).startswith("lost") and operations[0].f == "enqueue":
+        if _is_lost_element(finding.get("value"), operations):
             operations += _found_empty(operations[0].key, history)
         culprit = max(operations, key=lambda operation: operation.completed or 0)
         reads = [operation for operation in operations if operation.f in READS]
@@ -56,6 +55,11 @@ def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
         yield Evidence(
             key=key, operations=tuple(operations), anomaly=str(finding.get("anomaly", "")), culprit=culprit.index
         )
+
+
+def _is_lost_element(value: object, operations: Sequence[Operation]) -> bool:
+    """Return whether a finding shows an element that was enqueued, and no operation that removed it."""
+    return value is not None and all(op.f == "enqueue" and op.outcome == "ok" for op in operations)
 
 
 def _found_empty(key: Value, history: History) -> list[Operation]:

@@ -60,6 +60,11 @@ def without_errors(sentence: str) -> str:
     return sentence.partition("; errors: ")[0]
 
 
+def findings_in(reason: str) -> list[dict[str, list[int]]]:
+    """Derive findings from each `operation N` in the reason of a verdict that has none, as from a user's checker."""
+    return [{"operations": [int(index)]} for index in re.findall(r"\boperation (\d+)\b", reason)]
+
+
 def server_count(facts: Mapping[str, str]) -> int:
     """Parse the number of servers from a run's facts. Return 0 if they do not state it."""
     match = re.search(r"(\d+) servers?$", facts.get("world", ""))
