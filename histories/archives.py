@@ -21,7 +21,8 @@ _SHEETS: Final = rb"xl/workbook\.(?:xml|bin)|mimetypeapplication/vnd\.oasis\.ope
 _WORKBOOKS: Final = frozenset(("xl/workbook.xml", "xl/workbook.bin", "META-INF/manifest.xml", "Index/Document.iwa"))
 """Signatures of a spreadsheet workbook, in the bytes of a zip archive and in its member names."""
 
-_RATIO, _ANY = 200, 64 << 20
+_RATIO: Final = 200
+_ANY: Final = 64 << 20
 """A file may expand to 200 times its size, or to 64 MiB. Real histories have compression ratios of 10 to 50."""
 
 
@@ -80,9 +81,8 @@ def opened(path: str | os.PathLike[str]) -> Iterator[IO[bytes] | None]:
             names = {os.path.normpath(name): name for name in container.namelist()}
             file = container.open(names[member_name]) if member_name in names else None
         else:
-            member = next(
-                (each for each in _checked(container, archive_path) if os.path.normpath(each.name) == member_name), None
-            )
+            entries = _checked(container, archive_path)
+            member = next((entry for entry in entries if os.path.normpath(entry.name) == member_name), None)
             file = None if member is None else container.extractfile(member)
         yield file
 

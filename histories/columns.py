@@ -65,16 +65,16 @@ class Columns(Struct, frozen=True, dict=True):
             return numbered([*map(attrgetter(name), operations)], values, numbers)
 
         return cls(
-            process=array("q", [each.process for each in operations]),
+            process=array("q", [op.process for op in operations]),
             f=column("f"),
             key=column("key"),
             input=column("input"),
             output=column("output"),
-            outcome=array("B", [OUTCOMES.index(each.outcome) for each in operations]),
-            call=array("i", [each.call for each in operations]),
-            return_=array("i", [NEVER if each.return_ is None else each.return_ for each in operations]),
-            invoked=array("q", [each.invoked for each in operations]),
-            completed=array("q", [NO_TIME if each.completed is None else each.completed for each in operations]),
+            outcome=array("B", [OUTCOMES.index(op.outcome) for op in operations]),
+            call=array("i", [op.call for op in operations]),
+            return_=array("i", [NEVER if op.return_ is None else op.return_ for op in operations]),
+            invoked=array("q", [op.invoked for op in operations]),
+            completed=array("q", [NO_TIME if op.completed is None else op.completed for op in operations]),
             node=column("node"),
             error=column("error"),
             values=values,
@@ -107,7 +107,7 @@ class Columns(Struct, frozen=True, dict=True):
             Operation(
                 index=row,
                 process=self.process[row],
-                f=value[self.f[row]],  # type: ignore[arg-type]  # who made the columns has seen to it
+                f=value[self.f[row]],  # type: ignore[arg-type]  # The reader ensures that it is a string.
                 key=value[self.key[row]],
                 input=value[self.input[row]],
                 output=value[self.output[row]],

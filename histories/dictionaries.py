@@ -25,7 +25,7 @@ def from_records(records: Iterable[object], fields: Spelled = "", answers: Spell
 
 def from_records_with(records: Iterable[object], options: Options) -> History:
     """The same as `from_records`, with parsed options."""
-    lines = [json.dumps(_as_dictionary(each), default=_as_json) for each in records]
+    lines = [json.dumps(_as_dictionary(record), default=_as_json) for record in records]
     history = read(NAME, "\n".join(lines).encode(), None, options) if lines else History()
     require_effect(history.reading.unused if history.reading else (), options)
     return history

@@ -46,9 +46,9 @@ def with_watches(reading: FieldMapping, files: Sequence[str], options: Options) 
     reading = replace(reading, fields={**reading.fields, "none": (WATCHES,)})
     if ignore_option.keys() <= options.keys():
         return reading
-    more = f" and {len(files) - 1} more" * (len(files) > 1)
+    more = f" and {len(files) - 1} more" if len(files) > 1 else ""
     unsupported = UnsupportedChoice(
         "counted", "watches cannot be checked here: validate them with etcd's own tests", only_adds=True
     )
-    question = Ambiguity(f"whether `{files[0]}`{more} should count", {"ignored": ignore_option}, unsupported)
-    return replace(reading, questions=(*reading.questions, question))
+    ambiguity = Ambiguity(f"whether `{files[0]}`{more} should count", {"ignored": ignore_option}, unsupported)
+    return replace(reading, questions=(*reading.questions, ambiguity))

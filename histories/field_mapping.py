@@ -123,31 +123,43 @@ class FieldMapping(Struct, frozen=True):
     @property
     def options(self) -> Options:
         """The options that reproduce this mapping."""
-        found = {} if self.format == "records" else {("format", ""): self.format}
-        for meaning, names in sorted(self.fields.items(), key=lambda each: (*_FIRST, each[0]).index(each[0])):
+        options = self._field_options()
+        options |= {("answers", token): "invoke" for token in self.invocations if token != "invoke"}
+        options |= self._token_options()
+        options |= {("answers", key): key.rpartition(":")[2] for key in self.literal}
+        options |= {("answers", token): meaning for token, meaning in self.spellings.items()}
+        options |= {("answers", f"ifmatch:{token}"): meaning for token, meaning in self.conditions.items()}
+        renamed = (f for f, kind in self.names.items() if kind not in (f, OWN) or f in self.doubted)
+        return options | {("f", f): self.names[f] for f in renamed}
+
+    def _field_options(self) -> dict[tuple[str, str], str]:
+        """Return `--format` and `--fields`. A known format lists only its ignored fields."""
+        options = {} if self.format == "records" else {("format", ""): self.format}
+        for meaning in sorted(self.fields, key=lambda meaning: (*_FIRST, meaning).index(meaning)):
             if self.format != "records" and meaning != "none":
                 continue
             unit = self.units.get(meaning, "")
-            found |= field_option(meaning, *names, unit=unit if unit != "ns" or "duration" in self.fields else "")
-        found |= {("answers", each): "invoke" for each in self.invocations if each != "invoke"}
-        outcomes, answers = (
-            [(f, *entry) for f, entries in words.items() for entry in entries.items()]
-            for words in (self.outcomes, self.answers)
-        )
+            needs_unit = unit != "ns" or "duration" in self.fields
+            options |= field_option(meaning, *self.fields[meaning], unit=unit if needs_unit else "")
+        return options
+
+    def _token_options(self) -> Options:
+        """Return `--answers` for outcomes and responses. A token is prefixed with its operation where that matters."""
+        outcomes = [(f, *entry) for f, tokens in self.outcomes.items() for entry in tokens.items()]
+        responses = [(f, *entry) for f, tokens in self.answers.items() for entry in tokens.items()]
         meanings: dict[str, set[str]] = {}
-        for _, token, meaning in (*outcomes, *answers):
+        for _, token, meaning in (*outcomes, *responses):
             meanings.setdefault(token, set()).add(meaning)
-        for entries in (outcomes, answers):
+
+        options = {}
+        for entries in (outcomes, responses):
             for f, token, meaning in entries:
-                if len(meanings[token]) > 1 or (entries is answers and re.fullmatch(f"{_LITERAL}|{ECHO}|{ALL}", token)):
-                    found["answers", f"{option_token(f)}:{token}"] = meaning
+                is_literal_or_wildcard = entries is responses and re.fullmatch(f"{_LITERAL}|{ECHO}|{ALL}", token)
+                if len(meanings[token]) > 1 or is_literal_or_wildcard:
+                    options["answers", f"{option_token(f)}:{token}"] = meaning
                 elif token != meaning:
-                    found["answers", token] = meaning
-        found |= {("answers", key): key.rpartition(":")[2] for key in self.literal}
-        found |= {("answers", token): meaning for token, meaning in self.spellings.items()}
-        found |= {("answers", f"ifmatch:{token}"): meaning for token, meaning in self.conditions.items()}
-        renamed = (f for f, kind in self.names.items() if kind not in (f, OWN) or f in self.doubted)
-        return found | {("f", f): self.names[f] for f in renamed}
+                    options["answers", token] = meaning
+        return options
 
     def __str__(self) -> str:
         return command_line(self.options)

@@ -65,9 +65,8 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
         return records  # Maelstrom records responses exactly, so "4" is not 4, and no string is a status token.
     reading = infer(records, options)
     unused_tokens = [key.rpartition(":")[2].strip('"') for flag, key in reading.unused if flag == "answers"]
-    if reading.format not in ("records", "jepsen-log", "etcd") and any(
-        os.fsencode(each) in data for each in unused_tokens
-    ):
+    could_infer_fields = reading.format not in ("records", "jepsen-log", "etcd")
+    if could_infer_fields and any(os.fsencode(each) in data for each in unused_tokens):
         records = records_in(name, data, format, options, constant=False)  # the word may be an outcome or an error
         reading = infer(records, options)
     if reading.format == "etcd":

@@ -182,14 +182,14 @@ class History:
         return iter(self.operations)
 
     @overload
-    def __getitem__(self, place: int) -> Operation: ...
+    def __getitem__(self, index: int) -> Operation: ...
     @overload
-    def __getitem__(self, place: slice) -> "History": ...
-    def __getitem__(self, place: int | slice) -> "Operation | History":
+    def __getitem__(self, index: slice) -> "History": ...
+    def __getitem__(self, index: int | slice) -> "Operation | History":
         """Return the operation at an index, or a history for a slice."""
-        if isinstance(place, slice):
-            return self.with_operations(self.operations[place])
-        return self.operations[place]
+        if isinstance(index, slice):
+            return self.with_operations(self.operations[index])
+        return self.operations[index]
 
     def by_key(self) -> Mapping[Value, tuple[Operation, ...]]:
         """The operations of each key, in their order in the history; keys in the order of first use."""

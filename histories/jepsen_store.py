@@ -63,18 +63,25 @@ def store_of(file: str, reading: FieldMapping | None) -> Store:
     """Read the metadata for a history file. Its folder is used only if the file has a name from `HISTORIES`."""
     folder, name = os.path.split(file)
     final = _marked_final(file) if reading and "final?" in reading.fields.get("none", ()) else 0
-    if not name.startswith(HISTORIES):  # it may be compressed
+    if not name.startswith(HISTORIES):  # It may have a compression suffix.
         return Store(final=final)
+
     log = _beginning(folder, "jepsen.log")
     options = _logged_options(log) or _stored_options(_beginning(folder, "test.jepsen"))
-    share = "".join(options.get("availability", ()))
+    is_log_of_test = name.startswith("jepsen.log") and b"Running test:" in log
     return Store(
-        _workload(folder, options),
-        tuple(options.get("consistency-models", ())),
-        1.0 if share == "total" else float(share) if re.fullmatch(r"[01](\.\d+)?", share) else 0.0,
-        name.startswith("jepsen.log") and b"Running test:" in log and b"Run complete" not in files.read(file),
-        final,
+        workload=_workload(folder, options),
+        consistency_models=tuple(options.get("consistency-models", ())),
+        availability=_parse_availability("".join(options.get("availability", ()))),
+        is_cut_short=is_log_of_test and b"Run complete" not in files.read(file),
+        final=final,
     )
+
+
+def _parse_availability(text: str) -> float:
+    if text == "total":
+        return 1.0
+    return float(text) if re.fullmatch(r"[01](\.\d+)?", text) else 0.0
 
 
 def _marked_final(file: str) -> int:
@@ -104,10 +111,17 @@ def _stored_options(test: bytes) -> dict[str, list[str]]:
     """
     keyword = rb"\xca\xf7\xcd(?:\xe3.|[\xda-\xe1])([\w?-]+)"
     options = {}
-    for name, most in ((b"workload", 1), (b"availability", 1), (b"consistency-models", 7), (b"log-net-send", 0)):
-        if found := re.search(rb"(?s)\xe3.%s([\xe5-\xeb]?)((?:%s)*)" % (name, keyword), test):
-            count = found[1][0] - 0xE4 if found[1] else 1
-            options[name.decode()] = [word.decode() for word in re.findall(keyword, found[2], re.S)][: min(count, most)]
+    for name, max_keywords in (
+        (b"workload", 1),
+        (b"availability", 1),
+        (b"consistency-models", 7),
+        (b"log-net-send", 0),
+    ):
+        if match := re.search(rb"(?s)\xe3.%s([\xe5-\xeb]?)((?:%s)*)" % (name, keyword), test):
+            count = match[1][0] - 0xE4 if match[1] else 1
+            options[name.decode()] = [word.decode() for word in re.findall(keyword, match[2], re.S)][
+                : min(count, max_keywords)
+            ]
     return options
 
 
@@ -122,7 +136,9 @@ def _workload(folder: str, options: dict[str, list[str]]) -> str | None:
     named = os.path.basename(os.path.dirname(os.path.realpath(folder)))
     if named in WORKLOADS:
         return named
-    return "pn-counter" if b":final-reads" in results else "g-set" if b":stable-count" in results else None
+    if b":final-reads" in results:
+        return "pn-counter"
+    return "g-set" if b":stable-count" in results else None
 
 
 def histories(paths: Iterable[str]) -> Sequence[str]:

@@ -11,7 +11,7 @@ Times: TypeAlias = Literal["clock", "nanoseconds", "numbers", "dates", "position
 * `nanoseconds`: since the test began, as the formats of Jepsen and etcd define them.
 * `numbers`: any other numbers. Their unit may be a guess.
 * `dates`: dates, or times of day.
-* `positions`: the file has no times, and the positions of its events stand in for them.
+* `positions`: the file has no times, and the positions of its events are used instead.
 * `none`: the file does not even have an order of events.
 """
 

@@ -19,7 +19,7 @@ LARGEST: Final = 20_000_000
 
 
 def line_of(history: History, index: int, answer: bool, path: str, format: str | None, options: Options) -> int | None:
-    """Return the line of an operation's invocation, or of its completion if `answer` is true, or None if unknown.
+    """Return the line of an operation's invocation, or of its `completion`, or None if unknown.
 
     `history` must have been loaded from `path` with this format and these options.
     """
@@ -33,6 +33,10 @@ def line_of(history: History, index: int, answer: bool, path: str, format: str |
                     return jsonl.line_of(path, data, index, answer)
                 records = records_in(path, data, format, options, native=False)
                 lines = apply(infer(records, options), records).columns.lines
-    if lines is None or len(lines[answer]) != len(history):
+    if lines is None:
         return None
-    return lines[answer][index] or None
+    invocation_lines, completion_lines = lines
+    column = completion_lines if answer else invocation_lines
+    if len(column) != len(history):
+        return None
+    return column[index] or None

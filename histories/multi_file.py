@@ -105,8 +105,8 @@ def _neighbours(paths: Sequence[str]) -> list[list[str]]:
     folders = defaultdict(list)
     for path in paths:
         folders[os.path.dirname(path)].append(path)
-    single = [each[0] for each in folders.values() if len(each) == 1]
-    return [each for each in (*folders.values(), single) if len(each) > 1]
+    single = [group[0] for group in folders.values() if len(group) == 1]
+    return [group for group in (*folders.values(), single) if len(group) > 1]
 
 
 def _candidates(paths: Sequence[str], format: str | None, options: Options) -> list[_Part]:
@@ -130,7 +130,8 @@ def _part(path: str, format: str | None, options: Options) -> _Part | None:
     if path == "-" or (os.path.exists(path) and not os.path.isfile(path)):
         return None
     try:
-        if not (data := files.read(path)).strip() or detect(path, data) in ("splitbrain", "jepsen-log"):
+        data = files.read(path)
+        if not data.strip() or detect(path, data) in ("splitbrain", "jepsen-log"):
             return None
         history = load_with(path, format, options)
     except (HistoryError, UsageError):  # The check of the file reports it.

@@ -22,19 +22,19 @@ def may_be_history(path: str) -> bool:
 
     Raises `HistoryError` if it cannot be read.
     """
-    begin = files.read(path, BEGINNING)
-    if begin.strip() and has_operations(path, begin):
+    head = files.read(path, BEGINNING)
+    if head.strip() and has_operations(path, head):
         return True
-    return _resembles_history(path, begin) or _has_operations_when_loaded(path)
+    return _resembles_history(path, head) or _has_operations_when_loaded(path)
 
 
-def _resembles_history(path: str, begin: bytes) -> bool:
+def _resembles_history(path: str, head: bytes) -> bool:
     """Whether records name operations, or clients and calls; or whether a file that should have records has none."""
     from .formats.field_names import candidate_meanings
     from .formats.parsers.records import beginning, fields_of
     from .formats.vocabulary import OPERATIONS, operation
 
-    records = beginning(begin)
+    records = beginning(head)
     if not records:
         return os.path.splitext(path)[1].lower() in _OF_RECORDS
     fields = [field for record in records for field in fields_of(record)]

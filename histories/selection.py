@@ -46,8 +46,7 @@ def _numbers(history: History, keys: Iterable[Value]) -> Set[int]:
 def concerning(
     history: History, key: Value, values: Iterable[Value], places: Iterable[int] = ()
 ) -> tuple[Operation, ...]:
-    """Return the operations on a key whose input or output matches one of the values, plus those at the indices
-    `places`.
+    """Return the operations on a key whose input or output matches one of the values, plus any at `extra_indices`.
 
     Values also match inside lists and across types, so 5 matches "5". None always matches, except as the input of a
     read or the output of any other operation.
@@ -64,7 +63,8 @@ def concerning(
     matching = {*compress(count(), map(simple.__contains__ if are_simple else concerns, columns.values))}
     nulls = {number for number in matching if columns.values[number] is None}
     reads = {number for number in distinct(columns.f) if columns.values[number] in READS}
-    read_rows, other_rows = (rows_with(columns.f, each) for each in (reads, distinct(columns.f) - reads))
+    read_rows = rows_with(columns.f, reads)
+    other_rows = rows_with(columns.f, distinct(columns.f) - reads)
     rows = among(read_rows, columns.output, matching) + among(read_rows, columns.input, matching - nulls)
     rows += among(other_rows, columns.input, matching) + among(other_rows, columns.output, matching - nulls)
     return history.at(sorted({*among(rows, columns.key, _numbers(history, (key,))), *places}))

@@ -44,7 +44,8 @@ def load(
         answers: The meaning of status and response strings, as in `"N/A=null"`, or as a mapping.
     """
     try:
-        history = load_with(path, format, options := parse(fields, answers))
+        options = parse(fields, answers)
+        history = load_with(path, format, options)
     except MemoryError:
         raise HistoryError("there is not enough memory for the history", os.fsdecode(path)) from None
     require_effect(history.reading.unused if history.reading else (), options)

@@ -36,8 +36,8 @@ def plain_history(data: bytes, format: str, options: Options) -> History | None:
     """Read a known format natively. Return None if that is not possible, or if the options change its field mapping."""
     from .known_formats import read_natively
 
-    is_constant = OWN_MODEL not in options and all(flag != "fields" for flag, _ in options)
-    return read_natively(data, format) if is_constant else None
+    has_fixed_mapping = OWN_MODEL not in options and all(flag != "fields" for flag, _ in options)
+    return read_natively(data, format) if has_fixed_mapping else None
 
 
 def records_in(
@@ -45,19 +45,19 @@ def records_in(
 ) -> "History | Table":
     """Parse a third-party file into a `Table` of records. Raises `HistoryError`.
 
-    With `constant`, return a `History` directly if the format's fixed field mapping applies.
+    With `allow_fixed_mapping`, return a `History` directly if the format's fixed field mapping applies.
     """
-    is_constant = constant and all(flag != "fields" for flag, _ in options)
+    has_fixed_mapping = constant and all(flag != "fields" for flag, _ in options)
     for_own_model = OWN_MODEL in options
     if native and constant and (plain := plain_history(data, format, options)):
         return plain
-    if format == "jepsen-log" and not is_constant:
+    if format == "jepsen-log" and not has_fixed_mapping:
         raise UsageError("--fields does not apply to a Jepsen log, which has no named fields")
     if format.startswith("jepsen"):
         from .jepsen import history, log
 
         if format == "jepsen":
-            return history.read(path, data, is_constant, for_own_model=for_own_model)
+            return history.read(path, data, has_fixed_mapping, for_own_model=for_own_model)
         return log.read(path, data, for_own_model=for_own_model)
     from . import etcd
     from .parsers.records import Records
@@ -67,7 +67,7 @@ def records_in(
     records = source.with_whole_values() if for_own_model else iter(source)
     first = [*islice(records, 1)]
     if format == "etcd" or any(map(etcd.is_request, first)):
-        if not is_constant:
+        if not has_fixed_mapping:
             raise UsageError("--fields does not apply to an etcd report, whose fields are fixed: remove the option")
         return etcd.read(source)
     return Table(source, chain(first, records), format)
@@ -77,7 +77,9 @@ def detect(path: str, data: bytes) -> str:
     """Detect the format from the start of the data. Raises `HistoryError` if it is not recognized."""
     if archives.is_workbook(data):
         raise HistoryError("spreadsheet workbooks are not supported: save the history sheet as CSV", path)
-    first, text, line_number = first_object(data), data.lstrip()[:SIZE].decode(errors="replace"), first_line(data)[0]
+    first = first_object(data)
+    text = data.lstrip()[:SIZE].decode(errors="replace")
+    line_number, _, _ = first_line(data)
     if "format" in first and (first["format"] == "splitbrain" or first.keys() <= {"format", "version"}):
         return "splitbrain"
     if "client" in first and type(first.get("call")) is int:
@@ -100,7 +102,8 @@ def detect(path: str, data: bytes) -> str:
         return "jepsen-log"
     fields = {name for record in beginning(data) for name, _ in fields_of(record)}
     if len(fields) <= 2 and text.startswith("{"):  # one large object, or a syntax error that the reader can report
-        fields = {*next(iter(source := Records(path, data)), ())}
+        source = Records(path, data)
+        fields = {*next(iter(source), ())}
         if source.torn:
             raise source.torn
     if "\0" in (text.strip("\0")[:100] if len(fields) > 2 else text):  # an archive may have records inside

@@ -80,15 +80,15 @@ def _signs_of_words(status: int, text: str) -> frozenset[str]:
     """Cached, because many texts differ only in their numbers."""
     parts = [_words(part) for part in re.split(r"[:;(){}\[\],]|\.(?=[A-Z])", text)]
 
-    def says(form: str) -> bool:
-        return any(re.search(form, part) for part in parts)
+    def mentions(pattern: str) -> bool:
+        return any(re.search(pattern, part) for part in parts)
 
-    signs = {
-        "missing": (status in (404, 410) or says(_MISSING)),
-        "lost": status >= 500 or status == 408 or says(_LOST),
-        "not served": status not in (0, 400, 404, 410) or says(_NOT_SERVED) or says(_CONTAINER),
+    matches = {
+        "missing": status in (404, 410) or mentions(_MISSING),
+        "lost": status >= 500 or status == 408 or mentions(_LOST),
+        "not served": status not in (0, 400, 404, 410) or mentions(_NOT_SERVED) or mentions(_CONTAINER),
     }
-    return frozenset(sense for sense, is_there in signs.items() if is_there)
+    return frozenset(category for category, is_match in matches.items() if is_match)
 
 
 def _words(text: str) -> str:

@@ -56,7 +56,9 @@ class _Request:
     def __init__(self, records: Records, record: Record) -> None:
         if not is_request(record):
             raise records.blame("expected an etcd request, like the preceding records")
-        self.record, self.line, self.given = record, records.number, record["Input"]
+        self.record = record
+        self.line = records.number
+        self.given = record["Input"]
         txn = self.given["Txn"] or {}
         self.conditions = txn.get("Conditions") or []
         self.then, self.otherwise = txn.get("OperationsOnSuccess") or [], txn.get("OperationsOnFailure") or []
@@ -95,38 +97,43 @@ class Transactions:
         self.records = records
         self.requests = requests = [_Request(records, record) for record in records]
         _ask_witnesses(requests)
-        is_revoked = any(each.given["LeaseRevoke"] for each in requests)
-        self.keys = {put["Key"] for each in requests for put in each.puts}
-        self.leased = {put["Key"] for each in requests for put in each.puts if is_revoked and put.get("LeaseID")}
-        known = [each for each in requests if each.changed and each.revision]
-        self.revisions = sorted({each.revision for each in known})
-        self.written = {(key, each.revision): value for each in known for key, value in each.changed}
+        is_revoked = any(request.given["LeaseRevoke"] for request in requests)
+        self.keys = {put["Key"] for request in requests for put in request.puts}
+        self.leased = {put["Key"] for request in requests for put in request.puts if is_revoked and put.get("LeaseID")}
+        known = [request for request in requests if request.changed and request.revision]
+        self.revisions = sorted({request.revision for request in known})
+        self.written = {(key, request.revision): value for request in known for key, value in request.changed}
         """(key, revision) -> the value written."""
-        latest = max([1, *(revision for each in requests for revision in (each.revision, *map(_modified, each.seen)))])
-        unknown = sum(
-            bool(each.given["LeaseRevoke"]) or (each.fate != "ok" and _writes(each.then + each.otherwise))
-            for each in {*requests} - {*known}
+        latest = max(
+            [1, *(revision for request in requests for revision in (request.revision, *map(_modified, request.seen)))]
         )
-        if (missing := latest - 1 - len(self.revisions) - unknown) > 0:
+        unknown = sum(
+            bool(request.given["LeaseRevoke"]) or (request.fate != "ok" and _writes(request.then + request.otherwise))
+            for request in {*requests} - {*known}
+        )
+        missing = latest - 1 - len(self.revisions) - unknown
+        if missing > 0:
             advice = "check the directory that contains all clients (client-0, client-1, …)"
             why = f"{missing} of the revisions 2 to {latest} were made by other clients: {advice}"
             raise HistoryError(why, records.path)
 
     def __iter__(self) -> Iterator[Record]:
         self.records.warnings.append(NOT_JUDGED)
-        for each in self.requests:
-            self.records.number = each.line
-            if each.fate == "info" and _writes(each.otherwise):
+        for request in self.requests:
+            self.records.number = request.line
+            if request.fate == "info" and _writes(request.otherwise):
                 raise self.records.blame("cannot determine which writes of this transaction were applied: remove it")
-            if each.fate != "fail" and (steps := [step for step in self._steps(each) if step[1] not in self.leased]):
+            if request.fate != "fail" and (
+                steps := [step for step in self._steps(request) if step[1] not in self.leased]
+            ):
                 yield {
-                    "client": each.record["ClientId"],
+                    "client": request.record["ClientId"],
                     "op": "txn",
                     "in": [[name, key, None if name == "r" else value] for name, key, value in steps],
-                    "out": steps if each.fate == "ok" else None,
-                    "unknown": each.fate == "info",
-                    "call": each.record["Call"],
-                    "return": each.returned,
+                    "out": steps if request.fate == "ok" else None,
+                    "unknown": request.fate == "info",
+                    "call": request.record["Call"],
+                    "return": request.returned,
                 }
 
     def _steps(self, request: _Request) -> Iterator[Step]:
@@ -154,12 +161,12 @@ class Transactions:
     def _read(self, range_request: Record, response: Record) -> Iterator[Step]:
         """Yield a read for each returned key, and a read of null for each absent key that the range covers."""
         entries = response.get("KVs") or []
-        for each in entries:
+        for entry in entries:
             if range_request.get("KeysOnly"):
-                yield from self._written_by(each["Key"], _modified(each))
+                yield from self._written_by(entry["Key"], _modified(entry))
             else:
-                yield ["r", each["Key"], self._held(each, _modified(each))]
-        names, begin, end = {each["Key"] for each in entries}, range_request["Start"], range_request.get("End")
+                yield ["r", entry["Key"], self._held(entry, _modified(entry))]
+        names, begin, end = {entry["Key"] for entry in entries}, range_request["Start"], range_request.get("End")
         last = max(names) if range_request.get("Limit") and len(entries) >= range_request["Limit"] else end
         covered = {key for key in self.keys if begin <= key < last} if end else {begin}
         yield from (["r", key, None] for key in sorted(covered - names))
@@ -183,15 +190,22 @@ def _ask_witnesses(requests: list[_Request]) -> None:
 
     It completed no later than the first response that reports its revision or a later one.
     """
-    puts = Counter(_name(put) for each in requests for put in each.puts)
-    read = {_name(found): _modified(found) for each in requests for found in each.seen if found.get("Value")}
-    reached = sorted((each.revision, each.returned) for each in requests if each.revision)
-    times = [*accumulate((time for _, time in reversed(reached)), min)][::-1]
-    for each in requests:
-        revisions = [read[name] for name in map(_name, each.puts) if read.get(name) and puts[name] == 1]
-        if each.fate == "info" and revisions:
-            each.learn(
-                {"Persisted": True, "PersistedRevision": revisions[0]}, times[bisect_left(reached, (revisions[0],))]
+    put_counts = Counter(_name(put) for request in requests for put in request.puts)
+    revisions_read = {
+        _name(entry): _modified(entry) for request in requests for entry in request.seen if entry.get("Value")
+    }
+    reached = sorted((request.revision, request.returned) for request in requests if request.revision)
+    earliest_returns = [*accumulate((time for _, time in reversed(reached)), min)][::-1]
+    for request in requests:
+        revisions = [
+            revisions_read[name]
+            for name in map(_name, request.puts)
+            if revisions_read.get(name) and put_counts[name] == 1
+        ]
+        if request.fate == "info" and revisions:
+            request.learn(
+                {"Persisted": True, "PersistedRevision": revisions[0]},
+                earliest_returns[bisect_left(reached, (revisions[0],))],
             )
 
 

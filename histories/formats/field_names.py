@@ -135,7 +135,7 @@ OF_STATEMENTS: Final = {
     "input": words("bindings binds bind bindvars"),
 }
 OF_SQL: Final = {"rows": words("count changes"), "outcome": words("tag commandtag statusmessage")}
-"""Additional field names for each meaning in statement logs. `OF_SQL` applies only to SQL logs."""
+"""Additional field names for each meaning in statement logs. `SQL_NAMES` applies only to SQL logs."""
 
 QUALIFIERS: Final = words("limit offset ifmatch ifnonematch condition")
 """Fields that modify a statement in a way that transaction steps cannot express."""
@@ -187,9 +187,8 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
     meanings = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
     first, *rest = parts_of(field.rpartition(".")[2]) or [""]
     if not meanings and rest and first in ("request", "req", "input", "response", "resp", "reply", "output"):
-        return candidate_meanings(
-            ".".join((*outer, first, "_".join(rest)))
-        )  # a table has `request_key` for `request.key`
+        # A table has `request_key` for `request.key`.
+        return candidate_meanings(".".join((*outer, first, "_".join(rest))))
     if not meanings and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
         meanings = {"error": BY_PART}
     if not meanings and re.search("(?:status|outcome|code|sqlstate)$", name):

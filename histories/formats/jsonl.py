@@ -88,9 +88,10 @@ def read(path: str, data: bytes) -> History:
             f"format version {header.version} is not supported (newest: {VERSIONS[-1]}): upgrade Splitbrain"
         )
     if plain := read_ours(data, end):
+        columns, nemesis_lines = plain
         with suppress(*UNDECODABLE):
-            nemesis = [NemesisEvent(**asdict(msgspec.json.decode(each, type=_Nemesis))) for each in plain[1]]
-            return History.from_columns(plain[0], nemesis, header.warnings, initial=to_value(header.initial))
+            nemesis = [NemesisEvent(**asdict(msgspec.json.decode(text, type=_Nemesis))) for text in nemesis_lines]
+            return History.from_columns(columns, nemesis, header.warnings, initial=to_value(header.initial))
     source.warnings += header.warnings
     try:
         history = History.from_events(map(_to_event, source.lines(_decode, number + 1)), source.warnings)
@@ -100,7 +101,7 @@ def read(path: str, data: bytes) -> History:
 
 
 def line_of(path: str, data: bytes, index: int, answer: bool) -> int | None:
-    """Return the line of an operation's invocation, or of its completion if `answer` is true. Raises `HistoryError`."""
+    """Return the line of an operation's invocation, or of its `completion`. Raises `HistoryError`."""
     source, invoked = Source(path, data), []
     for line in source.lines(_decode, first_line(data)[0] + 1):
         if isinstance(line, _Invoke):

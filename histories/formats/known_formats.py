@@ -16,7 +16,7 @@ from splitbrain.errors import HistoryError
 from splitbrain.support.units import SECOND
 
 from ..column_functions import distinct, rows_with, take_rows
-from ..columns import NO_TIME, Columns
+from ..columns import NO_TIME, OUTCOMES, Columns
 from ..field_mapping import OWN, FieldMapping
 from ..history import History
 from ..labels import Labels
@@ -131,11 +131,13 @@ def read_natively(data: bytes, format: str) -> History | None:
     if format == "paired" and _begins_with_named_field(data):
         return None
     native_result = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
+    if not native_result:
+        return None
+    convert = _of_jepsen if format in ("jepsen", "elle") else _of_lines
     with suppress(*plain.NOT_PLAIN):
-        if native_result and (
-            read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(native_result, data, format)
-        ):
-            history = read[0].with_reading(read[1])
+        if converted := convert(native_result, data, format):
+            history, mapping = converted
+            history = history.with_reading(mapping)
             return history if is_complete(history, data) else None
     return None
 
@@ -144,10 +146,8 @@ def _begins_with_named_field(data: bytes) -> bool:
     """Whether the first record has a field such as `status`. Then `is_complete` would reject the file after a scan."""
     names: set[str] = set()
     with suppress(*plain.NOT_PLAIN):
-        names = msgspec.json.decode(data[: data.find(b"\n") + 1], type=dict).keys() - {
-            *_FIELDS["paired"].values(),
-            "node",
-        }
+        first_record = msgspec.json.decode(data[: data.find(b"\n") + 1], type=dict)
+        names = first_record.keys() - {*_FIELDS["paired"].values(), "node"}
     if not names:
         return False
     from .field_names import IGNORABLE_FIELDS, candidate_meanings, stem
@@ -162,10 +162,8 @@ def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, Fi
     raw, usage_flags, after_unknown, while_open, unconnected, coarse, continued = native_result
     columns, nemesis_lines = _tidy(plain.to_columns(raw), after_unknown), plain.others(data, raw)
     flagged_values = [*compress(zip(usage_flags, columns.values, strict=False), usage_flags)]
-    if (
-        not all(isinstance(value, str | None) or flags == _NODE for flags, value in flagged_values)
-        or "" in columns.functions
-    ):
+    names_are_strings = all(isinstance(value, str | None) or flags == _NODE for flags, value in flagged_values)
+    if not names_are_strings or "" in columns.functions:
         return None
     events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
     columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
@@ -173,12 +171,12 @@ def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, Fi
     labels = Labels("numbers", unit, clients=_continued(continued))
     unused = [str(value) for flags, value in flagged_values if flags & _FIELD]
     if nemesis_lines:  # the fields of the nemesis do not count
-        unused = [
-            each for each in unused if data.count(name := f'"{each}"'.encode()) != b"".join(nemesis_lines).count(name)
-        ]
+        nemesis_text = b"".join(nemesis_lines)
+        quoted = {name: f'"{name}"'.encode() for name in unused}
+        unused = [name for name in unused if data.count(quoted[name]) != nemesis_text.count(quoted[name])]
     if format == "paired":
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse)).with_labels(labels)
-        is_all_pending = columns.outcomes == {2} and unused  # another field may hold the returns
+        is_all_pending = columns.outcomes == {OUTCOMES.index("info")} and unused  # another field may hold the returns
         return None if is_all_pending else (history, constant(format, len(columns), unused))
     from .jepsen import nemesis, value_conventions
 
@@ -231,7 +229,9 @@ def _of_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, F
     from .parsers import edn, forms
 
     read = _NativeJepsen(*native_result)
-    values, spans = [*(columns := plain.to_columns(read.columns)).values], array("q", read.untold)
+    columns = plain.to_columns(read.columns)
+    values = [*columns.values]
+    spans = array("q", read.untold)
     texts = [data[begin:end].decode() for begin, end in zip(spans[1::3], spans[2::3], strict=True)]
     # These values cannot be expressed in JSON.
     for number, form in zip(spans[::3], edn.read("", 1, "\n".join(texts)), strict=True):

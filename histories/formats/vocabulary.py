@@ -250,14 +250,22 @@ def _excerpt(text: str) -> str:
     return text if len(text) <= LONGEST_WORD else f"{text[: LONGEST_WORD // 2]} {text[-LONGEST_WORD // 2 :]}"
 
 
+def _http_meaning(status: int) -> str:
+    if status < 300:
+        return "ok"
+    if status in (404, 410):
+        return "absent"
+    is_rejected = 400 <= status < 452 and status not in (408, 425)
+    return "fail" if is_rejected else "info"
+
+
 def _listed_meaning(value: object) -> str | None:
     if value is None or value in ("", "-"):
         return "null"
     if isinstance(value, bool):
         return "ok" if value else "info"
     if isinstance(value, int) and 200 <= value < 600:
-        refused = 400 <= value < 452 and value not in (408, 425)
-        return "ok" if value < 300 else "absent" if value in (404, 410) else "fail" if refused else "info"
+        return _http_meaning(value)
     if not isinstance(value, str):
         return None
     value = _excerpt(value)
@@ -283,7 +291,7 @@ def rollback_scope(error: str) -> str | None:
 
     The scope is the `statement` or the `transaction`. PostgreSQL also rejects all statements `until the end` of it.
     """
-    return next((reach for reach, form in _REACHES.items() if re.search(form, error, re.IGNORECASE)), None)
+    return next((scope for scope, pattern in _REACHES.items() if re.search(pattern, error, re.IGNORECASE)), None)
 
 
 @lru_cache(4096)

@@ -1,4 +1,7 @@
-"""Builds the `Transactions` columns incrementally. See `columns.py` for their meanings."""
+"""Builds the `Transactions` columns incrementally. See `columns.py` for their meanings.
+
+As there, `t` is a transaction number and `k` a key number. `step_version` becomes the column `place`.
+"""
 
 from array import array
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
@@ -70,7 +73,7 @@ class Assembly:
     def add(self, t: int, steps: Iterable[Sequence[Any]]) -> None:
         """Add a transaction's steps, after `end`. Values must be canonical, and a read of a list must be a `list`."""
         keys, values_by_key, registers, key_column = self.keys, self.found, self.registers, self.key
-        kinds, place_column, written = self.kind, self.place, self.written
+        kinds, version_column, written = self.kind, self.place, self.written
         slots: Any = self.slots
         ok = self.outcome[t] == OK
         self.first[t] = len(kinds)
@@ -79,29 +82,30 @@ class Assembly:
             if f not in READS:
                 k = keys[key] if key in keys else self._new_key(key)
                 if key in registers:
-                    place_column.append(self._slot(k, value))
+                    version_column.append(self._slot(k, value))
                 else:
                     written.append((t, len(kinds), value))
-                    place_column.append(0)
+                    version_column.append(0)
                 kinds.append(WRITE)
                 key_column.append(k)
             elif ok:
                 k = keys[key] if key in keys else self._new_key(key)
-                place = 0
+                version = 0
                 if type(value) is AmbiguousRead:
-                    place = self._open(t, value)
+                    version = self._open(t, value)
                 elif key in registers:
-                    place = 0 if value is None else slots[k].get(value) or self._slot(k, value)
+                    version = 0 if value is None else slots[k].get(value) or self._slot(k, value)
                 elif value:
-                    place, order = len(value), values_by_key[k]
-                    if place <= len(order):
-                        if order[:place] != value:
-                            place = self._incompatible(t)
+                    # Of this read and the longest one so far, one must be a prefix of the other.
+                    version, order = len(value), values_by_key[k]
+                    if version <= len(order):
+                        if order[:version] != value:
+                            version = self._incompatible(t)
                     elif value[: len(order)] == order:
                         values_by_key[k] = value
                     else:
-                        place = self._incompatible(t)
-                place_column.append(place)
+                        version = self._incompatible(t)
+                version_column.append(version)
                 kinds.append(READ)
                 key_column.append(k)
         self.last[t] = len(kinds)
@@ -179,14 +183,14 @@ class Assembly:
         """Find each append's position in its list, and record it as that version's writer."""
         positions_by_key: list[dict[Hashable, int]] = []
         for k, order in enumerate(self.found if self.written else ()):
-            positions = {element: place for place, element in enumerate(order, 1)} if self.slots[k] is None else {}
+            positions = {element: index for index, element in enumerate(order, 1)} if self.slots[k] is None else {}
             positions_by_key.append(positions)
-        key, place, outcome = self.key, self.place, self.outcome
+        key, step_version, outcome = self.key, self.place, self.outcome
         for t, step, element in self.written:
             k = key[step]
             position = positions_by_key[k].get(element)
             if position is not None:
-                place[step] = position
+                step_version[step] = position
                 version = versions[k] + position - 1
                 if writers[version] == UNWRITTEN and outcome[t] != FAIL:
                     writers[version] = t

@@ -47,17 +47,15 @@ def read_json(path: str, data: bytes) -> History:
         decoded = msgspec.json.decode(data, type=_File | list[list[_Transaction]])
     except msgspec.DecodeError as error:
         raise HistoryError(f"malformed dbcop history: {error}", path) from None
-    return history_of(
-        (
-            number,
-            "ok" if each.committed else "fail",
-            tuple(
-                (f[0].lower(), access.variable, access.version) for event in each.events for f, access in event.items()
-            ),
-        )
-        for number, session in enumerate(decoded.data if isinstance(decoded, _File) else decoded)
-        for each in session
-    )
+
+    sessions = decoded.data if isinstance(decoded, _File) else decoded
+    listed: list[Listed] = []
+    for session, transactions in enumerate(sessions):
+        for transaction in transactions:
+            accesses = (entry for event in transaction.events for entry in event.items())
+            steps = tuple(("r" if f == "Read" else "w", access.variable, access.version) for f, access in accesses)
+            listed.append((session, "ok" if transaction.committed else "fail", steps))
+    return history_of(listed)
 
 
 def read_text(path: str, data: bytes) -> History:

@@ -134,10 +134,10 @@ class TransactionFile(InColumns):
 
     @cached_property
     def labels(self) -> Labels:
+        if self.reading is None:
+            return Labels("clock")
         envelopes = self.transactions.envelopes
-        return Labels(
-            "clock" if self.reading is None else "nanoseconds" if envelopes and envelopes.has_times else "positions"
-        )
+        return Labels("nanoseconds" if envelopes and envelopes.has_times else "positions")
 
     @cached_property
     def source(self) -> Source[History]:

@@ -28,7 +28,7 @@ class AmbiguousRead:
     writers: Mapping[int, Value]
     """The transactions whose last write of the key explains the read, each with that write. INITIAL may be one."""
     is_internal: bool = False
-    """Whether the read contradicts a write or another read of its own transaction."""
+    """Whether the read contradicts a write or another read in the same transaction."""
     exists: bool = False
     """Whether the read found a row without showing its value, as an update does."""
 

@@ -69,8 +69,10 @@ class Predicate(Struct, frozen=True):
 
 def meets(comparisons: tuple[Comparison, ...], given: Value) -> bool | None:
     """Whether all comparisons are true; None if that is not known."""
-    results = [each.holds(given) for each in comparisons]
-    return False if False in results else None if None in results else True
+    results = [comparison.holds(given) for comparison in comparisons]
+    if False in results:
+        return False
+    return None if None in results else True
 
 
 def parse(text: str) -> Predicate | None:
@@ -84,11 +86,10 @@ def parse(text: str) -> Predicate | None:
             return None
         signs = {">=": term["low"], "<=": term["high"], "=": term["listed"]}
         signs[(term["sign"] or "").replace("==", "=")] = term["constant"]
-        (of_key if term["name"].lower() in KEYS else of_value).extend(
-            Comparison(sign, constants_in(literals), int(term["modulus"] or 0))
-            for sign, literals in signs.items()
-            if literals
-        )
+        comparisons = of_key if term["name"].lower() in KEYS else of_value
+        for sign, literals in signs.items():
+            if literals:
+                comparisons.append(Comparison(sign, constants_in(literals), int(term["modulus"] or 0)))
         offset = term.end()
     return Predicate(tuple(of_key), tuple(of_value))
 

@@ -8,7 +8,7 @@ import re
 from array import array
 from collections.abc import Sequence
 from itertools import accumulate
-from typing import Final, cast
+from typing import Any, Final, cast
 
 from splitbrain.support import native
 
@@ -29,6 +29,25 @@ else:
 
 _OURS: Final = re.compile(rb'\s*\{"format":"splitbrain","version":1\}\s*\n')
 """The header of our own format, if there is nothing else in it."""
+
+
+_COLUMN_TYPES: Final = {
+    "process": "q",
+    "outcome": "B",
+    "call": "i",
+    "return_": "i",
+    "first": "i",
+    "last": "i",
+    "standing": "i",
+    "kind": "B",
+    "key": "i",
+    "place": "i",
+    "versions": "i",
+    "writers": "i",
+    "ordered": "B",
+    "odd": "i",
+}
+"""The array type code of each column of `Transactions`, in the order of the native result."""
 
 
 def read(data: bytes) -> Transactions | None:
@@ -55,43 +74,33 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
     native_result = getattr(_plain, f"read_{notation}")(data, begin)
     if not native_result:
         return None
-    *columns, steps, names, elements, values, (*of_envelopes, has_times) = native_result
-    envelopes = envelopes_in_text(notation, data, of_envelopes, has_times=has_times)
-    types = "qBiiiiiBiiiiBi"
-    spans = [array("q", each) for each in (steps, names, elements, values)]
-    (process, outcome, call, return_, first, last, standing, kind, key, place, versions, writers, ordered, odd) = (
-        array(type_, column) for type_, column in zip(types, columns, strict=True)
-    )
-    starts = [0, *accumulate(0 if order else versions[k + 1] - versions[k] for k, order in enumerate(ordered))]
+    *raw_columns, steps, names, elements, values, (*envelope_columns, has_times) = native_result
+    envelopes = envelopes_in_text(notation, data, envelope_columns, has_times=has_times)
+    step_spans, name_spans, list_spans, value_spans = (array("q", raw) for raw in (steps, names, elements, values))
+    columns: dict[str, Any] = {
+        name: array(type_code, raw) for (name, type_code), raw in zip(_COLUMN_TYPES.items(), raw_columns, strict=True)
+    }
 
-    def form(span: "array[int]", place: int) -> Value:
-        return _value(data[span[2 * place] : span[2 * place + 1]])
+    # `value_spans` has the values of all registers, key after key.
+    versions, is_list = columns["versions"], columns["ordered"]
+    value_counts = (0 if is_list[k] else versions[k + 1] - versions[k] for k in range(len(is_list)))
+    first_value = [0, *accumulate(value_counts)]
+
+    def decode(spans: "array[int]", index: int) -> Value:
+        return _value(data[spans[2 * index] : spans[2 * index + 1]])
 
     def elements_of(k: int) -> Sequence[Value]:
-        if ordered[k]:
-            begin, end = spans[2][2 * k : 2 * k + 2]
+        if is_list[k]:
+            begin, end = list_spans[2 * k : 2 * k + 2]
             return cast("Sequence[Value]", _value(b"[" + data[begin:end] + b"]"))
-        return [form(spans[3], place) for place in range(starts[k], starts[k + 1])]
+        return [decode(value_spans, index) for index in range(first_value[k], first_value[k + 1])]
 
     return Transactions(
-        process=process,
-        outcome=outcome,
-        call=call,
-        return_=return_,
-        first=first,
-        last=last,
-        standing=standing,
-        kind=kind,
-        key=key,
-        place=place,
-        versions=versions,
-        writers=writers,
-        ordered=ordered,
-        odd=odd,
-        steps_of=lambda t: cast("Sequence[Step]", form(spans[0], t)),
-        key_named=lambda k: form(spans[1], k),
+        **columns,
+        steps_of=lambda t: cast("Sequence[Step]", decode(step_spans, t)),
+        key_named=lambda k: decode(name_spans, k),
         elements_of=elements_of,
-        rows=range(len(process)),
+        rows=range(len(columns["process"])),
         envelopes=envelopes,
     )
 

@@ -65,7 +65,8 @@ def read_events(path: str, data: bytes) -> History | None:
         fields = {value_of(name): value_of(value) for name, value in record.items()} if isinstance(record, dict) else {}
         event: dict[str, Any] = {name: fields[name] for name in ("type", "process", "time") if name in fields}
         event["value"] = to_value(fields.get("value"))
-        is_numbered = type(process := event.get("process", 0)) is int and abs(process) < 2**62
+        process = event.get("process", 0)
+        is_numbered = type(process) is int and abs(process) < 2**62
         if not is_numbered or event.get("type") not in EVENTS or not are_steps(event["value"]):
             return None
         events.append(event)
@@ -103,7 +104,8 @@ def history_of(transactions: Iterable[Listed]) -> History:
         )
         if outcome == "info":  # it may take effect after later transactions of its session
             processes[session] = next(fresh)
-            continued += [(processes[session], session)] * (session >= 0)
+            if session >= 0:
+                continued.append((processes[session], session))
     return History(operations, warnings=(_NO_TIMES,), coarse=True, labels=Labels("none", clients=tuple(continued)))
 
 
@@ -120,6 +122,8 @@ def _steps(path: str, text: str) -> Iterator[tuple[str, int, int, int, int]]:
         elif match := _AWDIT.fullmatch(line):
             yield match[1], int(match[2]), int(match[3]), session, transaction
         elif set(line) in ({"-"}, {"="}):
-            session, transaction = session + (line[0] == "="), transaction + 1
+            transaction += 1
+            if line[0] == "=":
+                session += 1
         elif line:
             raise HistoryError(f"{path}:{number}: expected a step such as w(1,2,0,0) or `w 1 2`, not {line[:40]!r}")

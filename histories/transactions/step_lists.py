@@ -21,5 +21,5 @@ QUERIES: Final = READS | {SCAN, EXISTS}
 def are_steps(given: Value) -> bool:
     """Whether a value is a list of steps, each with a key, and perhaps a value and its version."""
     return isinstance(given, tuple) and all(
-        isinstance(each, tuple) and 2 <= len(each) <= 4 and each[0] in STEPS for each in given
+        isinstance(step, tuple) and 2 <= len(step) <= 4 and step[0] in STEPS for step in given
     )

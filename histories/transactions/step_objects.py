@@ -124,10 +124,11 @@ def _step(value: Any) -> Sequence[Any]:
     if not isinstance(value, dict) or len(value) != sum(not value.keys().isdisjoint(each) for each in NAMES.values()):
         return ()
     parts = [next((value[name] for name in names if name in value), None) for names in NAMES.values()]
-    f = _name(parts[0])
-    if STEPS.get(f) not in READS | WRITES | {APPEND, DELETE} or parts[1] is None:
+    recorded_name, key, content, version = parts
+    f = _name(recorded_name)
+    if STEPS.get(f) not in READS | WRITES | {APPEND, DELETE} or key is None:
         return ()
-    return [f, *parts[1:]] if parts[3] is not None else [f, *parts[1:3]]
+    return [f, key, content] if version is None else [f, key, content, version]
 
 
 def _name(f: Any) -> str:

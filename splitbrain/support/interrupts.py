@@ -62,7 +62,8 @@ class InterruptHandler:
     def press(self, number: int, frame: FrameType | None) -> None:
         """Handle a signal. A new interrupt raises KeyboardInterrupt, unless it is the first to be deferred."""
         if self.is_new():
-            self._waits = (bool(self._holds) or _defines_class(frame)) and not self._waits
+            should_defer = self._holds > 0 or _defines_class(frame)
+            self._waits = should_defer and not self._waits
             if not self._waits:
                 raise KeyboardInterrupt
 
@@ -76,14 +77,14 @@ class InterruptHandler:
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Defer the first interrupt until `hear` or `taken` is called. A second one raises immediately."""
+        """Defer the first interrupt until `raise_if_pending` or `consume_pending`. A second one raises immediately."""
         if threading.current_thread() is not threading.main_thread():
             yield  # nothing can interrupt it
             return
         before = signal.getsignal(signal.SIGINT)
         try:
             self._holds += 1
-            if callable(before):  # a background job ignores Ctrl-C, but SIGTERM still calls `press`
+            if callable(before):  # A background job ignores Ctrl-C, but SIGTERM still calls `handle_signal`.
                 signal.signal(signal.SIGINT, self.press)
             yield
         finally:
@@ -98,8 +99,8 @@ class InterruptHandler:
 
     def taken(self) -> bool:
         """Return whether an interrupt was deferred, and clear it."""
-        waited, self._waits = self._waits, False
-        return waited
+        was_pending, self._waits = self._waits, False
+        return was_pending
 
 
 INTERRUPTS: Final = InterruptHandler()

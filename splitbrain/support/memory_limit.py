@@ -22,7 +22,7 @@ PERIOD: Final = 0.005
 
 @contextmanager
 def memory_reserve() -> Iterator[None]:
-    """Raise MemoryError while `RESERVE` bytes are left. Does nothing without a limit, or outside of the main thread."""
+    """Raise MemoryError while `RESERVE_BYTES` are left. Does nothing without a limit, or outside the main thread."""
     if not has_memory_limit() or threading.current_thread() is not threading.main_thread():
         yield
         return

@@ -15,7 +15,7 @@ STANDARD: Final = 3
 def keep_output() -> None:
     """Discard output instead of failing when stdout or stderr is closed or unwritable.
 
-    This handles `splitbrain check … | head -1` and `2>&-`. `lost` reports other errors, such as a full disk.
+    This handles `splitbrain check … | head -1` and `2>&-`. `output_error` reports other errors, such as a full disk.
     """
     _fill_gaps()
     sys.stdout = _kept(sys.stdout, 1)

@@ -38,9 +38,9 @@ def line_of(error: BaseException) -> str:
     frames = [
         frame for frame in traceback.extract_tb(first.__traceback__) if not frame.filename.startswith((_BENCH, "<"))
     ]
-    own = [frame for frame in frames if not frame.filename.startswith(_LIBRARIES)]
-    theirs = [frame for frame in own if not frame.filename.startswith(_PACKAGE)]
-    for frame in reversed(theirs or own or frames):
+    outside_libraries = [frame for frame in frames if not frame.filename.startswith(_LIBRARIES)]
+    user_frames = [frame for frame in outside_libraries if not frame.filename.startswith(_PACKAGE)]
+    for frame in reversed(user_frames or outside_libraries or frames):
         return f"{Path(frame.filename).name}:{frame.lineno}"
     return ""
 

@@ -23,7 +23,7 @@ def nanoseconds(text: str) -> int:
 
 
 def length_of(name: str, given: object, least: int = SHORTEST) -> int:
-    """Convert a `Duration` to nanoseconds, the unit of a number. Raises UsageError unless it is 0 or >= `least`."""
+    """Convert a `Duration` to nanoseconds, the unit of a number. Raises UsageError unless it is 0 or >= `min_ns`."""
     length: Any = given
     if isinstance(given, str):
         length = _parsed(given)
@@ -47,7 +47,12 @@ def seconds_of(name: str, given: Any) -> Any:
 def _parsed(text: str) -> int | None:
     """Parse a duration into nanoseconds, or return None if it is invalid."""
     parts = re.split(r"([hmnsu]+)", text.strip())
-    parts = parts[:-1] if len(parts) > 1 and not parts[-1] else [*parts, "s" if len(parts) == 1 else ""]
+    if len(parts) == 1:
+        parts.append("s")
+    elif parts[-1]:
+        return None  # The last number has no unit, as in `1m30`.
+    else:
+        parts.pop()
     try:
         lengths = [float(number) * UNITS[unit] for number, unit in zip(parts[::2], parts[1::2], strict=True)]
     except (ValueError, KeyError):

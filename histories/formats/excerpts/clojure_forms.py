@@ -37,14 +37,17 @@ def records(path: str, text: str) -> Excerpt | None:
 
 def _operations(text: str, begin: int, end: int) -> Iterator[tuple[int, int, int]]:
     """Yield (start of the enclosing list, start, end) for each outermost map that is an operation."""
-    opened = [begin - 1]
+    open_brackets = [begin - 1]  # Offsets. The first stands for the whole block.
     for token in _TOKENS.finditer(text, begin, end):
         if token[0] in "([{":
-            opened.append(token.start())
-        elif token[0] in ")]}" and opened[1:]:
-            start = opened.pop()
-            is_inner = any(text[each] == "{" for each in opened[1:])
-            if not is_inner and _OPERATION.match(text, start, token.end()) and not text.endswith("#_", 0, start):
-                yield opened[-1], start, token.end()
-    for start in (each for each in opened[1:] if _OPERATION.match(text, each, end)):
-        yield opened[opened.index(start) - 1], start, end  # The map is truncated, which the reader will report.
+            open_brackets.append(token.start())
+        elif token[0] in ")]}" and len(open_brackets) > 1:
+            start = open_brackets.pop()
+            is_inner = any(text[offset] == "{" for offset in open_brackets[1:])
+            is_commented_out = text.endswith("#_", 0, start)
+            if not is_inner and not is_commented_out and _OPERATION.match(text, start, token.end()):
+                yield open_brackets[-1], start, token.end()
+
+    for depth, start in enumerate(open_brackets[1:]):
+        if _OPERATION.match(text, start, end):
+            yield open_brackets[depth], start, end  # The map is truncated, which the reader will report.

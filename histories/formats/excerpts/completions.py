@@ -54,9 +54,9 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
     if (order := order_of(events)) is not None:
         history = read(as_lines(with_invocations(events, order)))
         return history.with_warnings((_NO_CALLS, *history.warnings))
-    invocations, at_once = [*invocations_of(events)], [0] * len(events)
-    moments, coarse = in_time_order([each["process"] for each in events], at_once, at_once)
-    history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in moments))
+    invocations, equal_times = [*invocations_of(events)], [0] * len(events)
+    event_order, coarse = in_time_order([event["process"] for event in events], equal_times, equal_times)
+    history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in event_order))
     labels = Labels("none", clients=history.labels.clients)
     warnings = (_NO_ORDER, *history.warnings)
     unordered = History.from_columns(history.columns, history.nemesis, warnings, coarse=coarse, initial=history.initial)
@@ -82,7 +82,10 @@ def with_invocations(events: Sequence[Event], order: str, calls: Mapping[int, in
     for index in sorted(range(len(events)), key=lambda index: events[index][order]):
         event = events[index]
         earliest = last_completion.get(event["process"], -float("inf"))
-        timeline += [((max(calls.get(index, earliest), earliest), 1), invocations[index]), ((event[order], 0), event)]
+        call = max(calls.get(index, earliest), earliest)
+        # At the same position, a completion (0) sorts before an invocation (1).
+        timeline.append(((call, 1), invocations[index]))
+        timeline.append(((event[order], 0), event))
         last_completion[event["process"]] = event[order]
     return [
         {name: value for name, value in event.items() if name not in ("index", "time")}

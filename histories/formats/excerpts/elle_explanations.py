@@ -6,7 +6,7 @@ writer, which adds no constraint. The rest of the history is missing, so an exce
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
@@ -33,7 +33,8 @@ def records(path: str, text: str) -> Excerpt:
         index_by_name = {}
         for match in _TRANSACTION.finditer(cycle):
             event = _transaction(path, line + cycle.count("\n", 0, match.end()), cycle[match.end() :])
-            events += [event] * (event not in events)
+            if event not in events:
+                events.append(event)
             index_by_name[match[1]] = events.index(event)
         calls |= {
             index_by_name[name]: int(index) for name, index in _INVOCATION.findall(cycle) if name in index_by_name
@@ -78,15 +79,31 @@ def _unwritten(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
 
 def _final_reads(events: Sequence[Event], text: str) -> Iterator[tuple[object, ...]]:
     """Yield a synthetic read of each list for which the reasons determine the order of all unread appends."""
-    stated = [[value_of(edn.first("", 1, part)[0]) for part in each] for each in _APPENDED.findall(text)]
+    stated = [[value_of(edn.first("", 1, part)[0]) for part in match] for match in _APPENDED.findall(text)]
     for key in dict.fromkeys(key for _, _, key in stated):
-        found = (value for each in events for f, on, value in each["value"] if (f, on) == ("r", key) and value)
-        longest = max((each for each in found if isinstance(each, tuple)), key=len, default=())
-        appends = [[value for f, on, value in each["value"] if (f, on) == ("append", key)] for each in events]
-        pairs = {(older, newer) for newer, older, on in stated if on == key}.union(*map(pairwise, appends))
-        unread, order = {value for own in appends for value in own} - {*longest}, []
-        while len(first := [each for each in unread if not any((other, each) in pairs for other in unread)]) == 1:
-            order += first
-            unread -= {*first}
-        if order and not unread:
-            yield "r", key, (*longest, *order)
+        reads = (value for event in events for value in _step_values(event, "r", key))
+        longest_read = max((value for value in reads if isinstance(value, tuple)), key=len, default=())
+        appends = [_step_values(event, "append", key) for event in events]
+        edges = {(older, newer) for newer, older, stated_key in stated if stated_key == key}
+        edges.update(*map(pairwise, appends))
+
+        unread = {value for values in appends for value in values} - {*longest_read}
+        if order := _unique_order(unread, edges):
+            yield "r", key, (*longest_read, *order)
+
+
+def _step_values(event: Event, f: str, key: object) -> list[object]:
+    return [value for step_f, step_key, value in event["value"] if (step_f, step_key) == (f, key)]
+
+
+def _unique_order(values: set[object], edges: Collection[tuple[object, object]]) -> list[object]:
+    """Return the topological order of the values, or [] unless there is exactly one."""
+    remaining = set(values)
+    order: list[object] = []
+    while remaining:
+        roots = [value for value in remaining if not any((other, value) in edges for other in remaining)]
+        if len(roots) != 1:
+            return []
+        order += roots
+        remaining.remove(roots[0])
+    return order

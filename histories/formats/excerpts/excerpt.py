@@ -11,7 +11,7 @@ _TOKENS: Final = re.compile(r""""(?:[^"\\]|\\.)*"|;.*|(\.\.+|…)""")
 
 
 class Excerpt(Struct, frozen=True):
-    """The records extracted from a text, and a `warning` that says how. See `Source` for `unjudged`."""
+    """The records extracted from a text, a `warning` that says how, and any reason why they cannot be called valid."""
 
     records: bytes
     warning: str = ""

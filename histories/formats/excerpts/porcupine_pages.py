@@ -36,19 +36,23 @@ class _Partition(Struct, rename="pascal"):
 def records(path: str, text: str) -> Excerpt:
     """Convert each operation to a JSON record. Raises `HistoryError` for any other page or notation."""
     partitions = _partitions(path, text)
-    calls = [(number, each, *_call(path, each)) for number, one in enumerate(partitions) for each in one.history]
-    reads = [arguments for _, _, f, arguments, _ in calls if operation(f) in READ_OPS]
-    puts = [arguments for _, _, f, arguments, _ in calls if operation(f) in ("put", "write")]
-    are_keyed = (bool(reads) or any(each[1:] for each in puts)) and all(arguments for *_, arguments, _ in calls)
-    has_versions = any(each[1 + are_keyed :] for each in puts) or any(_is_versioned(*each[2:]) for each in calls)
+    entries = [(number, entry) for number, partition in enumerate(partitions) for entry in partition.history]
+    calls = [_call(path, entry) for _, entry in entries]
+
+    has_reads = any(operation(f) in READ_OPS for f, _, _ in calls)
+    max_put_arguments = max((len(args) for f, args, _ in calls if operation(f) in ("put", "write")), default=0)
+    are_keyed = (has_reads or max_put_arguments > 1) and all(arguments for _, arguments, _ in calls)
+    has_versions = max_put_arguments > (2 if are_keyed else 1) or any(_is_versioned(*call) for call in calls)
+
     lines = []
-    for number, each, f, arguments, results in calls:
-        key = arguments.pop(0) if are_keyed else number if partitions[1:] else None
-        parts = _with_version(f, arguments, results) if has_versions else _plain(f, arguments, results)
-        if parts is None:
-            raise _unknown(path, each)
-        record = {"client": each.client_id, "op": f, "key": key, **parts}
-        lines.append(msgspec.json.encode(record | {"call": each.start, "return": each.end}))
+    for (number, entry), (f, arguments, results) in zip(entries, calls, strict=True):
+        partition_key = number if len(partitions) > 1 else None
+        key = arguments.pop(0) if are_keyed else partition_key
+        fields = _with_version(f, arguments, results) if has_versions else _plain(f, arguments, results)
+        if fields is None:
+            raise _unknown(path, entry)
+        record = {"client": entry.client_id, "op": f, "key": key, **fields}
+        lines.append(msgspec.json.encode(record | {"call": entry.start, "return": entry.end}))
     warning = "the operations were taken from the descriptions on Porcupine's page, without its model"
     return Excerpt(b"\n".join(lines), warning)
 
@@ -77,8 +81,8 @@ def _call(path: str, entry: _Operation) -> tuple[str, list[Any], list[Any]]:
     raise _unknown(path, entry)
 
 
-def _unknown(path: str, one: _Operation) -> HistoryError:
-    why = f"the description {shorten(one.description)!r} does not have the form `get('k') -> 'a'`"
+def _unknown(path: str, entry: _Operation) -> HistoryError:
+    why = f"the description {shorten(entry.description)!r} does not have the form `get('k') -> 'a'`"
     return HistoryError(f"{why}: save the operations themselves with json.Marshal", path)
 
 

@@ -24,17 +24,20 @@ def list_of_arguments(sample: Sample) -> None:
     """`write args=["x", 3]` and `read args=["x"]` have the key and the input in one list."""
     if sample.draft.is_given("input") or sample.draft.is_given("value") or not sample.present <= _ARGUMENTS.keys():
         return
-    for field in [each for each in sample.free() if _may_be_arguments(sample, each)]:
+    candidates = [field for field in sample.free() if _may_be_arguments(sample, field)]
+    for field in candidates:
         are_hashes = all(stems(f)[0] in OF_HASHES for f in sample.functions)
         key_counts = (0, 1, 2) if are_hashes else (0, 1)
-        for keys in key_counts:
-            if _have_lengths(sample, field, keys):
-                _split(sample, field, keys)
+        for key_count in key_counts:
+            if _have_lengths(sample, field, key_count):
+                _split(sample, field, key_count)
                 return
-        keys = are_hashes + (not _other_keys(sample, field))
-        if field.stem in LISTS and _have_more(sample, field, keys):
-            _split(sample, field, keys)
-            _ask_about_the_rest(sample, field, keys)
+        key_count = 2 if are_hashes else 1
+        if _other_keys(sample, field):
+            key_count -= 1
+        if field.stem in LISTS and _have_more(sample, field, key_count):
+            _split(sample, field, key_count)
+            _ask_about_the_rest(sample, field, key_count)
             return
 
 
@@ -58,18 +61,20 @@ def _may_be_arguments(sample: Sample, field: Field) -> bool:
 def _have_lengths(sample: Sample, field: Field, key_count: int) -> bool:
     """Return whether each operation's list consists of `key_count` keys followed by its arguments."""
     written = field.inputs(WRITE_OPS)
-    are_read = "add" not in sample.present and any(written & each.answers(READ_OPS) for each in sample.free())
+    lists_are_read_back = "add" not in sample.present and any(
+        written & other.answers(READ_OPS) for other in sample.free()
+    )
     is_named = field.suggests("input") or (field.suggests("value") and sample.draft.invocations)
-    may_lack = is_named and (key_count or (field.stem in LISTS and not are_read))
+    may_omit_list = is_named and (key_count or (field.stem in LISTS and not lists_are_read_back))
     cells = zip(field.asked, sample.kinds, strict=True)
-    return all(_fits(_listed(field, cell, kind) if may_lack else cell, kind, key_count) for cell, kind in cells)
+    return all(_fits(_listed(field, cell, kind) if may_omit_list else cell, kind, key_count) for cell, kind in cells)
 
 
 def _have_more(sample: Sample, field: Field, key_count: int) -> bool:
     """Whether each list has at least the keys and arguments, like `["lock", "w1", "NX"]`, and is not read back."""
-    are_read = any(field.inputs(WRITE_OPS) & each.answers(READ_OPS) for each in sample.free())
+    lists_are_read_back = any(field.inputs(WRITE_OPS) & other.answers(READ_OPS) for other in sample.free())
     cells = zip(field.asked, sample.kinds, strict=True)
-    return not are_read and all(
+    return not lists_are_read_back and all(
         type(cell or ()) is tuple and len(cell or ()) >= key_count + min(_ARGUMENTS[kind]) for cell, kind in cells
     )
 
@@ -100,7 +105,9 @@ def _other_keys(sample: Sample, field: Field) -> list[str]:
 
 def _split(sample: Sample, field: Field, key_count: int) -> None:
     """Map the list's elements to the key and the inputs."""
-    draft, (first, second) = sample.draft, (f"{field.name}.{key_count + index}" for index in range(2))
+    draft = sample.draft
+    first = f"{field.name}.{key_count}"
+    second = f"{field.name}.{key_count + 1}"
     if not key_count and sample.present <= COUNTER_OPS and all(field.asked):
         draft.ask(f"what `{first}` is", {f"the {each}": field_option(each, first) for each in ("input", "key")})
     if key_count:
@@ -126,4 +133,6 @@ def _listed(field: Field, cell: Any, kind: str) -> Any:
     if type(cell) is tuple:
         return cell[:1] if cell[1:] == (None,) and kind in READ_OPS and field.suggests("input") else cell
     is_key = type(cell) is str or (type(cell) is int and kind not in COUNTER_OPS)
-    return () if cell is None else (cell,) if is_key and kind not in WRITE_OPS | {"cas"} else cell
+    if cell is None:
+        return ()
+    return (cell,) if is_key and kind not in WRITE_OPS | {"cas"} else cell

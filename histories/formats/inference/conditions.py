@@ -28,7 +28,8 @@ def infer_conditions(sample: Sample) -> None:
 
 def _flag_for_a_missing_key(sample: Sample) -> None:
     """`put if_none_match=*`, or `nx=true`, writes only if the key is missing."""
-    for field in [each for each in sample.free() if each.suggests("ifabsent")]:
+    candidates = [field for field in sample.free() if field.suggests("ifabsent")]
+    for field in candidates:
         values = {str(tag_of(each)).lower() for each in field.inputs(PUTS | {"create"}) if is_set(each)}
         is_flag = len(values) == 1 and values <= {"*", "true", "1", "yes", "nx"}
         if is_flag and not any(map(is_set, field.inputs({"delete"}))):
@@ -51,10 +52,10 @@ def _tags_that_conditions_name(sample: Sample) -> None:
         return
     named, expected_tags = _named_tags(sample), _tags_in(sample.having("ifmatch").inputs())
     sharing = [each for each in named or sample.free() if expected_tags & _tags_in(each.answers())]
-    sharing += [] if named else filter(_answers_tags, map(sample.field, sample.draft.having("output")))
-    sample.draft.choose(
-        "which field holds the tags", [{"tag": each} for each in _joined(sharing or named, bool(named))]
-    )
+    if not named:
+        sharing += filter(_answers_tags, map(sample.field, sample.draft.having("output")))
+    choices = _joined(sharing or named, are_named=bool(named))
+    sample.draft.choose("which field holds the tags", [{"tag": name} for name in choices])
 
 
 def _answers_tags(field: Field) -> bool:
@@ -84,9 +85,13 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
     if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.draft.having("ifabsent"):
         return
     rows = zip(sample.kinds, sample.having("tag").answered, sample.proofs(), strict=True)
-    found = {proof is not None for kind, tag, proof in rows if kind in READ_OPS and tag_of(tag) == 0}
-    is_sure = found == {False} or "generation" in conditions.stem
-    choices = [""] if True in found else [conditions.name] if is_sure else [conditions.name, ""]
+    found_value_at_zero = {proof is not None for kind, tag, proof in rows if kind in READ_OPS and tag_of(tag) == 0}
+    if True in found_value_at_zero:
+        choices = [""]
+    elif found_value_at_zero == {False} or "generation" in conditions.stem:
+        choices = [conditions.name]
+    else:
+        choices = [conditions.name, ""]
     sample.draft.choose(f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices])
 
 
@@ -158,7 +163,8 @@ def _flag_for_a_met_condition(sample: Sample) -> None:
 def _head_is_a_get(sample: Sample) -> None:
     """`HeadObject etag=t1` is a get that does not return the content."""
     draft = sample.draft
-    for f in [f for f in draft.names if draft.having("tag") and "head" in stems(f)]:
+    head_requests = [f for f in draft.names if draft.having("tag") and "head" in stems(f)]
+    for f in head_requests:
         draft.names[f] = draft.options.get(("f", f), "get")
 
 

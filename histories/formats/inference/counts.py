@@ -25,11 +25,8 @@ def counts_in_answers(survey: ResponseIndex, f: str) -> None:
     meaning = draft.given_meaning(f, ALL, anywhere=False)
     subject, key = f"what the responses to {f} mean", ("answers", f"{option_token(f)}:{ALL}")
     numbers = {each for each in survey.said[f] if isinstance(each, int)}
-    if (
-        meaning is None
-        and _may_count(survey, f, numbers)
-        and not any(draft.given_meaning(f, option_token(n)) for n in numbers)
-    ):
+    may_count = meaning is None and _may_count(survey, f, numbers)
+    if may_count and not any(draft.given_meaning(f, option_token(number)) for number in numbers):
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
         draft.questions[subject], meaning = Ambiguity(subject, choices, only_adds=True), "ok"
     # For a missing key, memcached returns a different word.
@@ -51,10 +48,9 @@ def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
         return _may_count_deleted(responses, f, numbers)
     if stems(f)[0] in _OF_REDIS:
         return True
-    if all(argument == response for argument, response in responses.pairs(f) if type(response) is int) and int in types(
-        numbers
-    ):
-        return False  # they repeat the inputs
+    echoes_inputs = all(argument == response for argument, response in responses.pairs(f) if type(response) is int)
+    if echoes_inputs and int in types(numbers):
+        return False
     if kind == "add":
         return numbers <= {0, 1} and (1 in numbers or types(numbers) == {bool})
     # A table cell of digits is parsed as a number.

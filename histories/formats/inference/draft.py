@@ -69,10 +69,10 @@ class MappingBuilder:
     def _literal(self) -> list[str]:
         """Return the tokens that the user, or an ambiguity's first choice, maps to themselves."""
         decided = {(flag, key): meaning for (flag, key), meaning in self.options.items() if key in self.used}
-        for question in self.questions.values():
-            decided |= next(iter(question.choices.values()), {})
-        answers = {key: meaning for (flag, key), meaning in decided.items() if flag == "answers"}
-        return [key for key, meaning in answers.items() if key.rpartition(":")[2] == meaning]
+        for ambiguity in self.questions.values():
+            decided |= next(iter(ambiguity.choices.values()), {})
+        token_meanings = {key: meaning for (flag, key), meaning in decided.items() if flag == "answers"}
+        return [key for key, meaning in token_meanings.items() if key.rpartition(":")[2] == meaning]
 
     def _unused(self) -> Iterator[tuple[str, str]]:
         """Yield the options that name absent tokens or operations, unless they only restate the default meaning.
@@ -116,18 +116,26 @@ class MappingBuilder:
             self.questions.setdefault(subject, Ambiguity(subject, choices, doubt))
 
     def choose(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
-        """Apply the first choice that agrees with the user's options, and ask about the rest. Each maps meanings to
-        fields.
+        """Apply the first choice that agrees with the user's options, and ask about the rest.
+
+        A choice maps meanings to fields, as in `{"call": "start", "return": "end"}`. "" means no field.
         """
-        allowed = [each for each in choices if all(f in self.having(m) for m, f in each.items() if self.is_given(m))]
-        labels = (", ".join(f"{m} `{f}`" if f else f"no {m}" for m, f in each.items()) for each in allowed)
-        options = ({("fields", meaning): field for meaning, field in each.items()} for each in allowed)
-        self.ask(subject, dict(zip(labels, options, strict=True)))
+        allowed = [choice for choice in choices if self._agrees_with_user(choice)]
         if not allowed:
             return
+
+        options_by_label = {}
+        for choice in allowed:
+            label = ", ".join(f"{meaning} `{name}`" if name else f"no {meaning}" for meaning, name in choice.items())
+            options_by_label[label] = {("fields", meaning): field for meaning, field in choice.items()}
+        self.ask(subject, options_by_label)
+
         for meaning, field in allowed[0].items():
             if not self.is_given(meaning):
                 self.fields[meaning] = tuple(filter(None, field.split("+")))
+
+    def _agrees_with_user(self, choice: Mapping[str, str]) -> bool:
+        return all(field in self.having(meaning) for meaning, field in choice.items() if self.is_given(meaning))
 
     def name(self, functions: Iterable[str]) -> None:
         """Determine the kind of each recorded operation name."""
@@ -145,16 +153,12 @@ class MappingBuilder:
                 self.names[vague[0]] = kind
 
     def given_meaning(self, f: str, said: str, *, anywhere: bool = True) -> str | None:
-        """Return the user's meaning for the token `said` of operation `f`. With `anywhere`, fall back to unqualified
-        entries.
-        """
+        """Return the user's meaning for a token of operation `f`. With `anywhere`, entries without `f:` count too."""
         if not self.options:
             return None
-        keys = [
-            f"{option_token(f)}:{said}",
-            f"{self.names.get(f)}:{said}",
-            *[said, said.strip('"'), f'"{said}"'] * anywhere,
-        ]
+        keys = [f"{option_token(f)}:{said}", f"{self.names.get(f)}:{said}"]
+        if anywhere:
+            keys += [said, said.strip('"'), f'"{said}"']
         matching_keys = [key for key in keys if ("answers", key) in self.options]
         self.used.update(matching_keys)
         return self.options["answers", matching_keys[0]] if matching_keys else None
@@ -166,12 +170,15 @@ class MappingBuilder:
         """
         if len(meanings) == 1 and not doubt:
             return meanings[0]
-        key, subject = (
-            (f"{option_token(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
-        )
-        of_all = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
-        subject = {ALL: of_all, ECHO: f"why {f} returns its input"}.get(said, subject)
+        if said == ALL:
+            subject = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
+        elif said == ECHO:
+            subject = f"why {f} returns its input"
+        else:
+            subject = f"what `{said}` means for {f}" if f else f"what `{said}` means"
+
+        key = f"{option_token(f)}:{said}" if f else said
         choices = {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}
-        only_excuses = [*meanings] == ["false", "info"] and not doubt  # An unknown outcome includes a rejection.
-        self.questions.setdefault(subject, Ambiguity(subject, choices, doubt, only_excuses))
+        only_relaxes = [*meanings] == ["false", "info"] and not doubt  # An unknown outcome includes a rejection.
+        self.questions.setdefault(subject, Ambiguity(subject, choices, doubt, only_relaxes))
         return meanings[0]

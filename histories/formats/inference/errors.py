@@ -27,7 +27,8 @@ def answers_in(error: object, kind: str) -> Sequence[str]:
     if is_lost(error) or (is_known_word(error) and not is_unspecific(error)):
         return []
     if kind in READ_OPS - {"generate", "size"}:
-        return [*["absent"] * (not is_silent_on_key(error)), *["fail"] * (kind in TAKING)]
+        meanings = [] if is_silent_on_key(error) else ["absent"]
+        return [*meanings, "fail"] if kind in TAKING else meanings
     if kind in TESTING and not is_silent_on_key(error):
         return ["fail", "false"]
     if kind == "delete" and not is_silent_on_key(error):
@@ -76,5 +77,5 @@ class DoubtfulErrors:
         first, *others = sorted({token for errors in self.meanings.values() for token in errors})
         first = first if len(first) <= 60 else f"{first[:60]}…"
         if others:
-            return f"what `{first}` and {len(others):,} other error{'s' * (len(others) > 1)} mean"
+            return f"what `{first}` and {len(others):,} other error{'s' if len(others) > 1 else ''} mean"
         return f"what `{first}` means for {' and '.join(self.meanings)}"

@@ -23,19 +23,23 @@ class Events(Intervals):
     """Searches for an event layout. Time units are inferred as for intervals."""
 
     def events(self, f: Sequence[str | None], *, by_word: bool) -> bool:
-        """Find the event type field, and the fields that pair and order events. Return whether this succeeded."""
+        """Find the event type field, and the fields that pair and order events. Return whether this succeeded.
+
+        `f` holds each row's operation name. Unless `by_word`, the first type that occurs may stand for an invocation.
+        """
         draft, free = self.draft, self.draft.free(self.columns)
         clients = self.table.first(self.candidates("client", bool)[:1])
-        rows = [row for row in range(f.index(next(filter(None, f))), len(clients)) if clients[row] != NEMESIS]
+        first_operation = f.index(next(filter(None, f)))
+        rows = [row for row in range(first_operation, len(clients)) if clients[row] != NEMESIS]
         for field in draft.having("type") or dict.fromkeys((*named("type", free), *free)):
-            types = _TypeField(self, field, rows, by_word=by_word)
-            opening = types.opening()
-            events = types.events(opening, f) if opening else None
+            type_field = _TypeField(self, field, rows, by_word=by_word)
+            opening = type_field.opening()
+            events = type_field.events(opening, f) if opening else None
             if opening is None or events is None:
                 continue
-            opens = [types.column[row] in opening.words for row in events]
-            if Pairing(self, field, events, opens, values_at(f, events), is_sure=opening.is_sure).choose():
-                draft.give("type", *types.names)
+            is_invocation = [type_field.column[row] in opening.words for row in events]
+            if Pairing(self, field, events, is_invocation, values_at(f, events), is_sure=opening.is_sure).choose():
+                draft.give("type", *type_field.names)
                 draft.invocations = tuple(map(option_token, opening.words))
                 self._order(events)
                 return True
@@ -43,31 +47,37 @@ class Events(Intervals):
 
     def _order(self, rows: Sequence[int]) -> None:
         """Find the index and the time of events. A field that contradicts the order of the lines is never ignored."""
-        draft, times = self.draft, cache(lambda field: self.times(field, rows))
+        draft = self.draft
+        times = cache(lambda field: self.times(field, rows))
         clients = values_at(self.table.joined(draft.having("id") or draft.having("client")), rows)
-        draft.give("index", *self.candidates("index", lambda each: len({*times(each)}) == len(rows))[:1])
+        unique_indexes = self.candidates("index", lambda field: len({*times(field)}) == len(rows))
+        draft.give("index", *unique_indexes[:1])
+
         free = draft.free(self.columns)
-        known = self.candidates("time", lambda each: any(map(is_time, self.columns[each])))
-        calls, ends = (
-            [f for f in named(m, free) if len(candidate_meanings(f)) == 1 and times(f)] for m in ("call", "return")
-        )
-        known.sort(key=lambda each: -len({*times(each)}))
-        known = known or [*map("+".join, product(calls, ends))]
+        unambiguous = [field for field in free if len(candidate_meanings(field)) == 1]
+        calls = [field for field in named("call", unambiguous) if times(field)]
+        ends = [field for field in named("return", unambiguous) if times(field)]
+        by_name = self.candidates("time", lambda field: any(map(is_time, self.columns[field])))
+        by_name.sort(key=lambda field: -len({*times(field)}))
+        best = (by_name or [f"{call}+{end}" for call, end in product(calls, ends)])[:1]
 
-        def reorders(field: str) -> bool:
-            timestamps, last = times(field) if candidate_meanings(field).keys() <= {"time"} else [], dict[Any, Any]()
-            if None in timestamps or timestamps == sorted(timestamps):
-                return False
-            for client, timestamp in zip(clients, timestamps, strict=True):
-                if timestamp < last.get(client, timestamp):
-                    return False
-                last[client] = timestamp
-            return len({*timestamps}) > 0.7 * len(timestamps)
-
-        rivals = [each for each in free if each not in known[:1] and reorders(each)]
-        choices = [*known[:1], *rivals] if known else [*rivals, ""]
-        draft.choose("which field is the time", [{"time": each} for each in choices])
+        others = [field for field in free if field not in best and candidate_meanings(field).keys() <= {"time"}]
+        rivals = [field for field in others if _is_alternative_order(clients, times(field))]
+        choices = [*best, *rivals] if best else [*rivals, ""]
+        draft.choose("which field is the time", [{"time": field} for field in choices])
         self.units(rows, clients)
+
+
+def _is_alternative_order(clients: Sequence[Any], timestamps: list[Any]) -> bool:
+    """Whether the timestamps contradict the line order, but are mostly distinct and never decrease for a client."""
+    if None in timestamps or timestamps == sorted(timestamps):
+        return False
+    latest: dict[Any, Any] = {}
+    for client, timestamp in zip(clients, timestamps, strict=True):
+        if timestamp < latest.get(client, timestamp):
+            return False
+        latest[client] = timestamp
+    return len({*timestamps}) > 0.7 * len(timestamps)
 
 
 class _Opening(NamedTuple):
@@ -78,7 +88,7 @@ class _Opening(NamedTuple):
 
 
 class _TypeField:
-    """A candidate for the event type field, merged with same-named fields in other maps. `said` holds its values."""
+    """A candidate for the event type field, merged with same-named fields in other maps."""
 
     def __init__(self, search: Intervals, field: str, rows: Sequence[int], *, by_word: bool) -> None:
         self.draft, self.field, self.rows, self.by_word = search.draft, field, rows, by_word

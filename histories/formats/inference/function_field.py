@@ -17,9 +17,9 @@ def infer_function_field(draft: MappingBuilder, columns: Mapping[str, Sequence[A
     """Assign the meaning `f` to the best field, and to related fields in other maps."""
     candidates = [_Candidate(draft, field, columns[field]) for field in draft.free(columns)]
     fitting = [each for each in candidates if any_holds(RULES, each) and not any_holds(EXCLUDING_RULES, each)]
-    if own := {*draft.options.get(OWN_MODEL, "").splitlines()}:
-        of_model = [each for each in candidates if each.said and each.said <= own]
-        fitting = [each for each in of_model if each.rank is not None] or fitting or of_model
+    if model_operations := {*draft.options.get(OWN_MODEL, "").splitlines()}:
+        fitting_model = [each for each in candidates if each.said and each.said <= model_operations]
+        fitting = [each for each in fitting_model if each.rank is not None] or fitting or fitting_model
     for candidate in sorted(fitting, key=_Candidate.doubtfulness):
         field, best = candidate.field, next(iter(draft.having("f")), candidate.field)
         is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`
@@ -28,7 +28,7 @@ def infer_function_field(draft: MappingBuilder, columns: Mapping[str, Sequence[A
 
 
 class _Candidate:
-    """A field and its distinct values (`said`). `known` counts the values that are known operation names."""
+    """A field and its distinct values. `known_count` is the number of values that are known operation names."""
 
     def __init__(self, draft: MappingBuilder, field: str, column: Sequence[Any]) -> None:
         self.field, self.rank = field, candidate_meanings(field).get("f")
@@ -52,9 +52,8 @@ def _named_like_operations(candidate: _Candidate) -> bool:
 
 def _mostly_known_operations(candidate: _Candidate) -> bool:
     """`did=write`, `did=read`: at least half of the values are known operations."""
-    return 2 * candidate.known >= len(candidate.said) > 1 and (
-        candidate.known > 1 or not candidate_meanings(candidate.field)
-    )
+    is_half_known = 2 * candidate.known >= len(candidate.said) > 1
+    return is_half_known and (candidate.known > 1 or not candidate_meanings(candidate.field))
 
 
 RULES: Final = (_named_like_operations, _mostly_known_operations)

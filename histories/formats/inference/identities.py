@@ -40,18 +40,18 @@ def _choose(sample: Sample, meaning: str) -> None:
     """Choose the most likely field. Merge it with fields that are never filled in the same row, or ask about its
     rivals.
     """
-    fields = [each for each in sample.free(meaning) if not each.is_thing]
-    fields = [each for each in fields if not _are_endpoints(sample, each, has_rivals=len(fields) > 1)]
+    fields = [field for field in sample.free(meaning) if not field.is_thing]
+    fields = [field for field in fields if not _are_endpoints(sample, field, has_rivals=len(fields) > 1)]
     if not fields or sample.draft.having(meaning):
         return
     best, *rest = sorted(fields, key=_doubtfulness)
-    others = [each.name for each in rest if each.inputs()]
-    if apart := [name for name in others if all(None in both for both in sample.joined([best.name, name]))]:
-        choices = ["+".join((best.name, *apart))]
+    others = [field.name for field in rest if field.inputs()]
+    if disjoint := [name for name in others if all(None in pair for pair in sample.joined([best.name, name]))]:
+        choices = ["+".join((best.name, *disjoint))]
     else:
         rivals = [] if best.stem in OFFICIAL else others
         choices = [best.name, *(name for name in rivals if not sample.determines([best.name], name))]
-    sample.draft.choose(f"which field is the {meaning}", [{meaning: each} for each in choices])
+    sample.draft.choose(f"which field is the {meaning}", [{meaning: field} for field in choices])
 
 
 def _doubtfulness(field: Field) -> tuple[bool, bool]:
@@ -124,12 +124,16 @@ def _machine_of_clients(sample: Sample) -> None:
         client = draft.having("client")
         if field.stem not in MACHINES | {"host"} or not client or sample.determines(client, field.name):
             continue
-        both = [field.name, *client]
-        before, after = (overlap(sample.joined(each), sample.invoked, sample.completed) for each in (client, both))
-        if field.stem != "host" or draft.fields.get("node") == () or before > 0 == after:
-            draft.choose(f"what `{field.name}` is", [{"client": "+".join(both)}])
+        machine_and_client = [field.name, *client]
+        overlap_before = overlap(sample.joined(client), sample.invoked, sample.completed)
+        overlap_after = overlap(sample.joined(machine_and_client), sample.invoked, sample.completed)
+        explains_overlap = overlap_before > 0 and overlap_after == 0
+        if field.stem != "host" or draft.fields.get("node") == () or explains_overlap:
+            draft.choose(f"what `{field.name}` is", [{"client": "+".join(machine_and_client)}])
         elif "release" in sample.present:  # it matters who holds a lock
-            draft.choose(f"what `{field.name}` is", [{"client": "+".join(each)} for each in (client, both)])
+            draft.choose(
+                f"what `{field.name}` is", [{"client": "+".join(each)} for each in (client, machine_and_client)]
+            )
 
 
 def _named_server(sample: Sample) -> None:

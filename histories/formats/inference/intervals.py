@@ -1,4 +1,8 @@
-"""Infers the start and end fields of records that describe whole operations, and their time units."""
+"""Infers the start and end fields of records that describe whole operations, and their time units.
+
+A record may have two times (`start=5 end=9`), or a time and a duration (`timestamp=5 latency=4`). Names suggest the
+candidates. The main test of a candidate field or unit is that a client runs one operation at a time.
+"""
 
 import re
 from collections import defaultdict
@@ -34,8 +38,9 @@ class Intervals:
 
     def candidates(self, meaning: str, fits: Callable[[str], object]) -> list[str]:
         """Return the field that the user specified, or otherwise the free fields whose names and values fit."""
-        is_given, free = self.draft.is_given(meaning), self.draft.free(self.columns)
-        return self.draft.having(meaning)[:1] if is_given else [*filter(fits, named(meaning, free))]
+        if self.draft.is_given(meaning):
+            return self.draft.having(meaning)[:1]
+        return [field for field in named(meaning, self.draft.free(self.columns)) if fits(field)]
 
     def times(self, field: str, rows: Sequence[int]) -> list[Any]:
         """Return a field's times, with numbers unscaled and dates in nanoseconds.
@@ -70,7 +75,7 @@ class Intervals:
         `fields` names a call or return time, then a duration.
         """
         ((clock, time_field), (_, duration_field)), timed = fields.items(), self._timed(fields.values(), rows, clients)
-        unit = normalize_name(time_field)[1] or unit_of([each[1] for each in timed])
+        unit = normalize_name(time_field)[1] or unit_of([time for _, time, _ in timed])
         units = {clock: unit, "duration": normalize_name(duration_field)[1] or unit} | self.draft.units
         return not timed or _load(timed, units, clock, tolerance=0, slack=_slack(timed, units, clock)) is not None
 
@@ -208,9 +213,9 @@ def _unnamed_clocks(fields: _TimeFields) -> Choices:
 
 def _merely_ordered(fields: _TimeFields) -> Choices:
     """`sent` and `response`, where a client has overlapping operations. A duration field takes precedence."""
-    pairs = (
-        [] if fields.durations else [pair for pair in product(fields.calls, fields.ends) if fields.is_ordered(*pair)]
-    )
+    if fields.durations:
+        return None
+    pairs = [pair for pair in product(fields.calls, fields.ends) if fields.is_ordered(*pair)]
     return _as_choices(pairs[:1])
 
 
@@ -219,7 +224,8 @@ def _time_and_duration(fields: _TimeFields) -> Choices:
     stamps = named("time", fields.clocks)
     if not stamps and not fields.by_name:
         stamps = [field for field in fields.clocks if field not in fields.durations]
-    stamps = [f for f in stamps if fields.may_be_call(f) and len({*fields.values(f)}) > (len(fields.rows) > 1)]
+    min_distinct = 2 if len(fields.rows) > 1 else 1
+    stamps = [field for field in stamps if fields.may_be_call(field) and len({*fields.values(field)}) >= min_distinct]
     returns = fields.sure_ends or [*filter(fields.may_be_call, fields.ends)]
     anchors = [("call", field) for field in fields.calls[:1]] or [("return", field) for field in returns[:1]]
     if not anchors or not _has_one_meaning(anchors[0][1]):  # `request` may be a counter
@@ -230,9 +236,8 @@ def _time_and_duration(fields: _TimeFields) -> Choices:
         for duration in fields.durations
         if duration != field
     ]
-    return (
-        [each for each in choices if fields.search.is_sequential(each, fields.rows, fields.clients)] or choices or None
-    )
+    sequential = [choice for choice in choices if fields.search.is_sequential(choice, fields.rows, fields.clients)]
+    return sequential or choices or None
 
 
 def _calls_only(fields: _TimeFields) -> Choices:
@@ -308,7 +313,8 @@ def _measure(calls: Sequence[Any], ends: Sequence[Any], durations: Sequence[Any]
     """Return whether `end - call` is roughly proportional to the recorded duration, which may have any unit."""
     rows = [row for row in zip(calls, ends, durations, strict=True) if all(map(is_time, row))]
     ratios = sorted((end - call) / max(span(duration, 1000), 1) for call, end, duration in rows)
-    return bool(ratios) and 0 < ratios[-1 - len(ratios) // 10] < 1.5 * ratios[len(ratios) // 10]
+    outliers = len(ratios) // 10  # at each end
+    return bool(ratios) and 0 < ratios[-1 - outliers] < 1.5 * ratios[outliers]
 
 
 def _slack(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
@@ -336,8 +342,12 @@ def _load(
         timestamps = [nanoseconds(time, UNITS[units[clock]]) for _, time, _ in timed]
     except HistoryError:
         return None
-    calls = [time - duration * (clock == "return") for time, duration in zip(timestamps, durations, strict=True)]
+    calls = [
+        time - duration if clock == "return" else time for time, duration in zip(timestamps, durations, strict=True)
+    ]
     ends = [call + duration // 2 for call, duration in zip(calls, durations, strict=True)]  # half, because of rounding
     total_time = max(max(timestamps) - min(timestamps), 1)
-    is_possible = overlap((each[0] for each in timed), calls, ends) <= tolerance and min(durations) <= 20 * total_time
+    is_possible = (
+        overlap((client for client, _, _ in timed), calls, ends) <= tolerance and min(durations) <= 20 * total_time
+    )
     return sum(durations) / total_time if is_possible else None

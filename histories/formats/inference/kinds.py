@@ -105,23 +105,20 @@ def _previous_value_as_in_java(survey: ResponseIndex, f: str) -> Meanings:
     """`remove → 5`, or both `put → null` and `put → 5`, may return the old value. Such a delete swaps in null."""
     kind = survey.names[f]
     returned = _told(survey, f) - {0, 1} if kind in ("write", "put", "delete") else set()
-    if (
-        not returned
-        or not types(returned) <= types(survey.written)
-        or not survey.kinds <= {"read", "get", "write", "put", "delete", "cas"}
-    ):
+    is_plain_store = survey.kinds <= {"read", "get", "write", "put", "delete", "cas"}
+    if not returned or not types(returned) <= types(survey.written) or not is_plain_store:
         return None
     if kind != "delete":
-        return (
-            [kind, "exchange"] if None in survey.said[f] and (returned & survey.written or survey.are_numbers) else None
-        )
+        may_be_previous = None in survey.said[f] and (returned & survey.written or survey.are_numbers)
+        return [kind, "exchange"] if may_be_previous else None
     may_be_values = f.lower() == "remove" or 2 * len(returned & survey.written) > len(returned)
     return [kind, "exchange"] if may_be_values and survey.inputs(f) == {None} else None
 
 
 def _cas_of_bits(survey: ResponseIndex, f: str) -> Meanings:
     """`cas [0, 1] → 0` is a refusal or the old value, where the register holds 0 and 1."""
-    if survey.names[f] != "cas" or 0 not in (returned := _told(survey, f)):
+    returned = _told(survey, f) if survey.names[f] == "cas" else set()
+    if 0 not in returned:
         return None
     register_values = survey.written | {argument[0] for argument in survey.inputs(f)}
     return ["cas", "compare-exchange"] if returned <= {0, 1} & register_values else None

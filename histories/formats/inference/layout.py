@@ -53,17 +53,19 @@ def require_readable_times(draft: MappingBuilder, table: Table) -> None:
     Only warn for events, which can use line order, and for a single time field, which cannot define intervals.
     """
     _refuse_days(draft, table)
-    time_fields = draft.having("time") if draft.invocations else draft.having("call", "return", "duration")[1:]
-    names = [
-        each for each in draft.free(table.raw) if candidate_meanings(each) and candidate_meanings(each).keys() <= _TIMES
-    ]
-    if time_fields:
+    has_times = draft.having("time") if draft.invocations else len(draft.having("call", "return", "duration")) > 1
+    if has_times:
         return
-    for field in names:
-        cells = enumerate(table.column(field)[:SAMPLE])
-        for row, cell in ((row, cell) for row, cell in cells if re.search(r"\d", str(cell)) and not is_time(cell)):
+
+    recognized = filter(candidate_meanings, draft.free(table.raw))
+    time_fields = [field for field in recognized if candidate_meanings(field).keys() <= _TIMES]
+    may_be_interval = not draft.invocations and len(time_fields) + len(draft.having(*_TIMES)) > 1
+    for field in time_fields:
+        for row, cell in enumerate(table.column(field)[:SAMPLE]):
+            if not re.search(r"\d", str(cell)) or is_time(cell):
+                continue
             why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
-            if not draft.invocations and len(names) + len(draft.having(*_TIMES)) > 1:
+            if may_be_interval:
                 raise table.blame(row, f"{why}: {_WRITE_TIMES}, or pass --fields none={field}")
             table.source.warnings.append(f"{why}, so line order is used")
             break
@@ -100,22 +102,28 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
 def take_options(draft: MappingBuilder, table: Table) -> None:
     """Apply the user's `--fields` options. Raises `HistoryError` for a field that no record has."""
     for (flag, name), text in draft.options.items():
-        if flag not in ("fields", "none"):
+        if flag == "none":
+            _apply_field_option(draft, table, "none", name)
+        elif flag == "fields":
+            _apply_field_option(draft, table, name, text)
+
+
+def _apply_field_option(draft: MappingBuilder, table: Table, meaning: str, text: str) -> None:
+    """Apply one entry, whose `text` is like `start`, `start:ms` or `host+thread`."""
+    if ":" in text and text.rpartition(":")[2] in UNITS:
+        text, _, draft.units[meaning] = text.rpartition(":")
+    draft.fields.setdefault(meaning, ())
+
+    field_names = [text] if text in table else filter(None, text.split("+"))
+    for field in field_names:
+        if field in table:
+            draft.fields[meaning] += (field,)
             continue
-        meaning, text = ("none", name) if flag == "none" else (name, text)
-        if text.rpartition(":")[2] in UNITS and ":" in text:
-            text, _, draft.units[meaning] = text.rpartition(":")
-        draft.fields.setdefault(meaning, ())
-        field_names = [text] if text in table else filter(None, text.split("+"))
-        for field in field_names:
-            matches = (
-                [field]
-                if field in table
-                else [f for f in table.raw if normalize_name(f) == (normalize_name(field)[0], "")]
-            )
-            if not matches:
-                why = f"--fields {meaning}={field}: no record has that field; available fields: {', '.join(table.raw)}"
-                raise HistoryError(why, table.source.path)
-            if field not in table and normalize_name(field)[1]:  # `duration=latency_ms` adds a unit to `latency`
-                draft.units[meaning] = normalize_name(field)[1]
-            draft.fields[meaning] += (matches[0],)
+        normalized, unit = normalize_name(field)
+        matches = [name for name in table.raw if normalize_name(name) == (normalized, "")]
+        if not matches:
+            why = f"--fields {meaning}={field}: no record has that field; available fields: {', '.join(table.raw)}"
+            raise HistoryError(why, table.source.path)
+        if unit:  # `duration=latency_ms` adds a unit to `latency`.
+            draft.units[meaning] = unit
+        draft.fields[meaning] += (matches[0],)

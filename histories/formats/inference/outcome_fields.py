@@ -19,18 +19,26 @@ _HTTP: Final = frozenset((200, 201, 204, 304, 404, 409, 412, 500, 503, 504))
 def infer_outcome_fields(sample: Sample) -> None:
     """`status=ok`: assign the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
     draft = sample.draft
-    sample.give("swapped", [each for each in sample.free("outcome") if _omits_refusals(sample, each)][:1])
+    sample.give("swapped", [field for field in sample.free("outcome") if _omits_refusals(sample, field)][:1])
     for meaning in ("found", "swapped", "unknown"):
         _give_flag(sample, meaning)
-    for field in dict.fromkeys((*sample.free("outcome"), *(each for each in sample.free() if each.stem == "type"))):
+
+    type_fields = [field for field in sample.free() if field.stem == "type"]
+    for field in dict.fromkeys((*sample.free("outcome"), *type_fields)):
         if _holds_outcomes(sample, field):
             draft.give("outcome", field.name)
-    errors = sample.free("error")
-    sample.give(
-        "error", (f for f in errors if candidate_meanings(f.name)["error"] < BY_PART or True not in f.answers())
-    )
-    remarks = [] if draft.having("outcome", "error") or sample.has_outcomes() else sample.free("remark")
-    sample.give("remark", (f for f in remarks if len({not failure_in(v) for v in sample.table.column(f.name)}) > 1))
+
+    for field in sample.free("error"):
+        whole_name_matches = candidate_meanings(field.name)["error"] < BY_PART
+        if whole_name_matches or True not in field.answers():
+            draft.give("error", field.name)
+
+    if draft.having("outcome", "error") or sample.has_outcomes():
+        return
+    for field in sample.free("remark"):
+        mentions_failure = {bool(failure_in(text)) for text in sample.table.column(field.name)}
+        if mentions_failure == {False, True}:
+            draft.give("remark", field.name)
 
 
 def refusals_in_a_flag(sample: Sample) -> None:
@@ -73,7 +81,7 @@ def _holds_outcomes(sample: Sample, field: Field) -> bool:
 
 
 class _Candidate:
-    """A field that is named like an outcome. `said` holds all its values, and `read` its values for reads."""
+    """A field that is named like an outcome, with its distinct values for all operations and for reads."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample, self.field = sample, field

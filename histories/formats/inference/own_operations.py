@@ -43,9 +43,8 @@ def infer_own_answers(draft: MappingBuilder, history: History) -> None:
         outputs = responses.distinct(responses.of(f, responses.columns.output))
         if all(flag != "answers" for flag, _ in draft.options):
             outputs = {*filter(is_lost, outputs - responses.written)}
-        for token, value in sorted(
-            {ALL: None, **{option_token(v): v for v in outputs if type(v) is not tuple}}.items()
-        ):
+        scalars = {option_token(value): value for value in outputs if type(value) is not tuple}
+        for token, value in sorted({ALL: None, **scalars}.items()):
             if user_meaning := draft.given_meaning(f, token):
                 draft.answers.setdefault(f, {})[token] = user_meaning
             elif type(value) is str and value not in responses.written and not value.isdecimal() and is_lost(value):
@@ -97,11 +96,11 @@ def _thing_as_key(sample: Sample) -> None:
 def _flag_as_answer(sample: Sample) -> None:
     """`contains in=3 found=true` has its response in the flag."""
     draft, flag = sample.draft, sample.having("found")
-    users = _users(sample, flag)
-    if not flag or draft.is_given("found") or users & _users(sample, sample.having("output")):
+    operations = _users(sample, flag)
+    if not flag or draft.is_given("found") or operations & _users(sample, sample.having("output")):
         return
     as_output = {"found": "", "output": "+".join((*draft.having("output"), flag.name))}
-    may_have_outputs = users & _users(sample, sample.having("value"))
+    may_have_outputs = operations & _users(sample, sample.having("value"))
     draft.choose(f"what `{flag.name}` is", [as_output, {"found": flag.name}] if may_have_outputs else [as_output])
 
 
@@ -121,36 +120,38 @@ def _other_fields(sample: Sample) -> None:
     """`withdraw qty=5` may be an input or an output. So may `ttl` in `lease in=a ttl=30`, if a role is free."""
     draft = sample.draft
     for field in sample.free():
-        users = _users(sample, field)
-        is_everywhere = users == {*sample.functions}
+        operations = _users(sample, field)
+        is_everywhere = operations == {*sample.functions}
         is_remark = (
             is_known(field) and (is_everywhere or field.stem in IGNORABLE_FIELDS) and field.stem not in _ARGUMENTS
         )
-        if not users or is_remark:
+        if not operations or is_remark:
             continue
-        meanings = _open_meanings(sample, users)
-        is_argument = not is_everywhere or len(users) == 1 or field.stem in _ARGUMENTS
+        meanings = _open_meanings(sample, operations)
+        is_argument = not is_everywhere or len(operations) == 1 or field.stem in _ARGUMENTS
         is_argument |= field.suggests("input", "output", "value")
         if not meanings and not is_argument:
             continue
-        doubt = None if meanings else _FURTHER
+        unsupported = None if meanings else _FURTHER
         meanings = ["none", *meanings] if is_everywhere and "output" in meanings else [*meanings, "none"]
         choices = {
             "irrelevant" if each == "none" else f"the {each}": field_option(each, *draft.having(each), field.name)
             for each in meanings
         }
-        draft.ask(f"what `{field.name}` is", choices, doubt)
+        draft.ask(f"what `{field.name}` is", choices, unsupported)
         sample.give(meanings[0], [field])
 
 
-def _open_meanings(sample: Sample, users: set[str]) -> Sequence[str]:
+def _open_meanings(sample: Sample, operations: set[str]) -> Sequence[str]:
     """Return the meanings for which these operations have no field yet. A `value` covers the input or the output."""
-    lacking = [each for each in ("output", "input") if users.isdisjoint(_users(sample, sample.having(each)))]
-    if users & _users(sample, sample.having("value")):
+    lacking = [
+        meaning for meaning in ("output", "input") if operations.isdisjoint(_users(sample, sample.having(meaning)))
+    ]
+    if operations & _users(sample, sample.having("value")):
         lacking = lacking if len(lacking) == 2 and not sample.draft.invocations else []
     elif len(lacking) == 2:
         lacking = ["value"]
-    return [each for each in lacking if not sample.draft.is_given(each)]
+    return [meaning for meaning in lacking if not sample.draft.is_given(meaning)]
 
 
 RULES: Final = (

@@ -11,7 +11,7 @@ from .rules import first
 
 
 class Pairing:
-    """Tests fields for pairing the events in `rows`. `opens` marks the invocations.
+    """Tests fields for pairing the events in `rows`. `is_invocation` and `f` (the operation name) describe each event.
 
     Unless the event types are certain (`is_sure`), more than 40% of the events must be completions.
     """
@@ -62,8 +62,9 @@ class Pairing:
         if fields and not self.draft.is_given("client"):
             for machine in self.free:
                 is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(fields[0]))
-                if is_machine and self.count(both := f"{machine}+{fields[0]}") > self.count(fields[0]):
-                    fields.insert(0, both)
+                combined = f"{machine}+{fields[0]}"
+                if is_machine and self.count(combined) > self.count(fields[0]):
+                    fields.insert(0, combined)
         return fields
 
     def _ids(self) -> list[str]:

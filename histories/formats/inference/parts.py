@@ -58,7 +58,7 @@ def _take_list(sample: Sample, kind: str, *, is_last: bool) -> bool:
 
 
 class _Candidates:
-    """The fields that may be parts. `said` maps each to its values for this kind, and `own` lists the best fits."""
+    """The fields that may be parts. `values` maps each to its values for this kind, and `own` lists the best fits."""
 
     def __init__(self, sample: Sample, kind: str) -> None:
         self.sample, self.kind = sample, kind
@@ -117,9 +117,8 @@ def _cas_expects_written_values(candidates: _Candidates, choices: Choices) -> Ch
     if candidates.kind != "cas" or len(candidates.lacking()) != 2:
         return choices
     written, values = candidates.sample.field(*candidates.inputs).inputs(WRITE_OPS), candidates.said
-    return [
-        each for each in choices if values[each["expected"]] & written and not values[each["new"]] & written
-    ] or choices
+    expecting_written = [choice for choice in choices if values[choice["expected"]] & written]
+    return [choice for choice in expecting_written if not values[choice["new"]] & written] or choices
 
 
 ORDER_RULES: Final = (_amount_is_a_number, _cas_expects_written_values)

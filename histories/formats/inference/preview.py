@@ -67,12 +67,12 @@ class FilePreview:
 
     def lines_with(self, field: str) -> Iterator[bytes]:
         """The lines of a file of JSON that have the field."""
-        return (self._line_at(each.start()) for each in re.finditer(b'"%s"' % _escaped(field), self.data))
+        return (self._line_at(match.start()) for match in re.finditer(b'"%s"' % _escaped(field), self.data))
 
     def asked(self, field: str) -> Iterator[tuple[bytes, bytes]]:
         """Each value of the field in an invocation, with its line."""
         name = (rb":%s[\s,]++" if self.format == "jepsen" else rb'"%s"\s*:\s*+') % _escaped(field)
-        matches = ((each[1], self._line_at(each.start())) for each in re.finditer(name + _FILLED, self.data))
+        matches = ((match[1], self._line_at(match.start())) for match in re.finditer(name + _FILLED, self.data))
         return ((value, line) for value, line in matches if self.format == "paired" or b"invoke" in line)
 
     def first_asked(self, field: str) -> list[bytes]:

@@ -27,7 +27,9 @@ def doubt_about(sample: Sample, field: Field) -> UnsupportedChoice | None:
     """Return the unsupported meaning that the field may have, or None if it can safely be ignored."""
     if "txn" in sample.present or any(map(sample.draft.is_given, field.meanings & {"outcome", "input", "value"})):
         return None
-    return CONDITION if _only_writes_have(sample, field) else TRANSACTION if _groups(sample, field) else None
+    if _only_writes_have(sample, field):
+        return CONDITION
+    return TRANSACTION if _groups(sample, field) else None
 
 
 def is_known(field: Field) -> bool:
@@ -49,9 +51,8 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
         return False
     if field.stem in _ANNOTATIONS and not any(re.search(_CONDITION_WORDS, str(each)) for each in own):
         return False
-    writes = [
-        each for each in zip(sample.having("key").of(changes), field.of(changes), strict=True) if each[1] is not None
-    ]
+    rows = zip(sample.having("key").of(changes), field.of(changes), strict=True)
+    writes = [(key, value) for key, value in rows if value is not None]
     if field.suggests("version", "expected") and len({*writes}) < len(writes):  # each write makes a new version
         return True
     if sample.present == changes:  # nothing to compare with

@@ -150,7 +150,12 @@ def _word_for_failure(response: _ReadAnswer) -> Meanings:
         response.known == "fail" or not re.search(FAILURE, " ".join(parts_of(value))) or stems(value)[0] in UNSPECIFIC
     )
     may_mean_absent = not is_plain and "absent" in answers_in(value, response.kind) and response.nothing != meaning
-    return [meaning, *[response.nothing] * may_mean_absent, *["value"] * (not is_sure)]
+    meanings = [meaning]
+    if may_mean_absent:
+        meanings.append(response.nothing)
+    if not is_sure:
+        meanings.append("value")
+    return meanings
 
 
 def _spelled_value(response: _ReadAnswer) -> Meanings:

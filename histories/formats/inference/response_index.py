@@ -21,8 +21,8 @@ class ResponseIndex(Answers):
     """The distinct responses of a history.
 
     Attributes:
-        said: The distinct responses for each operation name.
-        read: The distinct responses of all reads.
+        responses: The distinct responses for each operation name. Rules remove the ones that they have explained.
+        read_responses: The distinct responses of all reads.
         placeholders: The values that the recorder uses to fill unused fields.
     """
 
@@ -64,8 +64,10 @@ class ResponseIndex(Answers):
 
     def rename(self, f: str, *kinds: str) -> None:
         """Assign the first kind to the operation and ask about the others, unless the user has chosen one."""
-        self.draft.doubted += (f,) * (len(kinds) > 1 or ("f", f) in self.draft.options)
-        if ("f", f) not in self.draft.options:
+        is_user_specified = ("f", f) in self.draft.options
+        if len(kinds) > 1 or is_user_specified:
+            self.draft.doubted += (f,)
+        if not is_user_specified:
             self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
             self.draft.names[f] = kinds[0]
 
@@ -78,7 +80,7 @@ class ResponseIndex(Answers):
         anywhere: bool = True,
         doubt: UnsupportedChoice | None = None,
     ) -> str:
-        """Record and return the meaning of the token `said`: the user's, or the first, asking about the others."""
+        """Record and return a token's meaning: the user's, or the first of `meanings`, asking about the others."""
         user_meaning = self.draft.given_meaning(f, said, anywhere=anywhere)
         meaning = user_meaning or self.draft.meaning(said, meanings, f, doubt)
         if user_meaning or doubt or meanings != ["value"]:
@@ -87,7 +89,7 @@ class ResponseIndex(Answers):
 
 
 class Answer:
-    """One distinct response to operation `f`. `said` holds all its responses, and `known` is the usual meaning."""
+    """One distinct response to operation `f`. `known` is its usual meaning, if it is a known token."""
 
     def __init__(self, survey: ResponseIndex, f: str, value: Any) -> None:
         self.survey, self.f, self.value = survey, f, value

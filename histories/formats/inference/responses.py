@@ -76,7 +76,8 @@ def _decide_set_responses(survey: ResponseIndex) -> None:
     """Booleans say whether a set changed. If a change always returns true, that may only report its success."""
     for f, responses in survey.said.items():
         is_change = survey.names[f] in ("add", "remove")
-        for value in sorted((each for each in responses if type(each) in (bool, int, str)), key=repr):
+        scalars = [value for value in responses if type(value) in (bool, int, str)]
+        for value in sorted(scalars, key=repr):
             known = None if value in survey.inputs(f) else known_text(value)
             meanings = ["value"]
             if type(value) is str and value.lower() in ("true", "false"):
@@ -115,16 +116,13 @@ def _ask_about_options(survey: ResponseIndex) -> None:
 def _echoes(survey: ResponseIndex, f: str) -> None:
     """`write 5 → 5` echoes its input. A counter may also return a total that equals its input."""
     kind, responses = survey.names[f], survey.said[f]
-    if (
-        kind not in MUTATING_OPS - {"exchange", "fetch-add"}
-        or types(responses - {None}) <= {bool}
-        or all(map(is_blank, responses))
-    ):
+    may_echo = kind in MUTATING_OPS - {"exchange", "fetch-add"}
+    if not may_echo or types(responses - {None}) <= {bool} or all(map(is_blank, responses)):
         return
     pairs = survey.pairs(f)
     others = {response for argument, response in pairs if argument != response}
-    repeats = any(argument == response and not is_blank(argument) for argument, response in pairs)
-    if not repeats or (kind != "cas" and not all(type(each) is bool or known_text(each) for each in others)):
+    has_echo = any(argument == response and not is_blank(argument) for argument, response in pairs)
+    if not has_echo or (kind != "cas" and not all(type(each) is bool or known_text(each) for each in others)):
         return
     if survey.decide(f, ECHO, ["value", "ok"] if survey.is_sum(f) else ["ok"]) == "ok":
         survey.said[f] = others | (responses & {None})
@@ -150,9 +148,7 @@ def _other_spelling(survey: ResponseIndex, f: str) -> None:
 
 
 def _strange_answers(survey: ResponseIndex, f: str) -> list[Any]:
-    """Return up to 50 of the operation's responses if no read returns a written value, or a counter returns
-    non-integers.
-    """
+    """Return up to 50 responses to `f`, if no read returns a written value or a counter returns non-integers."""
     returns_values = survey.names[f] in READ_OPS or survey.is_sum(f)
     if not returns_values or not survey.kinds & MUTATING_OPS or "transfer" in survey.kinds:
         return []
@@ -201,7 +197,8 @@ def _decide_words(survey: ResponseIndex, f: str) -> None:
     """Decide the meaning of each response that may be a status token. By default, a written value is not one."""
     responses, draft = _AnswersOf(survey, f), survey.draft
     meanings_for = meanings_for_read if responses.is_read else meanings_for_change
-    for value in sorted(set[Any]().union(*(rule(responses) for rule in WORD_RULES)), key=repr):
+    possible_tokens = set[Any]().union(*(rule(responses) for rule in WORD_RULES))
+    for value in sorted(possible_tokens, key=repr):
         if survey.names[f] in TESTING and type(value) is bool:
             continue
         is_written = value not in responses.strange
@@ -210,13 +207,12 @@ def _decide_words(survey: ResponseIndex, f: str) -> None:
         is_for_changes = is_written or draft.options.get(("answers", option_token(value))) == "ok"
         is_for_outcomes = any(option_token(value) in each for each in draft.outcomes.values())
         anywhere = not is_for_outcomes and not (responses.is_read and is_for_changes)
-        survey.decide(
-            f, option_token(value), ["value"] if is_value else meanings_for(survey, f, value), anywhere=anywhere
-        )
+        meanings = ["value"] if is_value else meanings_for(survey, f, value)
+        survey.decide(f, option_token(value), meanings, anywhere=anywhere)
 
 
 class _AnswersOf:
-    """The distinct responses of one operation. `strange` excludes written values if the operation is a read."""
+    """The distinct responses of one operation. `unexplained` excludes written values if the operation is a read."""
 
     def __init__(self, survey: ResponseIndex, f: str) -> None:
         self.survey, self.f, self.said = survey, f, survey.said[f]
@@ -225,7 +221,7 @@ class _AnswersOf:
 
     @cached_property
     def texts(self) -> set[str]:
-        """The strings in `strange`, except for any that start like an appended piece."""
+        """The strings in `unexplained`, except for any that start like an appended piece."""
         texts = {each for each in self.strange if type(each) is str}
         if "append" not in self.survey.kinds or not texts:
             return texts
@@ -261,11 +257,9 @@ def _special_values(responses: _AnswersOf) -> set[Any]:
 def _named_by_the_user(responses: _AnswersOf) -> set[Any]:
     """`--answers 99=null` can make any scalar response a token."""
     user_tokens = {key.rpartition(":")[2] for flag, key in responses.survey.draft.options if flag == "answers"}
-    return (
-        {each for each in responses.said if type(each) is not tuple and option_token(each) in user_tokens}
-        if user_tokens
-        else set()
-    )
+    if not user_tokens:
+        return set()
+    return {value for value in responses.said if type(value) is not tuple and option_token(value) in user_tokens}
 
 
 def _error_numbers(responses: _AnswersOf) -> set[Any]:
@@ -286,7 +280,8 @@ def _input_for_nothing(survey: ResponseIndex, f: str) -> None:
         token for meanings in survey.draft.answers.values() for token in meanings if meanings[token] == "null"
     }
     inputs = survey.inputs(f) if kind in COUNTER_OPS else {each[0] for each in survey.inputs(f)}
-    for value in sorted(each for each in inputs if type(each) is str and each not in survey.written):
+    unwritten_texts = [value for value in inputs if type(value) is str and value not in survey.written]
+    for value in sorted(unwritten_texts):
         is_nothing = is_blank(value) or value in survey.placeholders | null_tokens
         if is_nothing and value != survey.initial and (kind in COUNTER_OPS or value not in survey.said[f]):
             survey.decide(f, option_token(value), ["null"])
@@ -300,10 +295,8 @@ def _unused_arguments(survey: ResponseIndex, f: str) -> None:
         return
     if all(map(is_blank, survey.inputs(f))):
         return
-    rows = zip(
-        *(map(survey.values.__getitem__, survey.of(f, it)) for it in (columns.input, columns.key, columns.output)),
-        strict=True,
-    )
+    value_ids = [survey.of(f, column) for column in (columns.input, columns.key, columns.output)]
+    rows = zip(*(map(survey.values.__getitem__, ids) for ids in value_ids), strict=True)
     arguments = {
         argument
         for argument, *others in rows

@@ -21,25 +21,26 @@ def ask_about_retries(sample: Sample) -> None:
     draft = sample.draft
     if draft.is_given("retry") or "txn" in sample.present:
         return
-    records, free = _Records(sample), [each.name for each in sample.free()]
-    named = [each for each in (*free, *draft.having("id")) if _is_named(each)]
-    unnamed = [
-        each
-        for each in free
-        if not (candidate_meanings(each) or names_transaction(each) or is_known(sample.field(each)))
-    ]
+    records = _Records(sample)
+    free = [field.name for field in sample.free()]
+    named = [name for name in (*free, *draft.having("id")) if _is_named(name)]
+    unrecognized = [name for name in free if not candidate_meanings(name) and not names_transaction(name)]
+    unnamed = [name for name in unrecognized if not is_known(sample.field(name))]
+
     for field in dict.fromkeys((*named, *unnamed)):
         # In a short file, the counters of two clients may agree by chance. So the narrower scope comes first.
-        scopes = dict.fromkeys((tuple(dict.fromkeys((*draft.having("client"), field))), (field,)))
-        repeats = {scope: records.repeats(scope, must_differ=field not in named) for scope in scopes}
-        distinct = {count: scope for scope, count in reversed(repeats.items()) if count}
-        if not distinct:
+        per_client = tuple(dict.fromkeys((*draft.having("client"), field)))
+        scope_by_count: dict[int, tuple[str, ...]] = {}
+        for scope in dict.fromkeys((per_client, (field,))):
+            if retry_count := records.repeats(scope, must_differ=field not in named):
+                scope_by_count.setdefault(retry_count, scope)
+        if not scope_by_count:
             continue
+
         unused = [field] if field in named and field in free else []
-        choices: dict[str, Options] = {
-            "separate operations": {**field_option("retry"), **field_option("none", *unused)}
-        }
-        for _, scope in sorted(distinct.items()):
+        no_retries = {**field_option("retry"), **field_option("none", *unused)}
+        choices: dict[str, Options] = {"separate operations": no_retries}
+        for _, scope in sorted(scope_by_count.items()):
             choices[f"one request for each {'+'.join(scope)}"] = field_option("retry", *scope)
         draft.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
         draft.give("none", *unused)
@@ -75,7 +76,10 @@ class _Records:
         for kind, indices in self._sample.kind_rows.items():
             is_read = kind in ONLY_READING
             for index in indices:
-                if ids[index] is None or (earlier := first.setdefault((ids[index], is_read), index)) == index:
+                if ids[index] is None:
+                    continue
+                earlier = first.setdefault((ids[index], is_read), index)
+                if earlier == index:
                     continue
                 if not is_read and not self._is_same_request(earlier, index):
                     return 0

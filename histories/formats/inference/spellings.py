@@ -1,4 +1,8 @@
-"""Distinguishes table cells whose different spellings parse to one value: `1.1` and `1.10`, `NA` and `None`."""
+"""Distinguishes table cells whose different spellings parse to one value.
+
+CSV has no types, so `1.1` and `1.10` parse to one number, and `NA` and `None` both parse to null. If they are really
+two keys, merging them causes false violations. If they are two values, it hides stale reads.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -21,60 +25,72 @@ def infer_spellings(draft: MappingBuilder, table: Table) -> None:
     """
     if not table.source.spellings:
         return
-    kinds = [draft.names.get(f) for f in functions_of(draft.reading(), table)]
-    changes = [kind in MUTATING_OPS for kind in kinds]
+    row_kinds = [draft.names.get(f) for f in functions_of(draft.reading(), table)]
     for field in draft.having("key", "client"):
-        cells = [each for each in zip(table.spelled(field), changes, kinds, strict=True) if each[2]]
-        for value, spellings in _alike(text for text, _, _ in cells if text):
-            are_used = spellings <= {text for text, is_change, _ in cells if is_change}
-            _decide(draft, table, [field], value, spellings, is_sure=are_used)
-    fields, writes = draft.having(*_VALUES), MUTATING_OPS - COUNTER_OPS - {"delete", "acquire", "release", "transfer"}
-    is_write_row = [kind in writes for kind in kinds]
-    if draft.invocations:  # A completion's value is a response, not a written value.
-        types = table.joined(draft.having("type"))
-        is_write_row = [
-            is_write and option_token(each) in draft.invocations
-            for is_write, each in zip(is_write_row, types, strict=True)
-        ]
-    written = _texts(table, draft.having("input", "value", "new"), is_write_row) - {""}
-    read = _texts(table, draft.having("output", "value"), [kind in READ_OPS for kind in kinds])
-    for value, spellings in _alike(written | read):
+        _infer_for_identifiers(draft, table, field, row_kinds)
+    _infer_for_values(draft, table, row_kinds)
+
+
+def _infer_for_identifiers(draft: MappingBuilder, table: Table, field: str, row_kinds: Sequence[str | None]) -> None:
+    in_operations = _texts(table, [field], [bool(kind) for kind in row_kinds]) - {""}
+    for value, spellings in _values_with_several_spellings(in_operations):
+        in_updates = _texts(table, [field], [kind in MUTATING_OPS for kind in row_kinds])
+        _decide(draft, table, [field], value, spellings, updates_use_all=spellings <= in_updates)
+
+
+def _infer_for_values(draft: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> None:
+    fields = draft.having(*_VALUES)
+    written = _texts(table, draft.having("input", "value", "new"), _write_mask(draft, table, row_kinds)) - {""}
+    read = _texts(table, draft.having("output", "value"), [kind in READ_OPS for kind in row_kinds])
+
+    for value, spellings in _values_with_several_spellings(written | read):
         written_spellings = spellings & written
-        if len(written_spellings) > 1 or (
-            written_spellings and not isinstance(value, int)
-        ):  # pandas turns 1 into 1.0 in a column with gaps.
-            _decide(
-                draft,
-                table,
-                fields,
-                value,
-                written_spellings if value is None else spellings,
-                is_sure=written_spellings == spellings - {""},
-            )
+        # pandas turns 1 into 1.0 in a column with gaps.
+        is_reformatted_integer = len(written_spellings) == 1 and isinstance(value, int)
+        if not written_spellings or is_reformatted_integer:
+            continue
+        texts = written_spellings if value is None else spellings
+        _decide(draft, table, fields, value, texts, updates_use_all=written_spellings == spellings - {""})
 
 
-def _texts(table: Table, fields: Sequence[str], rows: Sequence[bool]) -> set[str]:
-    return {text for field in fields for text, is_in in zip(table.spelled(field), rows, strict=True) if is_in}
+def _write_mask(draft: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> list[bool]:
+    """Return for each row whether it has a written value. A completion's value is a response instead."""
+    writes = MUTATING_OPS - COUNTER_OPS - {"delete", "acquire", "release", "transfer"}
+    if not draft.invocations:
+        return [kind in writes for kind in row_kinds]
+    rows = zip(row_kinds, table.joined(draft.having("type")), strict=True)
+    return [kind in writes and option_token(event_type) in draft.invocations for kind, event_type in rows]
 
 
-def _alike(texts: Iterable[str]) -> list[tuple[Any, set[str]]]:
-    """Return each value that has several spellings among the texts, with those spellings."""
+def _texts(table: Table, fields: Sequence[str], row_mask: Sequence[bool]) -> set[str]:
+    """Return the distinct unparsed cells of these fields in the selected rows."""
+    return {text for field in fields for text, selected in zip(table.spelled(field), row_mask, strict=True) if selected}
+
+
+def _values_with_several_spellings(texts: Iterable[str]) -> list[tuple[Any, set[str]]]:
     by_value = defaultdict(set)
-    for text in sorted({*texts}):
-        if not isinstance(value := value_of(text), list | dict | tuple | set):
+    for text in sorted(texts):
+        value = value_of(text)
+        if not isinstance(value, list | dict | tuple | set):
             by_value[type(value), value].add(text)
     return [(value, spellings) for (_, value), spellings in by_value.items() if len(spellings) > 1]
 
 
 def _decide(
-    draft: MappingBuilder, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, is_sure: bool
+    draft: MappingBuilder, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, updates_use_all: bool
 ) -> None:
-    """Decide whether each non-canonical spelling means the value, or stays a distinct string."""
-    possible = ["value", "null"] if value is None else ["decoded", "value"]
-    for text in sorted(texts - {"" if value is None else option_token(value)}):
-        is_apart = is_sure and not isinstance(value, int) and len(texts) > 1  # 1 and 1.0 are equal in most programs
+    """Decide whether each non-canonical spelling means the value, or stays a distinct string (meaning `value`)."""
+    if updates_use_all and len(texts) > 1 and not isinstance(value, int):  # 1 and 1.0 are equal in most programs.
+        meanings = ["value"]
+    elif value is None:
+        meanings = ["value", "null"]
+    else:
+        meanings = ["decoded", "value"]
+
+    canonical = "" if value is None else option_token(value)
+    for text in sorted(texts - {canonical}):
         token = option_token(text)
-        meaning = draft.given_meaning("", token) or draft.meaning(token, ["value"] if is_apart else possible)
+        meaning = draft.given_meaning("", token) or draft.meaning(token, meanings)
         draft.spellings[token] = meaning
         if meaning == "value":
             table.keep_text(fields, text)

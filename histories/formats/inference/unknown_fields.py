@@ -99,7 +99,7 @@ def _has_http_codes(field: Field) -> bool:
 
 
 def _may_say_swapped(sample: Sample, field: Field) -> Iterator[str]:
-    """`cas cas_ok=true`: a boolean that is true for no other operation, whatever its name."""
+    """`cas cas_ok=true`: a boolean that is true for no other operation, regardless of its name."""
     has_responses = sample.draft.having("swapped") or bool in types(sample.having("output").answers({"cas"}))
     values = field.answers({"cas"})
     is_flag = values <= {False, True} and (True in values or (values and "cas" in parts_of(field.name)))
@@ -123,9 +123,9 @@ def _may_hold_outcomes(sample: Sample, field: Field) -> Iterator[str]:
 def _may_identify(field: Field) -> bool:
     """Whether every operation has a name or a number in the field, and some share one."""
     cells, values = field.asked, {*field.asked}
-    repeats = len(values) > 1 and (len(values) < len(cells) or len(cells) <= 3)
+    has_duplicates = len(values) > 1 and (len(values) < len(cells) or len(cells) <= 3)
     are_names = None not in values and not types(values) & {bool, float}
-    return repeats and are_names and not field.suggests("remark", "time") and not _is_harmless(field)
+    return has_duplicates and are_names and not field.suggests("remark", "time") and not _is_harmless(field)
 
 
 def _may_be_the_client(sample: Sample, field: Field) -> Iterator[str]:
@@ -186,7 +186,10 @@ def _surely_key(sample: Sample, field: Field, possible: list[str]) -> list[str] 
     if "key" not in possible or "output" in possible or not is_named or sample.draft.having("key"):
         return None
     is_of_clients = sample.determines(sample.draft.having("client"), field.name)
-    return None if is_of_clients or _flows(sample, field.asked)[1] else ["key"]
+    if is_of_clients:
+        return None
+    _, across_groups = _flows(sample, field.asked)
+    return None if across_groups else ["key"]
 
 
 def _needed_for_answers(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
@@ -211,14 +214,18 @@ def _flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
     """
     writer_groups, added = defaultdict(set), Counter[Any]()
     inputs = zip(groups, sample.kinds, sample.having("input", "value").asked, sample.having("new").asked, strict=True)
-    for group, _, argument, new in (each for each in inputs if each[1] in MUTATING_OPS):
+    for group, kind, argument, new in inputs:
+        if kind not in MUTATING_OPS:
+            continue
         added[group] += argument if type(argument) is int else 1
         for value in elements([argument, new]):
             writer_groups[value].add(group)
     responses = [*zip(groups, sample.proofs(), strict=True)]
     if COUNTER_OPS & sample.present or ("add" in sample.present and tuple not in types(sample.read())):
         only_grows = sample.present <= {"inc", "add", "read", "get"} and len(sample.kinds) == len(sample.layout.asked)
-        return 0, only_grows * sum(type(v) is int and added[group] < v <= added.total() for group, v in responses)
+        if not only_grows:
+            return 0, 0
+        return 0, sum(type(total) is int and added[group] < total <= added.total() for group, total in responses)
     reads = {
         (group, value) for group, response in responses for value in elements([response]) if value in writer_groups
     }

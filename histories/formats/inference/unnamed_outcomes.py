@@ -35,14 +35,14 @@ def is_surely_outcome(sample: Sample, field: Field) -> bool:
 
 
 class _Candidate:
-    """A free field. `said` holds its values for completed operations, and `good` for evidently successful ones."""
+    """A free field, with its distinct values for completed operations and for evidently successful ones."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample, self.field = sample, field
-        self.said = {each for each, end in zip(field.answered, sample.completed, strict=True) if end is not None}
+        self.said = {value for value, end in zip(field.answered, sample.completed, strict=True) if end is not None}
         self.words, self.good = self.said - {None}, sample.beside_answers(field)
-        telling = (each for each in self.words if len(str(each)) > 1 or self.said == {"Y", "N"})
-        self.known = {*map(known_meaning, telling)} - {None}
+        informative = (value for value in self.words if len(str(value)) > 1 or self.said == {"Y", "N"})
+        self.known = {*map(known_meaning, informative)} - {None}
         """The usual meanings of its words."""
         self.type = type(next(iter(self.words))) if len(types(self.words)) == 1 else None
         self.is_flag = self.type is bool or (self.type is str and len(self.words) == 2)
@@ -69,8 +69,8 @@ def _constant(candidate: _Candidate) -> bool:
 def _another_field_has_the_outcomes(candidate: _Candidate) -> bool:
     """If there is a `status`, only a failure reason or a flag that only updates have adds information."""
     sample, field = candidate.sample, candidate.field
-    beside = {other for each, other in zip(field.answered, sample.having("outcome").answered, strict=True) if each}
-    is_reason = None in candidate.said and ("fail" in candidate.known or beside == {False})
+    outcomes = {other for value, other in zip(field.answered, sample.having("outcome").answered, strict=True) if value}
+    is_reason = None in candidate.said and ("fail" in candidate.known or outcomes == {False})
     is_flag_of_changes = candidate.is_flag and field.is_only_of(MUTATING_OPS, answered=True)
     return sample.has_outcomes() and not is_reason and not is_flag_of_changes
 

@@ -33,12 +33,13 @@ def fit_as_answer(sample: Sample, field: Field) -> int:
     if not (values and lacks_answers(sample, field)):
         return 0
     if "transfer" in sample.present or tuple in types(values):
-        return 2 * (tuple in types(values))
+        return 2 if tuple in types(values) else 0
     is_counter, written = bool(sample.present & (COUNTER_OPS | {"add"})), {*map(str, sample.written())}
     fitting = sum(each.isdecimal() if is_counter else each in written for each in map(str, values))
     is_rich, is_late = fitting > 2 and not is_counter, sample.is_late(field)
     is_own = is_late and field.is_only_of(READ_OPS | COUNTER_OPS, answered=True)
-    return 0 if 2 * fitting < len(values) and not (fitting and is_own) else 1 + is_rich + is_late + is_own
+    fits = 2 * fitting >= len(values) or (fitting and is_own)
+    return 1 + sum((is_rich, is_late, is_own)) if fits else 0
 
 
 def lacks_answers(sample: Sample, field: Field) -> bool:
@@ -130,9 +131,8 @@ OUTPUT_RULES: Final = (
 
 def _amounts(candidate: _Candidate) -> bool:
     """`inc n=5`, where increments have no other input."""
-    return types(candidate.field.inputs(COUNTER_OPS)) == {int} and not candidate.sample.having("input").inputs(
-        COUNTER_OPS
-    )
+    are_integers = types(candidate.field.inputs(COUNTER_OPS)) == {int}
+    return are_integers and not candidate.sample.having("input").inputs(COUNTER_OPS)
 
 
 def _values_that_reads_answer(candidate: _Candidate) -> bool:

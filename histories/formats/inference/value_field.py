@@ -18,7 +18,7 @@ def infer_value_field(sample: Sample) -> None:
 
 
 class _ValueField:
-    """The `value` field. `said` holds its values for updates. `inputs` is the field named like an input, if any."""
+    """The `value` field. `inputs` is the field named like an input, if any. `as_value` and `as_output` are choices."""
 
     def __init__(self, sample: Sample) -> None:
         self.sample, self.values, self.inputs = sample, sample.having("value"), sample.having("input")

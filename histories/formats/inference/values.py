@@ -67,11 +67,8 @@ def answers_in_inputs(sample: Sample) -> None:
     grants = {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
     read_values = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if draft.invocations else set())
     responses = read_values | grants | swaps
-    if (
-        not responses
-        or _is_placeholder(sample, inputs, responses)
-        or (tuple in types(responses) and inputs.stem in LISTS)
-    ):
+    are_argument_lists = tuple in types(responses) and inputs.stem in LISTS
+    if not responses or _is_placeholder(sample, inputs, responses) or are_argument_lists:
         return
     kinds = READ_OPS | ({"acquire", "cas"} if swaps else {"acquire"})
     response_fields = [each for each in draft.having("input") if sample.field(each).answers(kinds)]
@@ -111,12 +108,18 @@ def answers_of_cas(sample: Sample) -> None:
 def unnamed_inputs(sample: Sample) -> None:
     """`write blob=5`, with no other input. A field is dropped if another has a strict superset of its signs."""
     lacking = {kind for kind in WRITE_OPS & sample.present if not sample.having("input", "value").inputs({kind})}
-    fields = [*sample.free(), *map(sample.field, sample.draft.having("new"))] if lacking else []
-    signs = {field: found for field in fields if (found := _signs_of_input(sample, field, lacking))}
-    fields = [each for each in signs if not any(signs[each] < other for other in signs.values())]
-    are_shared = [not sample.read() and (f.answers(READ_OPS) or f.answers({"cas"}) & {0, 1}) for f in fields]
-    meanings = ["value" if each else "input" for each in are_shared]
-    choices = [{m: "+".join((*sample.draft.having(m), f.name))} for m, f in zip(meanings, fields, strict=True)]
+    if not lacking:
+        return
+    fields = [*sample.free(), *map(sample.field, sample.draft.having("new"))]
+    signs_by_field = {field: _signs_of_input(sample, field, lacking) for field in fields}
+
+    choices = []
+    for field, signs in signs_by_field.items():
+        if not signs or any(signs < other_signs for other_signs in signs_by_field.values()):
+            continue
+        has_responses_too = not sample.read() and (field.answers(READ_OPS) or field.answers({"cas"}) & {0, 1})
+        meaning = "value" if has_responses_too else "input"
+        choices.append({meaning: "+".join((*sample.draft.having(meaning), field.name))})
     sample.draft.choose("which field holds the written values", choices)
 
 

@@ -59,13 +59,13 @@ def _nil_for_every_condition(response: _ChangeAnswer) -> Meanings:
     survey = response.survey
     if response.kind not in CONDITIONAL or response.others:
         return None
-    silence = "value" if response.value is None else "null"
+    null_meaning = "value" if response.value is None else "null"
     write_responses = (each for f in survey.named({"put", "write"}) for each in survey.said[f])
     if any(each is True or known_text(each) == "ok" for each in write_responses):
-        return ["false", silence]
-    may_answer = survey.draft.having("ifabsent") and survey.draft.having("output") and not survey.has_outcomes
+        return ["false", null_meaning]
+    expects_response = survey.draft.having("ifabsent") and survey.draft.having("output") and not survey.has_outcomes
     is_seen = not survey.read.isdisjoint(survey.inputs(response.f))
-    return [silence, "false"] if may_answer and response.kind == "create" and not is_seen else None
+    return [null_meaning, "false"] if expects_response and response.kind == "create" and not is_seen else None
 
 
 def _silent_cas(response: _ChangeAnswer) -> Meanings:
@@ -257,9 +257,11 @@ def _only_word_of_plain_changes(response: _ChangeAnswer) -> Meanings:
     def has_no_other(f: str) -> bool:
         return {each for each in survey.said[f] if known_text(each) not in ("fail", "info")} == {value}
 
-    users = [*filter(has_no_other, survey.named(MUTATING_OPS - REFUSABLE | {"release"}))]
-    has_echoes = any(ECHO in survey.draft.answers.get(f, ()) for f in users)  # then the echo is the word for success
-    recurs = sum(len(survey.rows(f)) for f in users) > 1
+    operations = [*filter(has_no_other, survey.named(MUTATING_OPS - REFUSABLE | {"release"}))]
+    has_echoes = any(
+        ECHO in survey.draft.answers.get(f, ()) for f in operations
+    )  # then the echo is the word for success
+    recurs = sum(len(survey.rows(f)) for f in operations) > 1
     return ["ok"] if recurs and not has_echoes and value not in survey.read and not is_negative(value) else None
 
 

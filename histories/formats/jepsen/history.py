@@ -38,7 +38,8 @@ def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: boo
         try:
             table = Table(source, (record_of(each) for source.number, each in maps), "jepsen")
             history = history_of(table, unused, for_own_model=for_own_model)
-            if not unused if for_own_model else is_complete(history, data):
+            mapping_suffices = not unused if for_own_model else is_complete(history, data)
+            if mapping_suffices:
                 return history
         except HistoryError as error:
             if not unused:
@@ -49,7 +50,8 @@ def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: boo
 def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
     """Yield each map with its line number. A truncated last line is skipped with a warning."""
     try:
-        for number, form in edn.elements(source.path, text := source.text()):
+        text = source.text()
+        for number, form in edn.elements(source.path, text):
             while isinstance(form, edn.Tagged):
                 form = form.form
             if not isinstance(form, dict):
@@ -116,10 +118,12 @@ def _completed(invocation: Invocation, event: Completion) -> dict[str, Any]:
     fields = {"type": event.outcome, "process": event.process, "f": invocation.f, "key": invocation.key, "value": value}
     if ok and invocation.f == "cas" and output is False:
         fields |= {"type": "fail", "outcome": "ok"}
-    if invocation.f in ("cas", "read", "get", "txn"):
+    # `:output` is omitted if the reader can derive it from `:type` and `:value`.
+    if not ok:
+        is_implied = output is None
+    elif invocation.f in ("cas", "read", "get", "txn"):
         is_implied = output is (True if invocation.f == "cas" else value)
     else:
-        is_implied = output is None and (
-            invocation.input is None or invocation.f in ("write", "put", "enqueue", "append")
-        )
-    return fields if (is_implied if ok else output is None) else fields | {"output": output}
+        is_plain_write = invocation.f in ("write", "put", "enqueue", "append")
+        is_implied = output is None and (invocation.input is None or is_plain_write)
+    return fields if is_implied else fields | {"output": output}

@@ -30,12 +30,12 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
     """Parse a Jepsen log. A truncated last line is skipped with a warning. Raises `HistoryError`."""
     source = Source(path, data)
     *lines, last = source.text().split("\n")
-    ops: dict[int, dict[str, Any]] = {}
+    records: dict[int, dict[str, Any]] = {}
     skipped_lines: list[int] = []
     try:
         for source.number, line in enumerate(lines, 1):
             if match := LINE.search(line):
-                ops[source.number] = _op(*match.groups())
+                records[source.number] = _op(*match.groups())
             elif _ALMOST.search(line):
                 raise HistoryError("an operation must have the form `process :type :f value`")
             elif line.strip():
@@ -44,22 +44,28 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
         raise source.blame(error.reason.replace("line 0", f"line {source.number}")) from None
     with suppress(HistoryError):
         if (match := LINE.search(last)) and match[5]:
-            ops[len(lines) + 1] = _op(*match.groups())
-    if last.strip() and len(lines) + 1 not in ops:
+            records[len(lines) + 1] = _op(*match.groups())
+    if last.strip() and len(lines) + 1 not in records:
         source.warnings.append(f"line {len(lines) + 1}, the last, is truncated and was ignored")
     elif _MAY_GO_ON.search(last):
         source.warnings.append(f"line {len(lines) + 1}, the last, has no newline: its value may be truncated")
-    if not ops:
+    if not records:
         raise HistoryError("found no operations of the form `process :type :f value`", path)
     source.warnings += left_out(skipped_lines)
-    table = Table(source, (each for source.number, each in ops.items()), "jepsen-log")
+    table = Table(source, (record for source.number, record in records.items()), "jepsen-log")
     return history_of(table, for_own_model=for_own_model)
 
 
 @lru_cache(1 << 14)  # most lines of a log repeat another
 def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> dict[str, Any]:
     """Build a record. `text` is an EDN value, optionally followed by the client's error in free form."""
-    client = name.strip(':"') if name else NEMESIS if process == ":nemesis" else int(process)
+    client: int | str
+    if name:
+        client = name.strip(':"')
+    elif process == ":nemesis":
+        client = NEMESIS
+    else:
+        client = int(process)
     try:
         value, rest = edn.first("", 0, text or "")
     except HistoryError:

@@ -20,22 +20,30 @@ def faults(lines: Iterable[tuple[str, Any, int]], *, once: bool = False) -> Iter
     in the `events` format, each action has one line, and `who` (a leader query) is ignored. A value that is already a
     `NemesisEvent` is used directly.
     """
-    units, active, doing = count(), dict[int, str](), None
+    fault_ids = count()
+    active: dict[int, str] = {}
+    pending_action: str | None = None
     for name, value, time in lines:
         if isinstance(value, NemesisEvent):
             yield replace(value, time=time)
-        elif not (once and name.startswith("who")):
-            is_done = doing == name and not once
-            doing, detail = None if is_done else name, None if value is None else text_of(value_of(value))
-            ended = [unit for unit, fault in active.items() if _ends(name, fault)]
-            if is_done or once:
-                for unit in ended:
-                    yield NemesisEvent(what="stop", time=time, unit=unit, fault=active.pop(unit), detail=detail)
-            if once and not ended and name.startswith(("heal", "restart", "sigcont")):
-                yield NemesisEvent(what="stop", time=time, fault=name, detail=detail)
-            elif not ended and not is_done and not name.startswith("stop"):
-                active[unit := next(units)] = "nemesis" if name == "start" else name.removeprefix("start-")
-                yield NemesisEvent(what="start", time=time, unit=unit, fault=active[unit], detail=detail)
+            continue
+        if once and name.startswith("who"):
+            continue
+
+        is_second_line = pending_action == name and not once
+        pending_action = None if is_second_line else name
+        detail = None if value is None else text_of(value_of(value))
+        ended = [fault_id for fault_id, fault in active.items() if _ends(name, fault)]
+        if ended:
+            if is_second_line or once:
+                for fault_id in ended:
+                    yield NemesisEvent(what="stop", time=time, unit=fault_id, fault=active.pop(fault_id), detail=detail)
+        elif once and name.startswith(("heal", "restart", "sigcont")):
+            yield NemesisEvent(what="stop", time=time, fault=name, detail=detail)
+        elif not is_second_line and not name.startswith("stop"):
+            fault_id = next(fault_ids)
+            active[fault_id] = "nemesis" if name == "start" else name.removeprefix("start-")
+            yield NemesisEvent(what="start", time=time, unit=fault_id, fault=active[fault_id], detail=detail)
 
 
 def _ends(name: str, fault: str) -> bool:

@@ -36,7 +36,7 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
     """Apply the conventions. Raises `HistoryError`.
 
     Args:
-        said: A history whose inputs and outputs are still raw `:value`s.
+        raw_history: A history whose inputs and outputs are still raw `:value`s.
         stated: For each operation, whether its output came from a separate field and is used unchanged.
         has_keys: Whether keys came from a separate field. If so, values contain no keys or versions.
         names: The kind of each operation name.
@@ -132,12 +132,16 @@ def _with_versions(columns: Columns) -> tuple[Columns, bool]:
     outputs = [(f, value) for f, value in combinations(columns, "f", "output") if value is not None]
     if not all(_is_couple(value) and isinstance(value[0], int | None) for _, value in outputs):
         return columns, False
-    has_versions = any(f == "read" for f, _ in outputs) and any(
-        f != "read" and value[0] is not None for f, value in outputs
-    )
-    plain = recoded(
-        columns, "output", lambda f, v: v if has_versions and f == "read" else v and v[not has_versions], "f", "output"
-    )
+    has_reads = any(f == "read" for f, _ in outputs)
+    has_versions = has_reads and any(f != "read" and version is not None for f, (version, _) in outputs)
+
+    def plain_output(f: str, output: Any) -> Any:
+        if output is None or (has_versions and f == "read"):
+            return output
+        version, content = output
+        return version if has_versions else content
+
+    plain = recoded(columns, "output", plain_output, "f", "output")
     return recoded(plain, "input", lambda value: value and value[1]), has_versions
 
 
@@ -151,15 +155,15 @@ def _with_transactions(columns: Columns) -> Columns:
 def _with_answers(columns: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
     """Remove outputs that only echo the input, and convert transfer maps to triples."""
     kinds = {f: names.get(f) or operation(f) for f in columns.functions}
-    repeating = {f for f, kind in kinds.items() if kind not in READ_OPS | {"txn", "exchange", "fetch-add", "echo"}}
-    sums = {f for f, kind in kinds.items() if kind in COUNTER_OPS | {"add"}}
-    unsure = sums | {f for f in repeating if kinds[f] not in WRITE_OPS | REFUSABLE}
+    echoing = {f for f, kind in kinds.items() if kind not in READ_OPS | {"txn", "exchange", "fetch-add", "echo"}}
+    counter_updates = {f for f, kind in kinds.items() if kind in COUNTER_OPS | {"add"}}
+    unsure = counter_updates | {f for f in echoing if kinds[f] not in WRITE_OPS | REFUSABLE}
     if unsure:
         for f, argument, output in combinations(columns, "f", "input", "output"):
-            if f in unsure and output not in (None, argument) and (f not in sums or type(output) is int):
-                repeating -= sums if f in sums else {f}
+            if f in unsure and output not in (None, argument) and (f not in counter_updates or type(output) is int):
+                echoing -= counter_updates if f in counter_updates else {f}
 
-    result = _without_echoes(columns, stated, {f: kinds[f] == "cas" for f in repeating})
+    result = _without_echoes(columns, stated, {f: kinds[f] == "cas" for f in echoing})
     return recoded(result, "input", _transfer) if "transfer" in kinds.values() else result
 
 
@@ -199,11 +203,13 @@ def _on_every_key(history: History) -> History:
 
     events: list[Event] = []
     for event in history.events():
-        own = None if isinstance(event, NemesisEvent) else copies.get(event.operation)
-        for number, process, key in own or ():
+        if isinstance(event, NemesisEvent) or event.operation not in copies:
+            events.append(event)
+            continue
+        for number, process, key in copies[event.operation]:
             copy = replace(event, operation=number, process=process)
             events.append(replace(copy, key=key) if isinstance(copy, Invocation) else copy)
-        events += [event] if own is None else []
+
     why = f"operations without a key apply to every key: {len(keyless)}, each copied {len(keys)} times"
     return History.from_events(events, (*history.warnings, why)) if keyless else history
 

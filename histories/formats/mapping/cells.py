@@ -41,7 +41,7 @@ class Cells:
         """
         is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
         special = {**self.reading.conditions} | ({"0": "absent"} if is_shared else {})
-        expected = self.asked(*["expected"] * ("cas" not in self.kinds))
+        expected = [None] * len(self.kinds) if "cas" in self.kinds else self.asked("expected")
         flags = [None] * len(self.kinds) if is_shared else self.asked("ifabsent")
         self._require_one_flag(flags)
         rows = zip(self.kinds, flags, map(tag_of, self.asked("ifmatch")), expected, strict=True)
@@ -98,10 +98,11 @@ class Cells:
             rows = zip(self.kinds, self.asked("input"), found, strict=True)
             # If `contains` has its response in another field, `value` is its element.
             read_kinds = READ_OPS - {"contains"} if self.fields("output", "found") else READ_OPS
-            found = [own if kind in read_kinds else any_ for kind, own, any_ in rows]
+            found = [input_only if kind in read_kinds else input_or_value for kind, input_only, input_or_value in rows]
         expected = self.asked("expected") if self.renamed else []
-        for row in (row for row, name in self.renamed.items() if name == "cas"):
-            found[row] = (expected[row], found[row])
+        for row, name in self.renamed.items():
+            if name == "cas":
+                found[row] = (expected[row], found[row])
         versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
         for f, meanings in (PARTS | versioned).items():
             if all(map(self.fields, meanings)) and f not in self.renamed.values():
@@ -116,7 +117,10 @@ class Cells:
         found = self.answered("output", "value")
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.answered("output"), found, strict=True)
-            found = [own if kind in _ANSWERING_APART else any_ for kind, own, any_ in rows]
+            found = [
+                output_only if kind in _ANSWERING_APART else output_or_value
+                for kind, output_only, output_or_value in rows
+            ]
         for row, swapped in self.marked("swapped"):
             found[row] = swapped if self.kinds[row] in CONDITIONAL | {"cas"} else found[row]
         for row, is_found in self.marked("found"):
@@ -137,14 +141,15 @@ class Cells:
 
     def _where_used(self, column: list[Any], other: list[Any]) -> list[Any]:
         """Return `column`, falling back to `other` for operation names that never have a value in it."""
-        users = {f for f, each in zip(self.f, column, strict=True) if each is not None}
-        return [own if f in users else instead for f, own, instead in zip(self.f, column, other, strict=True)]
+        names_with_values = {f for f, value in zip(self.f, column, strict=True) if value is not None}
+        return [
+            own if f in names_with_values else instead for f, own, instead in zip(self.f, column, other, strict=True)
+        ]
 
     def errors(self) -> list[Any]:
         """The error of each operation, or None. Go writes an error as an empty object."""
-        raw = values_at(
-            self.table.raw.get(next(iter(self.fields("error")), ""), self.table.lines), self.layout.answered
-        )
+        first_field = next(iter(self.fields("error")), "")
+        raw = values_at(self.table.raw.get(first_field, self.table.lines), self.layout.answered)
         return ["error" if v == {} else error or None for error, v in zip(self.answered("error"), raw, strict=True)]
 
     def error_words(self) -> list[Any]:
@@ -154,13 +159,12 @@ class Cells:
             return columns[0]
 
         @cache
-        def telling(*errors: Any) -> Any:
-            non_blank = [each for each in errors if not is_blank(each)]
-            return next(
-                (each for each in non_blank if is_missing(each) or is_silent_on_key(each)), (*non_blank, errors[0])[0]
-            )
+        def most_informative(*errors: Any) -> Any:
+            non_blank = [error for error in errors if not is_blank(error)]
+            recognized = (error for error in non_blank if is_missing(error) or is_silent_on_key(error))
+            return next(recognized, non_blank[0] if non_blank else errors[0])
 
-        return [*map(telling, *columns)]
+        return [*map(most_informative, *columns)]
 
     def _error_words(self, field: str) -> list[Any]:
         values = self._picked([field], self.layout.answered)
@@ -174,11 +178,13 @@ class Cells:
         """Yield (meaning, column) for each status or error column. Jepsen's event types supersede the error column."""
         types = self.answered("type") if self.reading.invocations else []
         are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
-        if are_final and self.fields("error") and (words := self.reading.outcomes):  # unless the user names an error
+        if are_final and self.fields("error") and (meanings := self.reading.outcomes):  # unless the user names an error
             rows = zip(self.f, types, self.error_words(), strict=True)
             types = [
-                e if e not in (None, "ok", "fail", "info") and option_token(e) in words.get(f, ()) else t
-                for f, t, e in rows
+                error
+                if error not in (None, "ok", "fail", "info") and option_token(error) in meanings.get(f, ())
+                else type_
+                for f, type_, error in rows
             ]
         if types:
             yield "type", types
@@ -190,16 +196,19 @@ class Cells:
 
     def meant_endings(self) -> list[str]:
         """Return each operation's combined meaning over all `endings`. The most specific one wins."""
+        endings = [*self.endings()]
 
         @cache
-        def meant(f: str, *tokens: Any) -> str:
-            words = self.reading.outcomes.get(f, {})
-            pairs = zip(endings, tokens, strict=True)
-            meanings = {words.get(option_token(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
-            return next((each for each in ("unchanged", "absent", "false", "fail", "info") if each in meanings), "ok")
+        def combined_meaning(f: str, *tokens: Any) -> str:
+            token_meanings = self.reading.outcomes.get(f, {})
+            meanings = set()
+            for (field_meaning, _), token in zip(endings, tokens, strict=True):
+                if token is not None or field_meaning == "outcome":
+                    meanings.add(token_meanings.get(option_token(token), token))
+            by_precedence = ("unchanged", "absent", "false", "fail", "info")
+            return next((meaning for meaning in by_precedence if meaning in meanings), "ok")
 
-        endings = [*self.endings()]
-        return [*map(meant, self.f, *(column for _, column in endings))]
+        return [*map(combined_meaning, self.f, *(column for _, column in endings))]
 
     def unchanged_tags(self) -> list[Any]:
         """Return the tag that each operation would confirm with a "not modified" response, or None if it is unknown."""
@@ -216,9 +225,7 @@ class Cells:
             yield anywhere
             return
         for field in fields:
-            tokens = self._picked([field], self.layout.answered)
-            users = {f for f, each in zip(self.f, tokens, strict=True) if each is not None}
-            yield [own if f in users else other for f, own, other in zip(self.f, tokens, anywhere, strict=True)]
+            yield self._where_used(self.in_completions(field), anywhere)
 
 
 def failure_in(remark: Any) -> str | None:

@@ -14,7 +14,9 @@ def tag_of(cell: Any) -> Any:
         return cell
     text = cell.removeprefix("W/").strip('"')
     is_number = text.isascii() and text.removeprefix("-").isdecimal() and len(text) < 20 and text == str(int(text))
-    return int(text) if is_number else None if is_blank(text) else text
+    if is_number:
+        return int(text)
+    return None if is_blank(text) else text
 
 
 def is_set(cell: Any) -> bool:

@@ -23,16 +23,16 @@ def with_telling_deletes(reading: FieldMapping, history: History) -> History:
     has_tags = bool(reading.fields.get("tag")) or not kinds.isdisjoint(("put-if", "delete-if"))
     reporting_presence = {f for f in reporting_absence if meanings[f].get(ALL) == "true" and kinds <= _OF_OBJECTS}
 
-    def reworded(each: Operation) -> Operation:
-        if each.f in reporting_absence and each.outcome == "ok" and each.output is False:
-            return replace(each, f=read, input=None, output=None)
-        if each.f in reporting_presence and each.outcome == "ok":
-            return replace(each, f="delete-if", input="*", output=None)
-        return each
+    def reworded(op: Operation) -> Operation:
+        if op.f in reporting_absence and op.outcome == "ok" and op.output is False:
+            return replace(op, f=read, input=None, output=None)
+        if op.f in reporting_presence and op.outcome == "ok":
+            return replace(op, f="delete-if", input="*", output=None)
+        return op
 
     operations = [*map(reworded, history)]
-    if not has_tags and any(each.f == "delete-if" for each in operations):
-        operations = [_without_tag(each, names.get(each.f, each.f)) for each in operations]
+    if not has_tags and any(op.f == "delete-if" for op in operations):
+        operations = [_without_tag(op, names.get(op.f, op.f)) for op in operations]
     return history.with_operations(operations)
 
 

@@ -21,15 +21,15 @@ MAX_OPEN: Final = 1000
 """The most pending operations per process. Matching a completion scans all of them."""
 
 SLACK: Final = 100
-"""Jepsen's threads race to write the file, so its times may go backwards by 1/SLACK of the total duration."""
+"""Jepsen's threads race to write the file, so its times may go backwards by the total duration divided by this."""
 
 
 class Layout(Struct):
     """The table rows and times of each operation.
 
     Attributes:
-        asked: The row of each invocation.
-        answered: The row of each completion, or None.
+        invocation_rows: The row of each invocation.
+        completion_rows: The row of each completion, or None.
         order: The event order, encoded as in `in_time_order`. Empty if the times determine it.
         invoked: The invocation times in nanoseconds.
         completed: The completion times in nanoseconds, or None.
@@ -112,48 +112,72 @@ def _of_operations(reading: FieldMapping, table: Table) -> Layout:
 
 
 def _of_events(reading: FieldMapping, table: Table) -> Layout:
-    """Sort and pair the events. If any event has no time, positions are used as times."""
+    """Sort and pair the events. If any event has no time, positions are used as times.
+
+    An event's *owner* is the value that pairs it: its operation id, or otherwise its client.
+    """
     fields = reading.fields
-    f, types = functions_of(reading, table), table.first(fields["type"])
-    clients, owners = table.joined(fields.get("client", ())), table.joined(fields.get("id") or fields.get("client", ()))
-    kinds = {each: "invoke" if option_token(each) in reading.invocations else option_token(each) for each in {*types}}
-    rows, faults, skipped_lines, waiting = [], [], [], set()
+    f = functions_of(reading, table)
+    types = table.first(fields["type"])
+    owners = table.joined(fields.get("id") or fields.get("client", ()))
+    tokens = {type_: option_token(type_) for type_ in {*types}}
+    kind_by_type = {type_: "invoke" if token in reading.invocations else token for type_, token in tokens.items()}
+    kinds = [*map(kind_by_type.get, types)]
+    rows, faults, skipped_lines = _classify_rows(reading, table, owners, kinds, f)
+
+    times: Any = dict(zip(rows + faults, _times(reading, table, "time", rows + faults), strict=True))
+    rows, sorted_by = _sorted(table, rows, times, table.first(fields.get("index", ())), owners, kinds)
+    has_times = None not in times.values()
+    if not has_times:
+        ordered_rows = rows + faults if sorted_by else sorted(times)
+        times = {row: position for position, row in enumerate(ordered_rows)}
+
+    layout = _paired(table, rows, owners, kinds, f)
+    layout.invoked = values_at(times, layout.asked)
+    layout.completed = values_at(times, layout.answered)
+    layout.has_times = has_times
+    layout.warnings = left_out(skipped_lines)
+    if sorted_by:
+        faults.sort(key=times.__getitem__)
+        layout.warnings.append(f"the lines were out of order and have been sorted by {sorted_by}")
+    if sorted_by == "time":
+        layout.order = []
+    layout.faults = [(row, times[row]) for row in faults]
+    return layout
+
+
+def _classify_rows(
+    reading: FieldMapping, table: Table, owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]
+) -> tuple[list[int], list[int], list[int]]:
+    """Return the rows of operation events, the rows of nemesis events, and the line numbers of ignored records."""
+    fields = reading.fields
+    clients = table.joined(fields.get("client", ()))
+    invoked = {name for name, kind in zip(f, kinds, strict=True) if kind == "invoke"}
+    rows, faults, skipped_lines = [], [], []
+    waiting = set()
     open_count = Counter[Any]()  # In the format `events`, a process may have several operations open.
-    invoked = {name for name, kind in zip(f, types, strict=True) if kinds[kind] == "invoke"}
-    for row, kind in enumerate(types):
-        if owners[row] is None and kinds[kind] in ("invoke", "ok", "fail") and (f[row] or kind == kinds[kind]):
+
+    for row, type_ in enumerate(table.first(fields["type"])):
+        owner, kind = owners[row], kinds[row]
+        if owner is None and kind in ("invoke", "ok", "fail") and (f[row] or type_ == kind):
             raise table.blame(row, f"the operation has no `{'+'.join(fields.get('id') or fields['client'])}`")
         if clients[row] == NEMESIS:
             faults.append(row)
-        elif kinds[kind] == "invoke":
-            waiting.add(owners[row])
-            open_count[owners[row]] = open_count[owners[row]] + 1 if table.format == "events" else 1
+        elif kind == "invoke":
+            waiting.add(owner)
+            open_count[owner] = open_count[owner] + 1 if table.format == "events" else 1
             rows.append(row)
-        elif kind == CONNECT_ERROR:
+        elif type_ == CONNECT_ERROR:
             continue
-        elif kinds[kind] == "info" and _is_remark(f[row], invoked, is_waiting=open_count[owners[row]] > 0):
+        elif kind == "info" and _is_remark(f[row], invoked, is_waiting=open_count[owner] > 0):
             skipped_lines.append(table.lines[row])
-        elif f[row] or (
-            kind is not None and (owners[row] in waiting or (known_meaning(kind) and owners[row] is not None))
-        ):
-            waiting.discard(owners[row])
-            open_count[owners[row]] = max(0, open_count[owners[row]] - 1)
+        elif f[row] or (type_ is not None and (owner in waiting or (known_meaning(type_) and owner is not None))):
+            waiting.discard(owner)  # This is a completion, which may omit the operation's name.
+            open_count[owner] = max(0, open_count[owner] - 1)
             rows.append(row)
         else:
             skipped_lines.append(table.lines[row])
-    times: Any = dict(zip(rows + faults, _times(reading, table, "time", rows + faults), strict=True))
-    by_row = [*map(kinds.get, types)]
-    rows, sorted_by = _sorted(table, rows, times, table.first(fields.get("index", ())), owners, by_row)
-    if not (has_times := None not in times.values()):
-        times = {row: position for position, row in enumerate(rows + faults if sorted_by else sorted(times))}
-    layout = _paired(table, rows, owners, by_row, f)
-    layout.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(sorted_by)])
-    layout.invoked, layout.completed = values_at(times, layout.asked), values_at(times, layout.answered)
-    layout.has_times = has_times
-    layout.order = [] if sorted_by == "time" else layout.order
-    layout.warnings = left_out(skipped_lines)
-    layout.warnings += [f"the lines were out of order and have been sorted by {sorted_by}"] if sorted_by else []
-    return layout
+    return rows, faults, skipped_lines
 
 
 def _is_remark(f: str | None, invoked: Collection[str], *, is_waiting: bool) -> bool:
@@ -167,7 +191,7 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, owners: Any, k
     """Sort the events by index, or otherwise by time. Also return which one changed the order, or "" if neither."""
     if len({index[row] for row in rows if type(index[row]) is int}) == len(rows):
         by_index = sorted(rows, key=index.__getitem__)
-        return by_index, "index" * (by_index != rows)
+        return by_index, "index" if by_index != rows else ""
     times = values_at(time, rows)
     slack = (max(times) - min(times)) // SLACK if table.format == "jepsen" and None not in times else 0
     if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
@@ -190,9 +214,9 @@ def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequenc
     In the `events` format, several may be pending, and a completion is matched by its name, key and value.
     """
     key, value = (table.first([name] if name in table else []) for name in ("key", "value"))
-    layout, lines, open_ = Layout(), table.lines, defaultdict[Any, dict[int, int]](dict)
+    layout, lines, pending_by_owner = Layout(), table.lines, defaultdict[Any, dict[int, int]](dict)
     for row in rows:
-        waiting = open_[owners[row]]
+        waiting = pending_by_owner[owners[row]]
         if kinds[row] == "invoke":
             if f[row] is None or len(waiting) == MAX_OPEN:
                 why = f"process {owners[row]} has {MAX_OPEN} operations open: use a separate process for each"
@@ -204,14 +228,14 @@ def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequenc
             layout.asked.append(row)
             layout.answered.append(None)
             continue
-        fitting = [each for each in waiting if f[row] is None or (f[row] == f[each] and key[row] in (None, key[each]))]
+        fitting = [call for call in waiting if f[row] is None or (f[row] == f[call] and key[row] in (None, key[call]))]
         if len(fitting) > 1:
-            fitting = [each for each in fitting if value[each] == value[row]] or fitting
+            fitting = [call for call in fitting if value[call] == value[row]] or fitting
         if len(fitting) != 1:
             why = ", which has no operation open"
-            for each in waiting:
-                why = f" for {f[row]} on {key[row]!r}, but it invoked {f[each]} on {key[each]!r} on line {lines[each]}"
-            if line_list := " and ".join(str(lines[each]) for each in fitting):
+            for call in waiting:
+                why = f" for {f[row]} on {key[row]!r}, but it invoked {f[call]} on {key[call]!r} on line {lines[call]}"
+            if line_list := " and ".join(str(lines[call]) for call in fitting):
                 why = (
                     f" does not match exactly one of its open operations (lines {line_list}): give each its own process"
                 )

@@ -27,17 +27,20 @@ from .urls import holds_urls, objects_in
 
 def operations_of(reading: FieldMapping, table: Table) -> History:
     """Build the table's history, with responses as they were recorded. Raises `HistoryError`."""
-    return _kept(reading, table)[0]
+    history, _ = _kept(reading, table)
+    return history
 
 
 def tagged(reading: FieldMapping, table: Table, history: History) -> History:
     """Add the objects' tags to the table's history. Raises `HistoryError`."""
-    return with_tags(history, Cells(reading, table), _kept(reading, table)[1])
+    _, indices = _kept(reading, table)
+    return with_tags(history, Cells(reading, table), indices)
 
 
 def without_retries(reading: FieldMapping, table: Table, history: History) -> History:
     """Merge the attempts of each request into one operation. Raises `HistoryError`."""
-    rows = values_at(layout_of(reading, table).asked, _kept(reading, table)[1])
+    _, indices = _kept(reading, table)
+    rows = values_at(layout_of(reading, table).asked, indices)
     if len(rows) != len(history):
         raise HistoryError("retries cannot be merged while some operations lack a key: record it", table.source.path)
     return with_merged_retries(reading, table, history, rows)
@@ -89,9 +92,8 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     stated = [each is not None for each in values_at(cells.answered("stated", "output"), indices)]
     history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
-    return history.with_labels(
-        labels_of(reading, table, layout, columns.process, values_at(layout.asked, indices))
-    ), indices
+    labels = labels_of(reading, table, layout, columns.process, values_at(layout.asked, indices))
+    return history.with_labels(labels), indices
 
 
 def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:
@@ -108,6 +110,7 @@ def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Se
         "output": outputs,
         "outcome": outcomes,
         "invoked": layout.invoked,
+        # Without a recorded end, a failure ends at once, and a success at the end of the history.
         "completed": [{"fail": call, "ok": last}.get(outcome) if end is None else end for call, end, outcome in ends],
         "node": [None if node is None else text_of(node) for node in cells.asked("node")],
         "error": [None if each in (None, "OK", "ok") or is_blank(each) else text_of(each) for each in cells.errors()],
@@ -134,7 +137,8 @@ def _keys(cells: Cells) -> list[Value]:
 
 def faults_in(cells: Cells) -> Iterator[NemesisEvent]:
     """The events of the nemesis."""
-    names, values = (cells.table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
+    names = cells.table.first(cells.fields("f", "type"))
+    values = cells.table.first(cells.fields("value", "input"))
     lines = ((str(names[row]), values[row], time) for row, time in cells.layout.faults)
     return faults(lines, once=cells.table.format == "events")
 

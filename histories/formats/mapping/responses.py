@@ -83,7 +83,8 @@ class Answers:
             return False
         read_outputs, values = self.of(read, outputs), self.values
         if "append" not in names:
-            return kinds(written + read_outputs)[1][-1] < len(written)
+            _, first_rows = kinds(written + read_outputs)
+            return first_rows[-1] < len(written)  # No cell first appears among the reads.
         texts = [values[number] for number in take_rows(read_outputs, kinds(read_outputs)[1]) if number]
         if not {*map(type, texts)} <= {str}:
             return False
@@ -119,74 +120,119 @@ class Answers:
         """Return the written value that a response encodes, such as 5 for `b'5'`, or otherwise the response itself."""
         if type(answer) is tuple and self.written >= {*answer}:  # the elements of a set, not a byte array
             return answer
-        for each in _spellings(answer):
-            if type(each) is str and each.removeprefix("-").isdecimal() and len(each) < 20 and self.are_numbers:
-                return int(each)
-            if type(each) in (int, str, float) and (self.is_written(each) or (type(each) is int and self.are_numbers)):
-                return each
-            if type(each) is list and "add" in self.names.values() and ATOMS.issuperset(map(type, each)):
-                return tuple(map(self.decoded, each))
+        for decoding in _spellings(answer):
+            if (
+                type(decoding) is str
+                and decoding.removeprefix("-").isdecimal()
+                and len(decoding) < 20
+                and self.are_numbers
+            ):
+                return int(decoding)
+            if type(decoding) in (int, str, float) and (
+                self.is_written(decoding) or (type(decoding) is int and self.are_numbers)
+            ):
+                return decoding
+            if type(decoding) is list and "add" in self.names.values() and ATOMS.issuperset(map(type, decoding)):
+                return tuple(map(self.decoded, decoding))
         return tuple(map(self.decoded, answer)) if type(answer) is tuple else answer
 
 
 def with_meanings(reading: FieldMapping, history: History) -> History:
-    """Return the history with its inputs, outputs and outcomes rewritten according to `reading.answers`."""
+    """Return the history with its inputs, outputs and outcomes rewritten according to `FieldMapping.answers`."""
     history = _with_one_key(history)
-    changes = {f: words for f, words in reading.answers.items() if {*words.values()} - {"value"}}
+    changes = {f: tokens for f, tokens in reading.answers.items() if {*tokens.values()} - {"value"}}
     if not changes:
         return history
-    responses, old = Answers(history, reading), history.columns
-    changed = ("process", "input", "output", "outcome", "return_", "error")
-    values: list[Any] = [*old.values]
-    new = replace(old, values=values, **{name: getattr(old, name)[:] for name in changed})
-    new_processes = count(1 + max(old.process)) if max(old.process) < 2**62 else count(min(old.process) - 1, -1)
-    clients = dict(history.labels.clients)
 
-    def number(value: Value) -> int:
-        values.append(value)
-        return 0 if value is None else len(values) - 1
-
-    for f, words in changes.items():
-        kind = reading.names[f]
-        meanings = {(type(value), value): meaning for token, meaning in words.items() for value in [_value(token)]}
-        success_output = number(kind == "cas" or None)
-        outputs, outcomes = {}, {}
-        for each in distinct(responses.of(f, old.output)):
-            meaning = meanings.get((type(values[each]), values[each]), words.get(ALL, "value"))
-            if meaning in ("fail", "info"):
-                outcomes[each] = meaning, number(None if values[each] is None else str(values[each]))
-            elif meaning == "decoded":
-                outputs[each] = number(responses.decoded(values[each]))
-            elif meaning not in ("value", "previous", COUNT):
-                outputs[each] = (
-                    success_output if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
-                )
-        echoes, returns_old_text = words.get(ECHO) == "ok", words.get(ALL) == "previous"
-        _replace_cells(new.output, responses.rows(f), outputs, len(old.values))
-        candidate_rows = (
-            responses.rows(f) if echoes or returns_old_text else among(responses.rows(f), old.output, outcomes.keys())
-        )
-        for row in candidate_rows:
-            each = old.output[row]
-            if echoes and each and values[each] == values[old.input[row]]:
-                new.output[row] = success_output
-            elif each in outcomes:
-                _end(new, row, *outcomes[each])
-                if outcomes[each][0] == "info" and not is_of_lock(kind):
-                    new.process[row] = next(new_processes)
-                    clients[new.process[row]] = clients.get(old.process[row], old.process[row])
-            elif returns_old_text and each not in outputs and type(values[each]) is type(values[old.input[row]]) is str:
-                new.output[row] = number(values[each] + values[old.input[row]])
-        null_tokens = {value for (_, value), meaning in meanings.items() if meaning == "null"}
-        if null_tokens and kind in COMPARING | COUNTER_OPS | READ_OPS:
-            for row in responses.rows(f, ok=False):
-                if (argument := values[old.input[row]]) in null_tokens:
-                    new.input[row] = 0
-                elif kind in COMPARING and argument[0] in null_tokens:
-                    new.input[row] = number((None, argument[1]))
+    rewriter = _Rewriter(history, reading)
+    for f, token_meanings in changes.items():
+        rewriter.rewrite_responses(f, token_meanings)
+        rewriter.rewrite_null_inputs(f, token_meanings)
     if reading.is_for_own_model:  # A custom model may need each operation's client.
-        history = history.with_labels(replace(history.labels, clients=tuple(clients.items())))
-    return history.with_columns(new)
+        history = history.with_labels(replace(history.labels, clients=tuple(rewriter.clients.items())))
+    return history.with_columns(rewriter.new)
+
+
+class _Rewriter:
+    """Reads the `old` columns, and edits the `new` copy. `clients` maps renumbered processes to their clients."""
+
+    def __init__(self, history: History, reading: FieldMapping) -> None:
+        self.responses = Answers(history, reading)
+        self.kinds = reading.names
+        self.clients = dict(history.labels.clients)
+        old = self.old = history.columns
+        self.values: list[Any] = [*old.values]
+        edited = ("process", "input", "output", "outcome", "return_", "error")
+        self.new = replace(old, values=self.values, **{name: getattr(old, name)[:] for name in edited})
+        largest = max(old.process)
+        self.new_processes = count(largest + 1) if largest < 2**62 else count(min(old.process) - 1, -1)
+
+    def rewrite_responses(self, f: str, token_meanings: Mapping[str, str]) -> None:
+        old, new, values = self.old, self.new, self.values
+        success_cell = self._new_cell(True if self.kinds[f] == "cas" else None)
+        outputs, outcomes = self._replacements(f, token_meanings, success_cell)
+        rows = self.responses.rows(f)
+        _replace_cells(new.output, rows, outputs, len(old.values))
+
+        # The remaining changes are made row by row.
+        echoes = token_meanings.get(ECHO) == "ok"
+        returns_old_text = token_meanings.get(ALL) == "previous"
+        if not echoes and not returns_old_text:
+            rows = among(rows, old.output, outcomes.keys())
+        for row in rows:
+            cell = old.output[row]
+            if echoes and cell and values[cell] == values[old.input[row]]:
+                new.output[row] = success_cell
+            elif cell in outcomes:
+                outcome, error_cell = outcomes[cell]
+                _end(new, row, outcome, error_cell)
+                if outcome == "info" and not is_of_lock(self.kinds[f]):
+                    new.process[row] = next(self.new_processes)
+                    self.clients[new.process[row]] = self.clients.get(old.process[row], old.process[row])
+            elif returns_old_text and cell not in outputs and type(values[cell]) is type(values[old.input[row]]) is str:
+                new.output[row] = self._new_cell(values[cell] + values[old.input[row]])
+
+    def rewrite_null_inputs(self, f: str, token_meanings: Mapping[str, str]) -> None:
+        """Replace tokens that mean null in inputs too, as in `cas ["nil", 1]`."""
+        kind = self.kinds[f]
+        null_tokens = {value for (_, value), meaning in _by_typed_value(token_meanings).items() if meaning == "null"}
+        if not null_tokens or kind not in COMPARING | COUNTER_OPS | READ_OPS:
+            return
+        for row in self.responses.rows(f, ok=False):
+            argument = self.values[self.old.input[row]]
+            if argument in null_tokens:
+                self.new.input[row] = 0
+            elif kind in COMPARING and argument[0] in null_tokens:
+                self.new.input[row] = self._new_cell((None, argument[1]))
+
+    def _replacements(
+        self, f: str, token_meanings: Mapping[str, str], success_cell: int
+    ) -> tuple[dict[int, int], dict[int, tuple[str, int]]]:
+        """Return two maps from output cells: to new output cells, and to (new outcome, error cell)."""
+        meanings = _by_typed_value(token_meanings)
+        outputs, outcomes = {}, {}
+        for cell in distinct(self.responses.of(f, self.old.output)):
+            response = self.values[cell]
+            meaning = meanings.get((type(response), response), token_meanings.get(ALL, "value"))
+            if meaning in ("fail", "info"):
+                outcomes[cell] = meaning, self._new_cell(None if response is None else str(response))
+            elif meaning == "decoded":
+                outputs[cell] = self._new_cell(self.responses.decoded(response))
+            elif meaning == "ok":
+                outputs[cell] = success_cell
+            elif meaning not in ("value", "previous", COUNT):
+                outputs[cell] = 0 if meaning in MEANINGS else self._new_cell(_value(meaning))
+        return outputs, outcomes
+
+    def _new_cell(self, value: Value) -> int:
+        self.values.append(value)
+        return 0 if value is None else len(self.values) - 1
+
+
+def _by_typed_value(token_meanings: Mapping[str, str]) -> dict[tuple[type, Value], str]:
+    """Parse the tokens. The type in each key keeps 1 and true apart."""
+    parsed = ((_value(token), meaning) for token, meaning in token_meanings.items())
+    return {(type(value), value): meaning for value, meaning in parsed}
 
 
 def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mapping[int, int], value_count: int) -> None:

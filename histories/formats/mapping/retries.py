@@ -65,16 +65,16 @@ def _request(operation: Operation) -> Hashable:
 
 def _with_other_responses(requests: Sequence[Sequence[Operation]]) -> Iterator[Operation]:
     for attempts in requests:
-        succeeded = [each for each in attempts if each.outcome == "ok"]
-        yield from (each for each in succeeded if each.output != succeeded[0].output)
+        succeeded = [attempt for attempt in attempts if attempt.outcome == "ok"]
+        yield from (attempt for attempt in succeeded if attempt.output != succeeded[0].output)
 
 
 def _merged(attempts: Sequence[Operation]) -> Operation:
     first = attempts[0]
-    if succeeded := [each for each in attempts if each.outcome == "ok"]:
-        decisive = min(succeeded, key=lambda each: each.return_ or 0)
+    if succeeded := [attempt for attempt in attempts if attempt.outcome == "ok"]:
+        decisive = min(succeeded, key=lambda attempt: attempt.return_ or 0)
     else:
-        decisive = next((each for each in reversed(attempts) if each.outcome == "info"), attempts[-1])
+        decisive = next((attempt for attempt in reversed(attempts) if attempt.outcome == "info"), attempts[-1])
     return replace(decisive, index=first.index, process=first.process, call=first.call, invoked=first.invoked)
 
 

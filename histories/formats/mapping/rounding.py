@@ -42,7 +42,7 @@ class Rounding(Struct, frozen=True):
     Attributes:
         fields: The rounded fields.
         moved: The end of each interval that is uncertain: `call` or `return`.
-        slack: The maximum error in nanoseconds.
+        slack_ns: The maximum error.
         is_evident: Whether the times cannot be exact: an operation took no time, or began before its client was free.
     """
 
@@ -74,22 +74,23 @@ def rounding_of_samples(
 ) -> Rounding | None:
     """Like `rounding_of`, but from sample `cells` of two of the `TIMES`."""
     used = [*cells]
-    is_real = any(is_since_1970(time, reading.units.get(used[0], "ns")) for time in cells[used[0]][:1])
-    steps = {}
+    is_wall_clock = any(is_since_1970(time, reading.units.get(used[0], "ns")) for time in cells[used[0]][:1])
+    resolutions = {}
     for meaning in used:
         # Trailing zeros indicate rounding in 1767607200010000000, but 1000, 2000 and 3000 may just be handwritten.
         is_coarse = is_instant if meaning == "duration" else is_crowded
-        zeros = SECOND if is_coarse else MILLISECOND if is_real else 1
+        usual_zeros = MILLISECOND if is_wall_clock else 1
+        zeros = SECOND if is_coarse else usual_zeros
         step = resolution(cells[meaning], UNITS[reading.units.get(meaning, "ns")], zeros)
-        steps[meaning] = step if reading.fields[meaning][0] in fields else 0
+        resolutions[meaning] = step if reading.fields[meaning][0] in fields else 0
     if "duration" in used:
         moved, rounded = "return" if "call" in used else "call", used
     else:
-        moved = max(steps, key=steps.__getitem__)
-        factor = 10 if is_real and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
-        rounded = [moved] if steps[moved] >= factor * max(min(steps.values()), 1) else []
-    slack = sum(steps[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
-    names = tuple(reading.fields[meaning][0] for meaning in rounded if steps[meaning])
+        moved = max(resolutions, key=resolutions.__getitem__)
+        factor = 10 if is_wall_clock and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
+        rounded = [moved] if resolutions[moved] >= factor * max(min(resolutions.values()), 1) else []
+    slack = sum(resolutions[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
+    names = tuple(reading.fields[meaning][0] for meaning in rounded if resolutions[meaning])
     return Rounding(names, moved, slack, is_instant or is_crowded) if slack > 0 else None
 
 

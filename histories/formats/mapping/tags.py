@@ -1,5 +1,6 @@
 """Adds object tags, such as ETags, to the inputs and outputs of operations.
 
+A get then returns `(content, tag)`, a put returns its new tag, and a `put-if` has the input `(expected tag, content)`.
 This step follows the interpretation of responses, so that the earlier steps see plain values.
 """
 
@@ -33,7 +34,7 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
         kind, tag = cells.kinds[index], tag_of(tags[index])
         if kind in ("put-if", "delete-if") and (condition := tag_of(conditions[index])) is not None:
             inputs[row] = condition if kind == "delete-if" else (condition, inputs[row])
-        if columns.outcome[row]:
+        if columns.outcome[row]:  # It is not ok, so it has no output.
             continue
         if kind in ("get", "read"):
             is_empty = outputs[row] == "" and (tag == 0 or not is_empty_written)

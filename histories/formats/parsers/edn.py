@@ -51,7 +51,7 @@ class Tagged(NamedTuple):
 
 
 class CutOffError(HistoryError):
-    """The text ends inside a form. The outermost open form begins on line `begun`."""
+    """The text ends inside a form. The outermost open form begins on `start_line`."""
 
     begun = 0
 
@@ -77,7 +77,9 @@ def read(path: str, line: int, text: str) -> list[Form]:
 def first(path: str, line: int, text: str) -> tuple[Form, str]:
     """Return the first form and the remaining text, or `(None, "")` if there is none. Raises `HistoryError`."""
     reader = _Reader(path, line, text)
-    return next(((form, text[next(reader.tokens).start() :]) for form in reader.until("")), (None, ""))
+    for form in reader.until(""):
+        return form, text[next(reader.tokens).start() :]
+    return None, ""
 
 
 def write(value: Value) -> str:
@@ -149,7 +151,6 @@ class _Reader:
                 raise self.fault(error, token.start(), is_cut_off=is_last and closing != "") from None
 
     def fault(self, why: object, place: int, *, is_cut_off: bool = False) -> HistoryError:
-        """Build the error for a problem at the offset `place`."""
         line, begun = (self.line + self.text.count("\n", 0, each) for each in (place, self.begin))
         if not is_cut_off:
             return HistoryError(f"not EDN: {why}", self.path, line)
@@ -220,7 +221,9 @@ def _atom(token: str) -> Form:
         return _CHARACTERS.get(token[1:]) or (_string(f'"{token}"') if token[2:] else token[1])
     if token == ":":
         raise ValueError("a colon without a name")
-    return _NAMED.get(token, _NO_ATOM if begin in "#;()[]{}" else Keyword(token) if begin == ":" else token)
+    if begin == ":":
+        return Keyword(token)
+    return _NAMED.get(token, _NO_ATOM if begin in "#;()[]{}" else token)
 
 
 def _number(token: str) -> Form:

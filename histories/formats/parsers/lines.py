@@ -68,7 +68,7 @@ class Source:
             self.spellings[self.number] = spellings
 
     def refuse(self, why: str, *, is_torn: bool) -> None:
-        """Raise `HistoryError` for the current record or, if it is truncated (`is_torn`), only warn."""
+        """Raise `HistoryError` for the current record or, if it is truncated, only warn."""
         if not is_torn:
             raise self.blame(why) from None
         self.torn = self.blame(why)
@@ -91,7 +91,7 @@ def connect_errors(count: int) -> list[str]:
 
 def shorten(token: str) -> str:
     """Escape and truncate a token for use in a message."""
-    return token[:30].encode("unicode_escape").decode() + "…" * (len(token) > 30)
+    return token[:30].encode("unicode_escape").decode() + ("…" if len(token) > 30 else "")
 
 
 CUT_OFF: Final = "not JSON: cut off"
@@ -113,7 +113,8 @@ def describe(error: Exception, data: bytes) -> str:
         sentence, _, field = str(error).removeprefix("Object contains ").removeprefix("Object ").partition(" - at `$")
         return f"field `{field.lstrip('.')}: {sentence}" if field else sentence
     try:  # Parse again with `json`, because decoders report bad UTF-8 and truncation differently.
-        json.loads(text := utf_8_decode(data, None, False)[0])  # The last character may be truncated.
+        text, _ = utf_8_decode(data, None, False)  # The last character may be truncated.
+        json.loads(text)
     except UnicodeDecodeError:
         return _NO_TEXT
     except UNDECODABLE as found:

@@ -50,7 +50,8 @@ _from_json: Final = json.JSONDecoder().raw_decode
 
 def notation_of(text: str) -> re.Pattern[str] | None:
     """`LOGGED` or `PRINTED`; None if the text has no records, or is a table with a column of them."""
-    if _JOINED.match(text := text.lstrip()[: 1 << 18]):
+    text = text.lstrip()[: 1 << 18]
+    if _JOINED.match(text):
         return PRINTED
     first, *_ = lines = re.sub(r"\{\s+", "{", text).split("\n")
     for line in lines[:LOOKED_AT]:
@@ -97,10 +98,10 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
     With `PRINTED`, stop after the first record. Raises one of `UNDECODABLE`.
     """
     objects: list[Record] = []
-    words, start, is_list = "", at, False
+    plain_text, start, is_list = "", at, False
     while (begin := notation.search(text, at)) and begin[0]:
         if not begin["record"]:
-            words, at = words + text[at : begin.end()], begin.end()
+            plain_text, at = plain_text + text[at : begin.end()], begin.end()
             continue
         before, printed_start = text[at : begin.start()], printed.BEGIN.match(text, begin.start())
         if printed_start or not begin[0].endswith('"'):
@@ -111,20 +112,23 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
         if notation is PRINTED:
             return [_logged("" if is_list else before) | parsed], at
         name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])
-        words += before.removesuffix(name[0]) if name else before
-        objects += [{name[1]: parsed}] if name else [parsed] if isinstance(parsed, dict) else []
+        plain_text += before.removesuffix(name[0]) if name else before
+        if name:
+            objects.append({name[1]: parsed})
+        elif isinstance(parsed, dict):
+            objects.append(parsed)
     end = text.find("\n", at) + 1 or len(text)
-    words += text[at:end].rstrip("\n")
-    words = " ".join(each[0] for each in _PAIR.finditer(words)) if is_list else words
-    return _assembled(objects, words, is_object=bool(_OBJECT.search(text, start, end))), end
+    plain_text += text[at:end].rstrip("\n")
+    plain_text = " ".join(each[0] for each in _PAIR.finditer(plain_text)) if is_list else plain_text
+    return _assembled(objects, plain_text, is_object=bool(_OBJECT.search(text, start, end))), end
 
 
-def _assembled(objects: list[Record], words: str, *, is_object: bool) -> list[Record]:
+def _assembled(objects: list[Record], plain_text: str, *, is_object: bool) -> list[Record]:
     """Combine a line's objects with the surrounding pairs and text. Objects with different fields are merged."""
-    texts = _PAIR.findall(words)
+    texts = _PAIR.findall(plain_text)
     names = [name for name, _ in texts]
     are_several = len(names) - len({*names}) >= _FEWEST
-    are_separated = are_several or 2 * words.count("; ") >= len(names) - 1  # else a semicolon is part of its value
+    are_separated = are_several or 2 * plain_text.count("; ") >= len(names) - 1  # else a semicolon is part of its value
     pairs = [(name, _value(text.removesuffix(";") if are_separated else text)) for name, text in texts]
     if are_several:  # each record begins with the same name
         first = next(name for name in names if names.count(name) > 1)
@@ -132,10 +136,11 @@ def _assembled(objects: list[Record], words: str, *, is_object: bool) -> list[Re
         objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*begins, len(pairs)))]
         pairs = pairs[: begins[0]]
     fields = nested(dict(pairs))
-    if len({*map(frozenset, objects)}) == len(objects) and all(len(a.keys() & b) < 2 for a, b in pairwise(objects)):
-        merged = {name: value for each in objects for name, value in each.items()}
+    have_different_fields = len({*map(frozenset, objects)}) == len(objects)
+    if have_different_fields and all(len(a.keys() & b) < 2 for a, b in pairwise(objects)):
+        merged = {name: value for record in objects for name, value in record.items()}
         objects = [merged] if len({*merged, *dict(pairs)}) >= _FEWEST or is_object else []
-    return [_logged(_PAIR.sub("", words)) | fields | each for each in objects]
+    return [_logged(_PAIR.sub("", plain_text)) | fields | record for record in objects]
 
 
 def _logged(words: str) -> Record:

@@ -76,7 +76,11 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]` has no names
         inner, sign = None, "|->"
     is_numbered = token["open"] == "{" and re.match(r"\d+: ", text[token.end() : token.end() + 30])  # {0: 25, 1: 10}
-    value, at = inside(text, token.end(), inner["sign"] if inner else ":" if is_numbered else sign)
+    if inner:
+        sign = inner["sign"]
+    elif is_numbered:
+        sign = ":"
+    value, at = inside(text, token.end(), sign)
     if kind in _COLLECTIONS:  # as in set([1, 2])
         return value[0] if isinstance(value, list) and value and isinstance(value[0], list) else value or [], at
     if kind and (token["open"].endswith("(") or kind == "Optional") and not inner:  # a variant such as Some(3)

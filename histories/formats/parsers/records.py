@@ -62,8 +62,8 @@ class Records(Source):
         is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self.data) is not None
         with suppress(*UNDECODABLE):
             is_strict = b"NaN" not in self.data and b"Infinity" not in self.data  # only Python's decoder has these
-            two = re.match(rb"\s*(\{.*)\n\s*\S", self.data) if is_strict and not is_log else None
-            if two and _decode(two[1]) is not None:
+            first_of_several_lines = re.match(rb"\s*(\{.*)\n\s*\S", self.data) if is_strict and not is_log else None
+            if first_of_several_lines and _decode(first_of_several_lines[1]) is not None:
                 return self.lines(_decode)
         text = self.text()
         if _JSON.match(text) and not is_log:
@@ -117,27 +117,40 @@ def _are(kind: type, value: Any) -> bool:
 
 def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
     """Yield the records, replacing each wrapper with the records in its lists or in its strings, such as log lines."""
-    plain: set[tuple[str, ...]] = set()
+    operation_shapes: set[tuple[str, ...]] = set()  # The field names of the records that were plain operations.
     for record in records:
-        if (names := tuple(record)) in plain:
+        shape = tuple(record)
+        if shape in operation_shapes:
             yield record
-            continue
-        lists = [name for name, value in record.items() if _are(dict, value) and are_operations(value)]
-        around = {("client" if name == "id" else name): value for name, value in record.items() if name not in lists}
-        inner = [around | each for name in lists for each in record[name]]
-        for name, value in record.items():  # a record like the others, inside a message
-            if isinstance(value, dict) and not plain.isdisjoint((tuple(value), ("logged", *value))):
-                inner = [{other: held for other, held in record.items() if other != name} | value]
-        if not inner and are_operations([record]):
-            plain.add(names)
-        elif not inner:
-            texts = [each for each in record.values() if isinstance(each, str) and ("{" in each or "=" in each)]
-            lines = printed.with_literals("\n".join(texts)).splitlines()
-            names = tuple(name for name in record if not candidate_meanings(str(name)).keys() & {"f", "output"})
-            around = {name: record[name] for name in names if record[name] not in texts}
-            with suppress(*UNDECODABLE):
-                inner = [around | each for line in lines for each in logs.in_line(line)[0]]
-        yield from inner or [record]
+        elif inner := _nested_records(record, operation_shapes):
+            yield from inner
+        elif are_operations([record]):
+            operation_shapes.add(shape)
+            yield record
+        else:
+            yield from _records_in_strings(record) or [record]
+
+
+def _nested_records(wrapper: Record, operation_shapes: set[tuple[str, ...]]) -> list[Record]:
+    """Return the operations in the wrapper's lists, or one of a known shape. They inherit its other fields."""
+    lists = [name for name, value in wrapper.items() if _are(dict, value) and are_operations(value)]
+    inherited = {("client" if name == "id" else name): value for name, value in wrapper.items() if name not in lists}
+    records = [inherited | record for name in lists for record in wrapper[name]]
+    for name, value in wrapper.items():
+        if isinstance(value, dict) and not operation_shapes.isdisjoint((tuple(value), ("logged", *value))):
+            records = [{other: wrapper[other] for other in wrapper if other != name} | value]
+    return records
+
+
+def _records_in_strings(wrapper: Record) -> list[Record]:
+    texts = [value for value in wrapper.values() if isinstance(value, str) and ("{" in value or "=" in value)]
+    lines = printed.with_literals("\n".join(texts)).splitlines()
+    names = [name for name in wrapper if not candidate_meanings(str(name)).keys() & {"f", "output"}]
+    inherited = {name: wrapper[name] for name in names if wrapper[name] not in texts}
+    try:
+        return [inherited | record for line in lines for record in logs.in_line(line)[0]]
+    except UNDECODABLE:
+        return []
 
 
 def _of_json(source: Source, text: str) -> Iterator[Record]:
@@ -146,7 +159,10 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
     with suppress(*UNDECODABLE):
         document = json.loads(text) if text.lstrip()[0] == "{" else {}
     source.number, table_rows, lists = 1, _turned(document), [*_lists(document)]
-    lists = [each for each in lists if are_operations(each[1])] or ([("", table_rows)] if table_rows else lists)
+    if operation_lists := [(name, records) for name, records in lists if are_operations(records)]:
+        lists = operation_lists
+    elif table_rows:
+        lists = [("", table_rows)]
     if not lists or are_operations([{name: value for name, value in document.items() if not isinstance(value, dict)}]):
         yield from _documents(source, text, 0)
         return
@@ -241,8 +257,10 @@ def _of_yaml(source: Source, text: str) -> Iterator[Record]:
             yield from _beside(document)
             lists = [each for _, each in _lists(document)]
             lists = [each for each in lists if are_operations(each)] or lists
+        elif document is None:
+            continue
         else:
-            lists = [[] if document is None else document if isinstance(document, list) else [document]]
+            lists = [document if isinstance(document, list) else [document]]
         for record in chain.from_iterable(lists):
             if not isinstance(record, dict):
                 raise source.blame(

@@ -44,7 +44,8 @@ def header_of(text: str) -> tuple[str, int] | None:
     bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
     for delimiter in sorted(",\t;|", key=lambda each: _frequency(each, bare), reverse=True):
         for number, line in lines.items():
-            if len(cells := [cell.strip() for cell in line.split(delimiter) if cell.strip()]) >= _LEAST:
+            cells = [cell.strip() for cell in line.split(delimiter) if cell.strip()]
+            if len(cells) >= _LEAST:
                 counts = [each.count(delimiter) for each in beginning]
                 return delimiter, counts.index(counts[number]) if any(map(str.isdecimal, cells)) else number
     names = {normalize_name(cell)[0] for cell in next(iter(lines.values()), "").split()}
@@ -66,9 +67,12 @@ def rows(source: Source, text: str) -> Iterator[Record]:
 
     Raises `HistoryError` for a row that is longer than the header, and for a table with elided rows.
     """
-    if not (detected := header_of(text := text.translate(_BOXES) if _BOXED.search(text[:10_000]) else text)):
+    if _BOXED.search(text[:10_000]):
+        text = text.translate(_BOXES)
+    detected = header_of(text)
+    if not detected:
         return
-    (delimiter, first), lines, comments = detected, [*_lines(text)], []
+    (delimiter, first), lines, comment_lines = detected, [*_lines(text)], []
     csv.field_size_limit(_LONGEST_CELL)
     if initial := _INITIAL.search("".join(lines[:first])):
         yield {"initial": value_of(initial[1])}
@@ -78,8 +82,8 @@ def rows(source: Source, text: str) -> Iterator[Record]:
         names = [name.strip("# ") for name in header]
         if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
             names = ["", *filter(None, names)]  # pandas prints an index column without a name.
-        has_inner, source.number = any("." in name for name in names), first + 1 + reader.line_num
-        names, typed = _distinct(names, delimiter), _Cells(delimiter)
+        has_dotted_names, source.number = any("." in name for name in names), first + 1 + reader.line_num
+        names, parsed_cells = _distinct(names, delimiter), _Cells(delimiter)
         for row in reader:
             # A multi-line row may be an unclosed quote, so parse it again strictly.
             if source.number < first + reader.line_num:
@@ -87,17 +91,17 @@ def rows(source: Source, text: str) -> Iterator[Record]:
             cells = [*map(str.strip, row)]
             is_usual = len(row) == len(names) and delimiter != " " and any(map(str.isalnum, cells)) and row != header
             if not is_usual and _is_comment(row, len(names)):
-                comments.append(source.number)
+                comment_lines.append(source.number)
             elif is_usual or (row != header and _has_record(source, row, len(names), delimiter)):
-                record = dict(zip(names, map(typed.__getitem__, cells), strict=False))
+                record = dict(zip(names, map(parsed_cells.__getitem__, cells), strict=False))
                 record.pop("", None)
-                if not typed.spelled.isdisjoint(cells):
+                if not parsed_cells.spelled.isdisjoint(cells):
                     source.note_spellings(zip(names, cells, strict=False), record)
-                yield nested(record) if has_inner else record
+                yield nested(record) if has_dotted_names else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
         raise source.blame(f"malformed table: {error}: close each quotation mark in this row") from None
-    source.warnings += left_out(comments)
+    source.warnings += left_out(comment_lines)
 
 
 class _Cells(dict[str, Any]):
@@ -147,7 +151,8 @@ def _distinct(names: list[str], delimiter: str) -> list[str]:
     unique_names: list[str] = []
     for index, name in enumerate(names):
         is_edge = delimiter in " |" or not any(names[:index])
-        unique_names.append(f"column {index + 1}" if (name in unique_names if name else not is_edge) else name)
+        needs_name = name in unique_names if name else not is_edge
+        unique_names.append(f"column {index + 1}" if needs_name else name)
     return unique_names
 
 

@@ -132,8 +132,9 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
     """
     written = min((_last_digit(_number(time), unit) for time in times), default=1)
     common = gcd(*((span(time, unit) + written // 2) // written for time in times))
+    max_step = zeros if common else min(zeros, unit)
     step = written
-    while 10 * step <= (zeros if common else min(zeros, unit)) and common % (10 * step // written) == 0:
+    while 10 * step <= max_step and common % (10 * step // written) == 0:
         step *= 10
     return step
 
@@ -159,11 +160,11 @@ def _of_date(text: str) -> int:
         raise HistoryError(f"{text!r} has an ambiguous day and month: write dates as in 2024-05-31 12:00:00")
     if not (parts := _DATE.fullmatch(text.upper())):
         raise HistoryError(f"{text!r} is not a timestamp")
-    date, hour, minute, second, fraction, half, zone = parts.groups(default="")
+    date, hour, minute, second, fraction, am_pm, zone = parts.groups(default="")
     year, month, day = date.split(".")[::-1] if "." in date else (date or "1970-1-1").replace("/", "-").split("-")
-    hours = int(hour) % 12 + 12 * (half == "PM") if half else int(hour)
+    hours = int(hour) % 12 + 12 * (am_pm == "PM") if am_pm else int(hour)
     try:
-        moment = datetime.fromisoformat(f"{year}-{month:0>2}-{day:0>2}T{hours:02}:{minute}{zone or 'Z'}")
+        minute_start = datetime.fromisoformat(f"{year}-{month:0>2}-{day:0>2}T{hours:02}:{minute}{zone or 'Z'}")
     except ValueError as error:
         raise HistoryError(f"{text!r} is not a timestamp: {error}") from None
-    return (int(moment.timestamp()) + int(second or 0)) * SECOND + int(fraction.ljust(9, "0"))
+    return (int(minute_start.timestamp()) + int(second or 0)) * SECOND + int(fraction.ljust(9, "0"))

@@ -97,10 +97,10 @@ def _variant(field: str, name: str, payload: Any) -> Any:
         return payload if isinstance(payload, dict) else {"value": payload}
     if name.endswith(("Err", "Error", "Failure")):
         return {"error": payload}
-    if field in ("event", "type", "kind", "phase") and (
-        (opens := normalize_name(name)[0] in INVOKE) or known_meaning(name)
-    ):
-        return {"type": name, **without_variants({"op" if opens else "result": payload})}
+    if field in ("event", "type", "kind", "phase"):
+        is_invocation = normalize_name(name)[0] in INVOKE
+        if is_invocation or known_meaning(name):
+            return {"type": name, **without_variants({"op" if is_invocation else "result": payload})}
     if field in _OPERATION and operation(name) in OPERATIONS:
         inputs = payload if isinstance(payload, dict) else {"args" if isinstance(payload, list) else "input": payload}
         return {"op": name, **inputs}
@@ -119,7 +119,8 @@ def _without_type(value: Any) -> Any:
         case [("type", "Buffer"), ("data", list(data))] if all(type(each) is int and 0 <= each < 256 for each in data):
             return bytes(data).decode(errors="replace")
         case [("$date", held)]:
-            return moment * 10**6 if isinstance(moment := _without_type(held), int) else moment
+            date = _without_type(held)
+            return date * 10**6 if isinstance(date, int) else date
         case [("$numberInt" | "$numberLong" | "N", held)] if re.fullmatch(r"-?[0-9]{1,30}", str(held)):
             return int(held)
         case [(kind, held)] if kind in _TYPES:

@@ -62,50 +62,31 @@ def in_columns(
 ) -> tuple[Columns, list[str]]:
     """Build the columns, and return them with warnings. Raises `HistoryError` for an invalid value.
 
-    An integer client keeps its number, and named clients get the numbers after the largest. An operation gets a new
-    process if its client's previous one is still pending or is indeterminate. This never adds an ordering constraint.
-    After an indeterminate lock operation, the client keeps its process, because that identifies the holder.
-
     Args:
         path: The file, for error messages.
-        given: A list for each field of `Operation` except the positions, and for `line` and `last line`.
+        fields: A list for each field of `Operation` except the positions, and for `line` and `last line`.
         order: The event order, as in `Layout`.
-        idle: Clients without operations.
-        gives_up: Whether an operation without a completion counts as abandoned, rather than pending.
+        idle_clients: Clients without operations.
+        abandons_pending: Whether an operation without a completion counts as abandoned, rather than pending.
         for_own_model: If true, no operation name is treated as a lock.
     """
-    client, f, outcome, ended, line = (given[name] for name in ("process", "f", "outcome", "completed", "line"))
-    names = dict.fromkeys((*client, *idle))
-    last = max((name for name in names if isinstance(name, int)), default=-1)
-    fresh = (number for number in count(last + 1 if last < 2**62 else 0) if number not in names)  # within 64 bits
-    free = {name: [name if isinstance(name, int) else next(fresh)] for name in names}
-    open_, splits = Counter[Any](), ([0], [0])
-    process, call, return_ = [0] * len(f), [0] * len(f), [NEVER] * len(f)
-    for position, event in enumerate(order):
-        each = event if event >= 0 else ~event
-        name = client[each]
-        if event >= 0:
-            if not free[name]:
-                split = splits[open_[name] > 0]
-                split[:] = split[0] + 1, *(split[1:] or (line[each], name))
-            process[each], call[each] = free[name].pop() if free[name] else next(fresh), position
-            open_[name] += 1
-        elif outcome[each] != "info":
-            return_[each] = position
-        if event < 0 or (ended[each] is None and gives_up):
-            open_[name] -= 1
-            if return_[each] != NEVER or (not for_own_model and is_of_lock(f[each])):
-                free[name].append(process[each])
-    rows = [each for each in order if each >= 0]
-    values, numbers = list[Value]([None]), {None: 0}
+    process, call, return_, warnings = _assign_processes(given, order, idle, gives_up, for_own_model)
+    outcome, completed = given["outcome"], given["completed"]
+    first_line, last_line = given["line"], given["last line"]
+    rows = [event for event in order if event >= 0]
+    values: list[Value] = [None]
+    numbers = {None: 0}
 
     def column(name: str) -> "array[int]":
-        known, cells = len(values), numbered([*map(given[name].__getitem__, rows)], values, numbers)
-        for number in (each for each in range(known, len(values)) if type(values[each]) not in ATOMS):
+        first_new = len(values)
+        cells = numbered([*map(given[name].__getitem__, rows)], values, numbers)
+        for number in range(first_new, len(values)):
+            if type(values[number]) in ATOMS:
+                continue
             try:
                 values[number] = to_value(values[number])
             except HistoryError as error:
-                lines = given["last line"] if name == "output" else line
+                lines = last_line if name == "output" else first_line
                 raise HistoryError(error.reason, path, lines[rows[cells.index(number)]]) from None
         return cells
 
@@ -116,8 +97,56 @@ def in_columns(
         call=array("i", map(call.__getitem__, rows)),
         return_=array("i", map(return_.__getitem__, rows)),
         invoked=array("q", map(given["invoked"].__getitem__, rows)),
-        completed=array("q", [NO_TIME if ended[row] is None else ended[row] for row in rows]),
+        completed=array("q", [NO_TIME if completed[row] is None else completed[row] for row in rows]),
         values=values,
-        lines=(array("i", [line[row] for row in rows]), array("i", [given["last line"][row] or 0 for row in rows])),
+        lines=(array("i", [first_line[row] for row in rows]), array("i", [last_line[row] or 0 for row in rows])),
     )
-    return columns, split_warnings(*splits)
+    return columns, warnings
+
+
+def _assign_processes(
+    fields: Mapping[str, Sequence[Any]],
+    order: Sequence[int],
+    idle_clients: Iterable[Any],
+    abandons_pending: bool,
+    for_own_model: bool,
+) -> tuple[list[int], list[int], list[int], list[str]]:
+    """Return each operation's process, call position and return position, and the warnings about new processes.
+
+    An integer client keeps its number, and named clients get the numbers after the largest. An operation gets a new
+    process if its client's previous one is still pending or is indeterminate. This never adds an ordering constraint.
+    After an indeterminate lock operation, the client keeps its process, because that identifies the holder.
+    """
+    clients, f, outcome, completed = (fields[name] for name in ("process", "f", "outcome", "completed"))
+    names = dict.fromkeys((*clients, *idle_clients))
+    largest = max((name for name in names if isinstance(name, int)), default=-1)
+    first_fresh = largest + 1 if largest < 2**62 else 0  # Stay within 64 bits.
+    fresh = (number for number in count(first_fresh) if number not in names)
+    free_processes = {name: [name if isinstance(name, int) else next(fresh)] for name in names}
+
+    pending_count = Counter[Any]()
+    after_unknown, while_open = [0], [0]  # The arguments of `split_warnings`.
+    process = [0] * len(f)
+    call = [0] * len(f)
+    return_ = [NEVER] * len(f)
+    for position, event in enumerate(order):
+        index = event if event >= 0 else ~event
+        client = clients[index]
+        free = free_processes[client]
+        if event >= 0:
+            if not free:
+                split = while_open if pending_count[client] > 0 else after_unknown
+                split[0] += 1
+                if split[0] == 1:
+                    split += fields["line"][index], client
+            process[index] = free.pop() if free else next(fresh)
+            call[index] = position
+            pending_count[client] += 1
+        elif outcome[index] != "info":
+            return_[index] = position
+
+        if event < 0 or (completed[index] is None and abandons_pending):
+            pending_count[client] -= 1
+            if return_[index] != NEVER or (not for_own_model and is_of_lock(f[index])):
+                free.append(process[index])
+    return process, call, return_, split_warnings(after_unknown, while_open)

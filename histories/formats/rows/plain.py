@@ -39,7 +39,11 @@ def read(format: str, data: bytes, begin: int = 0) -> Any:
 def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
     """Read our own format from the offset `begin`. Return the columns and the other lines, or None if not plain."""
     with suppress(*NOT_PLAIN):
-        if (raw := read("ours", data, begin)) and has_texts(columns := to_columns(raw)):
+        raw = read("ours", data, begin)
+        if not raw:
+            return None
+        columns = to_columns(raw)
+        if has_texts(columns):
             for number in distinct(columns.key):
                 require_key(columns.values[number])
             return columns, others(data, raw)

@@ -55,12 +55,12 @@ def _successors(
     process: "array[int]", begins: Mapping[int, int], clients: Mapping[int, int | str], rows: list[int]
 ) -> dict[int, int]:
     """Map each row to the next process that its client starts, if any. `begins` has each process's first row."""
-    waiting = defaultdict[int | str, deque[int]](deque)
-    for each in begins:
-        waiting[clients.get(each, each)].append(each)
+    processes_by_client = defaultdict[int | str, deque[int]](deque)
+    for number in begins:
+        processes_by_client[clients.get(number, number)].append(number)
     successors = {}
     for row in rows:
-        later = waiting[clients.get(process[row], process[row])]
+        later = processes_by_client[clients.get(process[row], process[row])]
         while later and begins[later[0]] <= row:
             later.popleft()
         if later:

@@ -1,7 +1,7 @@
 """Orders calls and returns by their timestamps."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import groupby
 from operator import itemgetter
 from typing import Any
@@ -15,28 +15,44 @@ def in_time_order(clients: Sequence[Any], calls: Sequence[int], ends: Sequence[i
     several clients each return and call again at the same time, no total order satisfies both rules. The order is then
     coarse, and these clients are ordered arbitrarily.
     """
-
-    def step(event: int) -> tuple[int, int, bool]:
-        """Sort one client's tied events: returns of earlier calls, then instantaneous operations, then calls."""
-        number = max(event, ~event)
-        return 1 if calls[number] == ends[number] else 0 if event < 0 else 2, number, event < 0
-
     events = [(time, False, number) for number, time in enumerate(calls)]
     events += [(time, True, number) for number, time in enumerate(ends) if time is not None]
-    order, coarse = [], False
+
+    def client_order(event: int) -> tuple[int, int, bool]:
+        """Sort one client's tied events: returns of earlier calls, then instantaneous operations, then calls."""
+        number = max(event, ~event)
+        is_return = event < 0
+        if calls[number] == ends[number]:
+            return 1, number, is_return
+        return 0 if is_return else 2, number, is_return
+
+    order = []
+    coarse = False
     for _, group in groupby(sorted(events), key=itemgetter(0)):
         tied = [~number if is_return else number for _, is_return, number in group]
-        if len(tied) > 1 and tied[0] >= 0 > tied[-1]:
-            by_client, handovers = defaultdict(list), []
-            for event in tied:
-                by_client[clients[max(event, ~event)]].append(event)
-            for own in (sorted(each, key=step) for each in by_client.values()):
-                first = next((index for index, event in enumerate(own) if event < 0), len(own))
-                last = next((index for index in range(len(own), 0, -1) if own[index - 1] >= 0), 0)
-                handovers += [own[first:last]] if first < last else []
+        has_calls_and_returns = tied[0] >= 0 > tied[-1]
+        if has_calls_and_returns:
+            handovers = _handovers(tied, clients, client_order)
             coarse |= len(handovers) > 1
-            middle = dict.fromkeys(event for own in handovers for event in own)
-            rest = [event for event in tied if event not in middle]
-            tied = [*(each for each in rest if each >= 0), *middle, *(each for each in rest if each < 0)]
+            middle = dict.fromkeys(event for handover in handovers for event in handover)
+            other_calls = [event for event in tied if event >= 0 and event not in middle]
+            other_returns = [event for event in tied if event < 0 and event not in middle]
+            tied = [*other_calls, *middle, *other_returns]
         order += tied
     return order, coarse
+
+
+def _handovers(tied: list[int], clients: Sequence[Any], client_order: Callable[[int], Any]) -> list[list[int]]:
+    """For each client that returns and then calls again, return its events from the first return to the last call."""
+    by_client = defaultdict(list)
+    for event in tied:
+        by_client[clients[max(event, ~event)]].append(event)
+
+    handovers = []
+    for events in by_client.values():
+        events.sort(key=client_order)
+        first_return = next((index for index, event in enumerate(events) if event < 0), len(events))
+        last_call = next((index for index in reversed(range(len(events))) if events[index] >= 0), -1)
+        if first_return < last_call:
+            handovers.append(events[first_return : last_call + 1])
+    return handovers

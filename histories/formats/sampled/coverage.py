@@ -1,4 +1,8 @@
-"""Checks the few conclusions of the inference that depend on more than one operation of each shape."""
+"""Checks the few conclusions of the inference that depend on more than one operation of each shape.
+
+`selection.py` defines shapes. Each `require_*` function raises NeedsGeneralReaderError if the rest of the file could
+change a conclusion that was drawn from the sample.
+"""
 
 from array import array
 from collections.abc import Iterator, Sequence
@@ -41,10 +45,10 @@ def require_same_layout(reading: FieldMapping, excerpt: Excerpt, timeline: Timel
     layout = layout_of(reading, excerpt)
     require(len(layout.asked) == len(places), "other operations in the sample")
     require(layout.has_times or not (layout.faults or reading.fields.get("time")), "faults without times")
-    for place, first, last, invoked in zip(places, layout.asked, layout.answered, layout.invoked, strict=True):
+    for index, first, last, invoked in zip(places, layout.asked, layout.answered, layout.invoked, strict=True):
         rows = excerpt.rows[first], excerpt.rows[first if last is None else last]
-        require(rows == (timeline.invocations[place], timeline.completions[place]), "other pairs in the sample")
-        require(invoked == timeline.invoked[place] or not layout.has_times, "other times in the sample")
+        require(rows == (timeline.invocations[index], timeline.completions[index]), "other pairs in the sample")
+        require(invoked == timeline.invoked[index] or not layout.has_times, "other times in the sample")
 
 
 def require_exact_times(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline) -> None:
@@ -80,11 +84,11 @@ def messages_that_matter(cells: Cells, places: Sequence[int]) -> Iterator[tuple[
     endings = [*cells.endings()]
     if not endings or not cells.fields("none"):
         return
-    doubtful = []
+    unsuccessful = []
     for meaning, column in endings:
-        doubtful += [place for place, token in zip(places, column, strict=True) if not _is_success(meaning, token)]
+        unsuccessful += [index for index, token in zip(places, column, strict=True) if not _is_success(meaning, token)]
     for field in Evidence(cells, ()).message_fields:
-        yield field, [*places] if "remark" in candidate_meanings(field) else doubtful
+        yield field, [*places] if "remark" in candidate_meanings(field) else unsuccessful
 
 
 def require_decided_statuses(cells: Cells, options: Options) -> None:
@@ -110,9 +114,8 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
         if meaning == "outcome":
             unread = {*compress(column, writes)} - {*compress(column, evidence.visible)} - proven
             undecided |= {token for token in unread if not known_meaning(token) and not is_negative(token)}
-        require(
-            all(("answers", option_token(token)) in options for token in undecided), "a status that values may explain"
-        )
+        are_user_specified = all(("answers", option_token(token)) in options for token in undecided)
+        require(are_user_specified, "a status that values may explain")
     require(any(evidence.proven) or not (any(reads_text) and evidence.message_fields), "a field may hold messages")
 
 

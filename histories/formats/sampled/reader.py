@@ -60,8 +60,8 @@ def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple
     layout = draft.reading()
     require((layout.fields, layout.invocations) == (guess.fields, guess.invocations), "the layout changes")
     require(layout.units == guess.units, "the time unit changes")
-    places = sorted(selection.places)
-    coverage.require_same_layout(layout, excerpt, timeline, places)
+    indices = sorted(selection.places)
+    coverage.require_same_layout(layout, excerpt, timeline, indices)
 
     infer_fields(draft, excerpt)
     coverage.require_supported(draft.reading(), excerpt)
@@ -71,8 +71,8 @@ def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple
 
     selection.distinguish(draft.having("outcome", "error"))
     excerpt = excerpt.with_rows(selection.rows())
-    for field, like in coverage.messages_that_matter(Cells(draft.reading(), excerpt), sorted(selection.places)):
-        selection.add_values(field, like)
+    for field, examples in coverage.messages_that_matter(Cells(draft.reading(), excerpt), sorted(selection.places)):
+        selection.add_values(field, examples)
     excerpt = excerpt.with_rows(selection.rows())
     coverage.require_decided_statuses(Cells(draft.reading(), excerpt), options)
     infer_outcomes(draft, excerpt)

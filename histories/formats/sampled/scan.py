@@ -1,4 +1,13 @@
-"""A file's records as native code scans them: one column of cell numbers per field, with values decoded on demand."""
+"""Scans all records of a file natively, without creating a Python object for each value.
+
+A *cell* is the text of one value. Each distinct text gets a *cell number*, and each field a column of these numbers:
+
+    {"op": "write", "value": 7}       cells["op"]    = [3, 5, 5]
+    {"op": "read", "value": 7}        cells["value"] = [4, 4, ABSENT]
+    {"op": "read"}
+
+Columns are compared and grouped by number. `Scan.values` decodes only the cells that are needed.
+"""
 
 from array import array
 from collections.abc import Hashable, Mapping, Sequence
@@ -15,7 +24,7 @@ from ..rows.plain import decoded_values
 from ..vocabulary import is_blank
 
 ABSENT, OBJECT, NULL = range(3)
-"""The cells with a fixed number."""
+"""The fixed cell numbers of a missing field, a nested object and null."""
 
 _SPECIAL_VALUES: Final = (0, 1, -1, ())
 _LONGEST_TELLING_LIST: Final = 6
@@ -64,12 +73,19 @@ class Scan:
     """
 
     def __init__(self, data: bytes, delimiter: str, units: Mapping[str, int], max_records: int = -1) -> None:
+        """`units` maps each timestamp field to its nanoseconds per unit."""
         scanned = _reader.scan_records(data, delimiter, dict(units), max_records)
         if scanned is None:
             raise NeedsGeneralReaderError("a malformed record, or unusual syntax")
-        fields, offsets, lines, self._spans, types = scanned
-        self.data, self.delimiter = data, delimiter
-        self._offsets, self.lines, self.types = memoryview(offsets).cast("q"), array("i", lines), array("B", types)
+        fields, offsets, lines, spans, types = scanned
+        self.data = data
+        self.delimiter = delimiter
+        self.lines = array("i", lines)
+        self.types = array("B", types)
+        self._offsets = memoryview(offsets).cast("q")  # Where each record starts in `data`, and where the last ends.
+        self._spans = spans  # Where each cell's text is in `data`.
+        self._csv_values: dict[str, Any] = {}  # A cache of the irregular CSV cells that were decoded.
+
         self.cells: dict[str, array[int]] = {}
         self.times: dict[str, array[int]] = {}
         self.extreme_rows: list[int] = []
@@ -80,7 +96,6 @@ class Scan:
                 self.times[name.decode()] = array("q", times)
                 self.extreme_rows += extremes
         require(self.lines and self.times.keys() == units.keys(), "no records, or a renamed timestamp field")
-        self._csv_values: dict[str, Any] = {}
 
     def __len__(self) -> int:
         return len(self.lines)
@@ -90,7 +105,8 @@ class Scan:
         offsets = self._offsets
         records = [self.data[offsets[row] : offsets[row + 1]] for row in rows]
         header = self.data[: offsets[0]]
-        if not self.delimiter and b"[" in header:
+        is_json_array = not self.delimiter and b"[" in header
+        if is_json_array:
             return Records(path, b"[%s]" % b",".join(each.rstrip(b", \t\r\n") for each in records))
         return Records(path, header + b"".join(records))
 
@@ -106,8 +122,9 @@ class Scan:
 
     def values(self, cells: "array[int]") -> list[Any]:
         """Decode these cells. Raises one of `NOT_PLAIN` for a malformed one."""
-        values = decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, not self.delimiter))
-        if self.delimiter:
+        is_json = not self.delimiter
+        values = decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, is_json))
+        if not is_json:  # Irregular CSV cells are still unparsed strings.
             for index in rows_with(take_rows(self.types, cells), {CellType.IRREGULAR}):
                 text = values[index]
                 if text not in self._csv_values:
@@ -116,23 +133,31 @@ class Scan:
         return values
 
     def by_value(self, column: "array[int]") -> "array[int]":
-        """The column with one number for equal values, such as `1` and `1.0`, and with ABSENT for null."""
-        irregular = take_rows(column, rows_with(take_rows(self.types, column), {CellType.IRREGULAR, CellType.DECIMAL}))
-        if not irregular:
-            return column
-        numbers, first_rows = kinds(column)
-        cells = take_rows(column, first_rows)
-        first_cell: dict[Hashable, int] = {None: ABSENT}
-        return take_rows(array("i", map(first_cell.setdefault, self.values(cells), cells)), numbers)
+        """Return the column with one cell number for equal values, such as `1` and `1.0`, and with ABSENT for null."""
+        cell_types = take_rows(self.types, column)
+        if not rows_with(cell_types, {CellType.IRREGULAR, CellType.DECIMAL}):
+            return column  # Plain integers and strings have only one spelling.
+
+        row_groups, first_rows = kinds(column)
+        distinct_cells = take_rows(column, first_rows)
+        first_cell_by_value: dict[Hashable, int] = {None: ABSENT}
+        merged_cells = array("i", map(first_cell_by_value.setdefault, self.values(distinct_cells), distinct_cells))
+        return take_rows(merged_cells, row_groups)
 
     @cached_property
     def categories(self) -> "array[int]":
-        """A number for each cell. The field mapping treats cells of one category alike, except as names or statuses."""
+        """A category number for each cell number.
+
+        The field mapping treats the cells of one category alike, except as names or statuses. For example, 7 and 8
+        share a category, but 0 has its own, because it may mean false. A regular cell's category is its `CellType`.
+        """
         categories = take_rows(array("i", CellType), array("i", self.types))
-        irregular = rows_with(self.types, {CellType.IRREGULAR})
-        numbers: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
-        labels = map(_category, irregular, self.values(irregular))
-        scatter(categories, irregular, array("i", [numbers.setdefault(each, len(numbers) + 1) for each in labels]))
+
+        irregular_cells = rows_with(self.types, {CellType.IRREGULAR})
+        keys = map(_category, irregular_cells, self.values(irregular_cells))
+        number_by_key: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
+        irregular_categories = [number_by_key.setdefault(key, len(number_by_key) + 1) for key in keys]
+        scatter(categories, irregular_cells, array("i", irregular_categories))
         return categories
 
 
@@ -147,11 +172,12 @@ def may_hold_record(value: object) -> bool:
 
 
 def row_numbers(count: int) -> "array[int]":
-    """0, 1, 2 and so on, without an object for each."""
+    """Return `array("i", range(count))`, without creating a Python integer for each element."""
     return rows_with(array("B", [0]) * count, {0})
 
 
 def _category(cell: int, value: Any) -> object:
+    """Return a key that is equal for the irregular cells of one category."""
     if is_special(value):
         return cell
     if type(value) is tuple:

@@ -25,12 +25,12 @@ _SPARE_VALUES: Final = 10
 
 
 class Selection:
-    """The sampled operations, by their places in the timeline.
+    """The sampled operations, identified by their indices in the timeline.
 
     Attributes:
-        places: The places of the sample.
+        indices: The operations in the sample.
         shapes: The shape of each operation, numbered from 0.
-        examples: The first place of each shape.
+        examples: The first operation of each shape.
         literal_fields: The fields whose values are equal within each shape.
     """
 
@@ -51,10 +51,10 @@ class Selection:
 
     def rows(self) -> list[int]:
         """Return the rows of the sample, including all records that are not operations."""
-        timeline, places = self._timeline, array("i", self.places)
+        timeline, indices = self._timeline, array("i", self.places)
         rows = {
-            *take_rows(timeline.invocations, places),
-            *take_rows(timeline.completions, places),
+            *take_rows(timeline.invocations, indices),
+            *take_rows(timeline.completions, indices),
             *timeline.other_rows,
         }
         require(len(rows) <= max(MAX_RECORDS, MAX_SHARE * len(self._scan)), "too many different records")
@@ -63,24 +63,27 @@ class Selection:
     def distinguish(self, fields: Iterable[str]) -> None:
         """Split the shapes by the values of these fields, and of the fields inside them."""
         scan, timeline = self._scan, self._timeline
-        for name in {name for field in fields for name in (field, *scan.inside(field))} & scan.cells.keys():
+        names = {name for field in fields for name in (field, *scan.inside(field))}
+        for name in names & scan.cells.keys():
             cells = timeline.at_invocation(scan.cells[name]), timeline.at_completion(scan.cells[name])
             self.shapes, self.examples = kinds(self.shapes, *cells)
             self.literal_fields.add(name)
         self.places.update(self.examples)
 
     def add_values(self, field: str, like: Iterable[int]) -> None:
-        """Add each value that the field has in operations with the shapes of these places."""
-        places = rows_with(self.shapes, {self.shapes[place] for place in like})
+        """Add each value that the field has in operations with the same shapes as the operations in `like`."""
+        indices = rows_with(self.shapes, {self.shapes[index] for index in like})
         names = {field, *self._scan.inside(field)} & self._scan.cells.keys()
         columns = [self.shapes, *(self._timeline.at_completion(self._scan.cells[name]) for name in names)]
-        self.places.update(take_rows(places, kinds(*(take_rows(column, places) for column in columns))[1]))
+        _, first_of_each_value = kinds(*(take_rows(column, indices) for column in columns))
+        self.places.update(take_rows(indices, first_of_each_value))
 
     def _record_shapes(self) -> "array[int]":
         scan = self._scan
-        as_they_are = self.literal_fields | scan.times.keys()
+        compared_by_cell = self.literal_fields | scan.times.keys()
         columns = (
-            cells if name in as_they_are else take_rows(scan.categories, cells) for name, cells in scan.cells.items()
+            cells if name in compared_by_cell else take_rows(scan.categories, cells)
+            for name, cells in scan.cells.items()
         )
         return kinds(*columns)[0]
 
@@ -100,9 +103,9 @@ class Selection:
     def _add_first_of_each_name(self, reading: FieldMapping) -> None:
         """Mirrors `Sample`."""
         names, first = kinds(*(self._timeline.at_invocation(self._scan.cells[field]) for field in reading.fields["f"]))
-        places, ends = grouped(names, len(first))
+        indices, ends = grouped(names, len(first))
         for begin, end in zip((0, *ends), ends, strict=False):
-            self.places.update(places[begin : min(end, begin + FIRST_OF_KIND)])
+            self.places.update(indices[begin : min(end, begin + FIRST_OF_KIND)])
 
     def _add_rare_values(self, field: str) -> None:
         """Mirrors `Sample`, which takes the last occurrence of each of the first distinct values."""

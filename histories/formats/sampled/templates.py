@@ -51,14 +51,14 @@ def templates_of(
     """Return each operation field's template for each shape. `stated` marks outputs from a separate field."""
     record_in = dict(zip(excerpt.rows, excerpt.records, strict=True))
     records, layout = list[Record](), Layout()
-    for place in selection.examples:
-        first, last, end = timeline.invocations[place], timeline.completions[place], timeline.completed[place]
+    for index in selection.examples:
+        first, last, end = timeline.invocations[index], timeline.completions[index], timeline.completed[index]
         layout.asked.append(len(records))
         records.append(_with_placeholders(record_in[first], _Placeholder, selection.literal_fields))
         if last != first:
             records.append(_with_placeholders(record_in[last], _CompletionPlaceholder, selection.literal_fields))
         layout.answered.append(None if reading.invocations and last == first else len(records) - 1)
-        layout.invoked.append(timeline.invoked[place])
+        layout.invoked.append(timeline.invoked[index])
         layout.completed.append(None if end == NO_TIME else end)
     table = Table(excerpt.source, records, excerpt.format)
     used = (field for meaning, fields in reading.fields.items() if meaning != "none" for field in fields)
@@ -87,7 +87,7 @@ def filled(
 
 
 class _Filler:
-    """Fills templates with cell numbers. Constants and tuples get new numbers, after those of the scan."""
+    """Fills templates with cell numbers. Constants and tuples get new numbers, after the scan's numbers."""
 
     def __init__(self, scan: Scan, timeline: Timeline, shapes: "array[int]") -> None:
         self._scan, self._timeline, self._shapes = scan, timeline, shapes

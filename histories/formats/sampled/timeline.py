@@ -15,7 +15,7 @@ from .scan import ABSENT, NULL, NeedsGeneralReaderError, Scan, TimeType, require
 
 
 class Timeline(Struct, frozen=True):
-    """Columns with an entry for each operation. An operation's index in them is its *place*."""
+    """Columns with an entry for each operation."""
 
     invocations: "array[int]"
     completions: "array[int]"
@@ -23,7 +23,7 @@ class Timeline(Struct, frozen=True):
     invoked: "array[int]"
     completed: "array[int]"
     incomplete: "array[int]"
-    """The places of the invocation events that have no completion."""
+    """The indices of the operations whose invocation event has no completion."""
     other_rows: "array[int]"
     """The records that are not operations, such as faults."""
     unsorted_rows: Sequence[int] = ()
@@ -61,8 +61,8 @@ def _of_operations(scan: Scan, reading: FieldMapping, has_name: "array[int]") ->
     require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
     rows = rows_with(has_name, {True})
     invoked, completed = take_rows(scan.times[calls[0]], rows), take_rows(scan.times[ends[0]], rows)
-    for place in rows_with(take_rows(scan.cells[ends[0]], rows), {TimeType.ZERO}):
-        completed[place] = NO_TIME if invoked[place] > 0 else 0
+    for index in rows_with(take_rows(scan.cells[ends[0]], rows), {TimeType.ZERO}):
+        completed[index] = NO_TIME if invoked[index] > 0 else 0
     return Timeline(rows, rows, invoked, completed, array("i"), rows_with(has_name, {False}))
 
 
@@ -77,7 +77,9 @@ def _of_events(scan: Scan, reading: FieldMapping, format: str, names: "array[int
     pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), invokes, order)
     if pairs is None:
         raise NeedsGeneralReaderError("events that do not pair")
-    first, last, is_sorted, has_abandoned = array("i", pairs[0]), array("i", pairs[1]), *pairs[2:]
+    first_bytes, last_bytes, is_sorted, has_abandoned = pairs
+    first = array("i", first_bytes)  # Each operation's invocation and completion, as indices into `rows`.
+    last = array("i", last_bytes)
     require(not has_abandoned or format != "events", "a process has several operations open")
     incomplete = rows_with(compared(last, first), {LESS})
     scatter(last, incomplete, take_rows(first, incomplete))

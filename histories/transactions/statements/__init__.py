@@ -20,5 +20,5 @@ A *step* is a `(name, key, value)` read or write within a transaction. A *change
    `computed` determines the values of increments.
 4. `operations` builds the history. `uncommitted` extracts the reads of transactions that did not commit.
 
-Where engines differ, the reader asks one of the `questions`.
+Where engines differ, the reader records one of the `ambiguities`.
 """

@@ -73,6 +73,7 @@ def _calls(log: Log, draft: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
             if not record.get(f):  # the general reader would leave it out
                 raise HistoryError(_why_unknown(None, record), log.path, line)
     infer_rounding(draft, log.table)
-    layout = widened_layout(reading := draft.reading(), log.table)
+    reading = draft.reading()
+    layout = widened_layout(reading, log.table)
     calls = zip(layout.asked, layout.answered, layout.invoked, layout.completed, strict=True)
     return calls, labels_of(reading, log.table, layout, (), ())

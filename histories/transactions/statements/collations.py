@@ -26,29 +26,29 @@ def require_exact_comparisons(executions: Sequence[Execution], blame: ErrorLocat
     a statement finds rows by a string that was never written.
     """
     compared = [
-        (each, name, text)
-        for each in executions
-        if is_collated or each.rows or each.answer.count
-        for index, name in each.query.where.compared.items()
-        if isinstance(text := each.constants[index], str)
+        (execution, name, text)
+        for execution in executions
+        if is_collated or execution.rows or execution.answer.count
+        for index, name in execution.query.where.compared.items()
+        if isinstance(text := execution.constants[index], str)
     ]
     spellings: dict[tuple[str, str], set[str]] = {}
     if compared:
         for name, text in {*_written_texts(executions, blame)}:
             spellings.setdefault((name, _folded(text)), set()).add(text)
-    for each, name, text in compared:
+    for execution, name, text in compared:
         written = spellings.get((name, _folded(text)), set())
         if (others := written - {text}) and (is_collated or text not in written):
-            blame.statement = each.statement
+            blame.statement = execution.statement
             advice = "use one spelling for each string"
             raise HistoryError(f"the collation of the column {name} may treat {text!r} as {min(others)!r}: {advice}")
 
 
-def _written_texts(executions: Sequence[Execution], blame: ErrorLocation) -> Iterator[tuple[str, str]]:
-    for each in executions:
-        if each.query.verb != SELECT:
-            blame.statement = each.statement
-            written_rows = each.inserted() if each.query.inserted else [each.assigned()]
+def _written_texts(executions: Sequence[Execution], location: ErrorLocation) -> Iterator[tuple[str, str]]:
+    for execution in executions:
+        if execution.query.verb != SELECT:
+            location.statement = execution.statement
+            written_rows = execution.inserted() if execution.query.inserted else [execution.assigned()]
             for row in written_rows:
                 yield from ((name, value) for name, value in row.items() if isinstance(value, str))
 

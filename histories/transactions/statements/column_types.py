@@ -64,9 +64,8 @@ def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Va
     """
     if kind == TRUTH:
         has_texts = any(type(each) is str and each.isalpha() for each in {*given} & {*returned})
-        return any(type(each) is int and each not in (0, 1) for each in given) or (
-            has_texts and bool in map(type, given)
-        )
+        has_other_integers = any(type(value) is int and value not in (0, 1) for value in given)
+        return has_other_integers or (has_texts and bool in map(type, given))
     if kind != TEXT or {int, float}.isdisjoint(map(type, (*given, *returned))):
         return False
     has_numbers = not {int, float}.isdisjoint(map(type, given))

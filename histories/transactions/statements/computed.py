@@ -34,19 +34,33 @@ OLD: Final = Computed(None, Line())
 
 def settle(transactions: Sequence[Transaction], draft: MappingBuilder) -> None:
     """Replace all `Computed` placeholders with values."""
-    if not any(step[2] is OLD for each in transactions for statement in each.statements for step in statement.steps):
+    statements = (statement for transaction in transactions for statement in transaction.statements)
+    if not any(value is OLD for statement in statements for _, _, value in statement.steps):
         return
-    ordered = [(each, index) for each in transactions for index, s in enumerate(each.statements) if s.steps]
-    ordered.sort(key=lambda each: _answered(each[0].statements[each[1]]))
-    cells = _Cells([transaction.statements[index] for transaction, index in ordered])
-    for transaction, index in ordered:
-        cells.follow(transaction, index)
-    if cells.has_guessed:
+
+    entries = [
+        (statement, transaction, index)
+        for transaction in transactions
+        for index, statement in enumerate(transaction.statements)
+        if statement.steps
+    ]
+    entries.sort(key=lambda entry: _answered(entry[0]))
+    registers = _Cells([statement for statement, _, _ in entries])
+    for _, transaction, index in entries:
+        registers.follow(transaction, index)
+    if registers.has_guessed:
         COMPUTED_IN_ORDER.ask(draft)
 
 
 class _Cells:
-    """Tracks register values while the statements are replayed in completion order."""
+    """Tracks register values while the statements are replayed in completion order.
+
+    Attributes:
+        latest: Each register's last committed value so far. It starts as the first constant that is written.
+        own: Each transaction's writes so far, by its `id()`.
+        seen: The (register, value) pairs that were read anywhere in the log.
+        writes: The number of writes to each register, in statements that did not fail.
+    """
 
     def __init__(self, statements: Sequence[Statement]) -> None:
         self.latest: dict[Value, Value] = {}
@@ -54,14 +68,15 @@ class _Cells:
         self.seen = {cell for each in statements for cell in _reads(each.steps)}
         self.writes: Counter[Value] = Counter()
         self.has_guessed = False
-        for f, register, value in (step for each in statements if each.outcome != "fail" for step in each.steps):
+        steps = (step for statement in statements if statement.outcome != "fail" for step in statement.steps)
+        for f, register, value in steps:
             if f == WRITE:
                 self.writes[register] += 1
                 if not isinstance(value, Computed):
                     self.latest.setdefault(register, value)  # The response to an insert may arrive late.
 
     def follow(self, transaction: Transaction, place: int) -> None:
-        """Resolve the placeholders of the transaction's statement at index `place`, and record its writes."""
+        """Resolve the placeholders of the transaction's statement at this index, and record its writes."""
         statement, own = transaction.statements[place], self.own[id(transaction)]
         old: dict[Value, Value] = {}
         steps = []
@@ -103,8 +118,10 @@ def _is_from(value: Any, register: Value) -> bool:
 
 def _read_back(statements: Sequence[Statement], register: Value) -> Value:
     """The value that these statements read from a register before they change it; None if they do not."""
-    for step in (step for each in statements if each.outcome == "ok" for step in each.steps):
-        if step[0] in (WRITE, DELETE) and step[1] == register:
+    steps = (step for statement in statements if statement.outcome == "ok" for step in statement.steps)
+    for step in steps:
+        f, key, _ = step
+        if f in (WRITE, DELETE) and key == register:
             break
         if (value := dict(_reads([step])).get(register)) is not None:
             return value

@@ -36,8 +36,9 @@ class Execution(Struct, gc=False):
     def opaque(self) -> str:
         """The part of the condition that is not evaluated."""
         where = self.query.where
-        pairs = ([self.constants[index] for index in indices] for indices in where.constant)
-        is_true = all(each[0] == (each[1] if each[1:] else True) for each in pairs)
+        # A constant part has one operand, as in `true`, or two, as in `1 = 1`.
+        parts = ([self.constants[index] for index in indices] for indices in where.constant)
+        is_true = all(left == (right[0] if right else True) for left, *right in parts)
         return where.opaque or ("" if is_true else "(false)")
 
     def listed_keys(self) -> list[Key] | None:

@@ -17,15 +17,17 @@ from .statement import BEGIN, COMMIT, ENDS, STEPS, Statement
 def commits_that_end_nothing(statements: Sequence[Statement], draft: MappingBuilder) -> set[int]:
     """Return the `id()` of each failed commit that leaves its transaction open."""
     sequels: list[list[Statement]] = []  # each failed commit, and its session's statements up to a begin or an end
-    growing: dict[Value, list[Statement]] = {}
-    for each in statements:
-        is_boundary = each.kind in ENDS or (each.kind == BEGIN and each.outcome != "fail")
-        if each.session in growing and (is_boundary or each.kind in STEPS):
-            (growing.pop(each.session) if is_boundary else growing[each.session]).append(each)
-        if each.kind == COMMIT and each.outcome == "fail":
-            growing[each.session] = [each]
-            sequels.append(growing[each.session])
-    has_begins = any(each.kind == BEGIN for each in statements)
+    open_sequels: dict[Value, list[Statement]] = {}
+    for statement in statements:
+        is_boundary = statement.kind in ENDS or (statement.kind == BEGIN and statement.outcome != "fail")
+        if statement.session in open_sequels and (is_boundary or statement.kind in STEPS):
+            open_sequels[statement.session].append(statement)
+            if is_boundary:
+                del open_sequels[statement.session]
+        if statement.kind == COMMIT and statement.outcome == "fail":
+            open_sequels[statement.session] = [statement]
+            sequels.append(open_sequels[statement.session])
+    has_begins = any(statement.kind == BEGIN for statement in statements)
     return {id(commit) for commit, *sequel in sequels if _goes_on(commit, sequel, draft, has_begins=has_begins)}
 
 

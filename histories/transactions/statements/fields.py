@@ -97,7 +97,10 @@ def is_only_sql(log: Log, draft: MappingBuilder) -> bool:
 def _give(log: Log, draft: MappingBuilder, meanings: Sequence[str]) -> None:
     for meaning in meanings:
         fitting = [name for name in draft.free(_candidates(log, draft, meaning)) if _fits(log, draft, meaning, name)]
-        draft.give(meaning, *(fitting if meaning in _OF_SEVERAL else [] if draft.having(meaning) else fitting[:1]))
+        if meaning in _OF_SEVERAL:
+            draft.give(meaning, *fitting)
+        elif not draft.having(meaning):
+            draft.give(meaning, *fitting[:1])
 
 
 def _find_times(log: Log, draft: MappingBuilder) -> None:
@@ -110,13 +113,15 @@ def _find_times(log: Log, draft: MappingBuilder) -> None:
             draft.fields["client"] = (*draft.having("txn"),)
         draft.fields["type"] = (types[0],)
         is_found = search.events(functions_of(draft.reading(), log.table), by_word=True)
-        draft.fields["type"] = (types[0],) * is_found
+        draft.fields["type"] = (types[0],) if is_found else ()
         if is_found:
             return
     ids = log.table.joined([*named("client", log.names)[:1], *draft.having("txn")])
-    firsts = sorted({ids[row]: row for row in reversed(rows)}.values()) if draft.having("txn") else []
-    for by_name, some in product((True, False), filter(None, (rows, firsts))):
-        if search.interval(some, by_name=by_name):
+    first_rows_of_transactions = (
+        sorted({ids[row]: row for row in reversed(rows)}.values()) if draft.having("txn") else []
+    )
+    for by_name, candidate_rows in product((True, False), filter(None, (rows, first_rows_of_transactions))):
+        if search.interval(candidate_rows, by_name=by_name):
             return
 
 

@@ -50,7 +50,8 @@ def operations_of(
         events = [event for rank in range(len(parts)) for event in (rank, ~rank)]
     position = {event: rank for rank, event in enumerate(events)}
     operations = []
-    for index, part_index in enumerate(event for event in events if event >= 0):
+    call_order = [event for event in events if event >= 0]
+    for index, part_index in enumerate(call_order):
         part = parts[part_index]
         has_reads = part.outcome == "info" and any(step[0] in QUERIES for step in part.steps)
         operation = Operation(
@@ -105,7 +106,9 @@ def _parts(transaction: Transaction, draft: MappingBuilder) -> Iterator[_Part]:
         yield _Part(statements, reads, "ok", is_apart=outcome == "info")
     if outcome != "ok":
         written = {step[1] for step in done if step[0] not in QUERIES}
-        yield from (_Part((e,), _duplicate(e), "ok", is_apart=True) for e in duplicates if e.duplicate not in written)
+        for insert in duplicates:
+            if insert.duplicate not in written:
+                yield _Part((insert,), _duplicate(insert), "ok", is_apart=True)
 
 
 def _has_seen_conflict(statements: Sequence[Statement]) -> bool:
@@ -139,15 +142,15 @@ def _processes(parts: Sequence[_Part], ends: Sequence[int | None]) -> tuple[list
     """The process of each part. A session gets a new one after an unknown outcome, and if its parts overlap."""
     processes: list[int] = []
     clients: list[Value] = []
-    last: dict[Value, tuple[int, int | None]] = {}
+    last_of_session: dict[Value, tuple[int, int | None]] = {}
     for part, end in zip(parts, ends, strict=True):
         first = part.statements[0]
         is_in_session = first.session is not None and not part.is_apart
-        process, free = last.get(first.session, (0, None)) if is_in_session else (0, None)
-        if free is None or part.call < free:
+        process, free_at = last_of_session.get(first.session, (0, None)) if is_in_session else (0, None)
+        if free_at is None or part.call < free_at:
             process = len(clients)
             clients.append(first.txn if first.session is None else first.session)
         if is_in_session:
-            last[first.session] = process, end
+            last_of_session[first.session] = process, end
         processes.append(process)
     return processes, [(process, str(name)) for process, name in enumerate(clients) if name is not None]

@@ -99,9 +99,8 @@ def _is_clock(values: Sequence[Any]) -> bool:
 
 
 def _is_harmless(field: str) -> bool:
-    return stem(field) in IGNORABLE_FIELDS | MACHINES | CIRCUMSTANCES or not _REMARKS.isdisjoint(
-        candidate_meanings(field)
-    )
+    is_metadata = stem(field) in IGNORABLE_FIELDS | MACHINES | CIRCUMSTANCES
+    return is_metadata or not _REMARKS.isdisjoint(candidate_meanings(field))
 
 
 def _cell(statement: Statement, field: str) -> Any:
@@ -114,14 +113,10 @@ def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
     A field of `begin` alone says how the transaction runs. A field that has one value everywhere says nothing, and
     one that is everywhere with many values is a measurement, unless these are lists, as rows are.
     """
-    on_steps, on_commits = (
-        {option_token(_cell(s, field)) for s in statements if s.kind in k} for k in (STEPS, (COMMIT,))
-    )
-    if (
-        1 < len(on_commits) <= FEW
-        or "false" in on_commits
-        or (on_commits == {"true"} and known_meaning(stem(field)) == "fail")
-    ):
+    on_steps = {option_token(_cell(statement, field)) for statement in statements if statement.kind in STEPS}
+    on_commits = {option_token(_cell(statement, field)) for statement in statements if statement.kind == COMMIT}
+    is_failure_flag = on_commits == {"true"} and known_meaning(stem(field)) == "fail"
+    if 1 < len(on_commits) <= FEW or "false" in on_commits or is_failure_flag:
         return True
     if on_steps <= {"null"}:
         return False

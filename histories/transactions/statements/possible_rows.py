@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cache, cached_property
 from itertools import chain
+from typing import NamedTuple
 
 from splitbrain.errors import HistoryError
 
@@ -19,6 +20,13 @@ from .table import Key, Row, Table
 
 _Writers = dict[Value, list[Statement]]
 """The statements that wrote each value. None stands for a value that is not known, and may be any."""
+
+
+class _WriteIndex(NamedTuple):
+    inserts: dict[Key, list[Statement]]
+    by_cell: dict[tuple[Key | None, str], _Writers]
+    """By (key, column), with None for an unknown key."""
+    by_column: dict[str, _Writers]
 
 
 class PossibleRows:
@@ -43,7 +51,7 @@ class PossibleRows:
 
     def keys_for(self, execution: Execution) -> Iterator[Key]:
         """Yield the inserted keys that the condition may match."""
-        listed, inserted = execution.listed_keys(), self._writes[0]
+        listed, inserted = execution.listed_keys(), self._writes.inserts
         tests = [*map(execution.test, self.table.key)]
         if listed is not None:
             return (key for key in listed if key in inserted)
@@ -51,7 +59,7 @@ class PossibleRows:
 
     def was_written(self, column: str, value: Value, by_other_than: Statement) -> bool:
         """Whether another statement may have written the value to some row."""
-        writers = self._writes[2][column]
+        writers = self._writes.by_column[column]
         return any(each is not by_other_than for each in chain(writers.get(value, ()), writers.get(None, ())))
 
     def _keys_of(self, execution: Execution, rows: Sequence[Row]) -> list[Key]:
@@ -82,7 +90,7 @@ class PossibleRows:
             cells = self._values(key, column)
             return any(holds(tests[column], value) is not False and is_earlier(by) for value, by in cells)
 
-        keys = (key for key in self.keys_for(execution) if is_earlier(self._writes[0][key]))
+        keys = (key for key in self.keys_for(execution) if is_earlier(self._writes.inserts[key]))
         return [key for key in keys if all(may_pass(key, column) for column in tests)]
 
     def _may_be(self, key: Key, row: Row) -> bool:
@@ -93,12 +101,11 @@ class PossibleRows:
         )
 
     def _values(self, key: Key, column: str) -> Iterator[tuple[Value, list[Statement]]]:
-        cells = self._writes[1]
+        cells = self._writes.by_cell
         return chain(cells[key, column].items(), cells[None, column].items())
 
     @cached_property
-    def _writes(self) -> tuple[dict[Key, list[Statement]], dict[tuple[Key | None, str], _Writers], dict[str, _Writers]]:
-        """The inserts by key, the writers by (key, column) with None for an unknown key, and the writers by column."""
+    def _writes(self) -> _WriteIndex:
         inserts: dict[Key, list[Statement]] = {}
         cells: dict[tuple[Key | None, str], _Writers] = defaultdict(lambda: defaultdict(list))
         columns: dict[str, _Writers] = defaultdict(lambda: defaultdict(list))
@@ -111,7 +118,7 @@ class PossibleRows:
                 for name, value in row.items():
                     cells[key, name][value].append(each.statement)
                     columns[name][value].append(each.statement)
-        return inserts, cells, columns
+        return _WriteIndex(inserts, cells, columns)
 
 
 def written_by(execution: Execution) -> Iterator[tuple[Key | None, Row, bool]]:

@@ -1,7 +1,7 @@
 """Parsed SQL statements.
 
-A query refers to each constant by its *place*, an index into `Execution.constants`. Statements that differ only in
-their constants therefore share one query.
+A query refers to each constant by its index in `Execution.constants`. Statements that differ only in their constants
+therefore share one query.
 """
 
 from collections.abc import Mapping
@@ -19,11 +19,11 @@ UPDATE: Final = "update"
 
 STAR: Final = "*"
 NULL_PLACE: Final = -1
-"""The place of null, which is appended to every statement's constants."""
+"""The index of null, which is appended to every statement's constants."""
 
 
 class Formula(Struct, frozen=True):
-    """`v + 1`: a column, alone or with an operator and the place of a constant. In `1 - v`, the column `is_second`."""
+    """`v + 1`: a column, alone or with an operator and the index of a constant. In `1 - v`, the column `is_second`."""
 
     column: str
     operator: str = "+"
@@ -78,7 +78,7 @@ class Opaque(Struct, frozen=True):
 DEFAULT: Final = Opaque("default")
 
 Term: TypeAlias = int | Formula | Opaque
-"""The expression that a statement writes to a column. An integer is the place of a constant."""
+"""The expression that a statement writes to a column. An integer is the index of a constant."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -96,10 +96,12 @@ class Where:
     """The constants of each part such as `true` or `1 = 1`."""
 
     def places_of(self, key: tuple[str, ...]) -> list[int] | None:
-        """Return the key's constant places if the whole condition is one equality per key column, or None."""
-        places = [self.listed.get(name, ()) for name in key]
-        is_key_lookup = self.tests.keys() == {*key} and all(len(each) == 1 for each in places)
-        return [each[0] for each in places] if is_key_lookup and not self.opaque and not self.constant else None
+        """Return the indices of the key's constants if the whole condition is one equality per key column, or None."""
+        per_column = [self.listed.get(name, ()) for name in key]
+        is_key_lookup = self.tests.keys() == {*key} and all(len(indices) == 1 for indices in per_column)
+        return (
+            [indices[0] for indices in per_column] if is_key_lookup and not self.opaque and not self.constant else None
+        )
 
 
 @dataclass(frozen=True, eq=False)
@@ -123,7 +125,7 @@ class Query:
     limit: int | None = None
     offset: int | None = None
     negated: tuple[int, ...] = ()
-    """The places of the constants with a unary minus."""
+    """The indices of the constants with a unary minus."""
 
     @property
     def names(self) -> list[str]:

@@ -9,7 +9,7 @@ from ...formats.inference.draft import MappingBuilder
 
 
 class YesOrNo(Struct, frozen=True):
-    """A yes-or-no ambiguity, with a label for each choice. `usual` is the default."""
+    """A yes-or-no ambiguity, with a label for each choice."""
 
     name: str
     subject: str

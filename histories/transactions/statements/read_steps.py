@@ -36,10 +36,12 @@ class Reads:
     def steps(self, execution: Execution, found: Found, more: Mapping[str, str] = {}, opaque: str = "") -> list[Any]:
         """The steps for exactly these rows. The condition may have `more` tests, and another `opaque` part."""
         table, key = self.table, execution.only_key
-        if key is not None and not more and not opaque and (not found or (len(found) == 1 and found[0][0] == key)):
-            if found:
-                return self._of_row(execution, key, found[0][1], {})
-            return [(READ, table.register(key, self._column(execution)), None)]
+        if key is not None and not more and not opaque:  # A lookup by key needs no scan.
+            if not found:
+                return [(READ, table.register(key, self._column(execution)), None)]
+            found_key, found_row = found[0]
+            if len(found) == 1 and found_key == key:
+                return self._of_row(execution, key, found_row, {})
         names = dict.fromkeys((*execution.query.where.tests, *more))
         tests = {name: all_of(execution.test(name), more.get(name, "")) for name in names if name not in table.key}
         ignored = [f"({tests.pop(name)})" for name in [*tests] if name not in table.observed]
@@ -56,8 +58,12 @@ class Reads:
 
     def _column(self, execution: Execution) -> str:
         """Choose the column that represents a row's existence. Any works, but one that the query uses is clearest."""
-        kept, query = self.table.kept, execution.query
-        return kept[0] if len(kept) == 1 else next((n for n in (*query.assigned, *query.shown) if n in kept), kept[0])
+        columns, query = self.table.kept, execution.query
+        return (
+            columns[0]
+            if len(columns) == 1
+            else next((n for n in (*query.assigned, *query.shown) if n in columns), columns[0])
+        )
 
     def _of_row(self, execution: Execution, key: Key, row: Row, tests: Mapping[str, str]) -> list[Any]:
         table = self.table
@@ -67,9 +73,7 @@ class Reads:
         return steps or [(EXISTS, table.register(key, self._column(execution)), None)]
 
     def _malformed(self, execution: Execution, found: Found, tests: Mapping[str, str]) -> Any:
-        """If a row is duplicated or fails the condition, return a scan that shows this to the checker, and otherwise
-        None.
-        """
+        """If a row is duplicated or fails the condition, return a scan that shows this to the checker, or else None."""
         table, seen = self.table, set[Key]()
         all_tests = {**tests, **{name: execution.test(name) for name in table.key}}
         for key, row in found:

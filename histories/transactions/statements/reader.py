@@ -94,13 +94,13 @@ def _doubt_autocommit(statements: list[Statement], draft: MappingBuilder, path: 
 
     Django's `execute_wrapper`, for example, records neither.
     """
-    question = questions.AUTOCOMMIT
-    if any(each.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for each in statements) or question.given(draft):
+    ambiguity = questions.AUTOCOMMIT
+    if any(each.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for each in statements) or ambiguity.given(draft):
         return []
-    if question.given(draft) is False:
+    if ambiguity.given(draft) is False:
         raise HistoryError(f"the log does not show where transactions end: {_UNRECORDED.advice}", path)
     if any(re.search(_OF_TRANSACTIONS, text) for text in {f"{each.text} {each.error}" for each in statements}):
-        draft.ask(question.subject, {question.yes: {("answers", question.name): "true"}}, _UNRECORDED)
+        draft.ask(ambiguity.subject, {ambiguity.yes: {("answers", ambiguity.name): "true"}}, _UNRECORDED)
     return [_NO_BOUNDARIES]
 
 
@@ -117,8 +117,8 @@ def _add_steps(statements: list[Statement], log: Log, draft: MappingBuilder) -> 
 def _draft(log: Log, options: Options) -> MappingBuilder:
     """Infer the field mapping, and record the user's choices even for questions that this log does not raise."""
     draft = fields.draft_of(log, options)
-    for question in questions.ALL:
-        question.given(draft)
+    for ambiguity in questions.ALL:
+        ambiguity.given(draft)
     if renamed := {name: kind for (flag, name), kind in options.items() if flag == "f"}:
         names = {name for name in log.values(first_field(draft, "f")) if isinstance(name, str)}
         starts = {name for name, kind in renamed.items() if kind == "none"}

@@ -18,7 +18,10 @@ FEW: Final = 8
 
 
 class Remarks:
-    """The texts of one field. A text that also occurs on a definite success does not count as a failure."""
+    """The texts of one field. A text that also occurs on a definite success does not count as a failure.
+
+    Texts are compared by their *form*, in which each number is 0, so `took 3 ms` and `took 12 ms` are the same.
+    """
 
     def __init__(self, field: str, statements: Sequence[Statement], has_succeeded: Callable[[Record], bool]) -> None:
         self.field = field
@@ -31,8 +34,10 @@ class Remarks:
         if len(everywhere) == 1:
             self.usual |= everywhere.keys()
         elif self.usual - {""} or "" not in everywhere:  # the recorder has texts for successes, perhaps one per kind
-            most = (form for own in forms.values() for form, times in own.items() if 2 * times > own.total())
-            self.usual.update(form for form in most if not tells_of_trouble(form))
+            majority_forms = (
+                form for counts in forms.values() for form, count in counts.items() if 2 * count > counts.total()
+            )
+            self.usual.update(form for form in majority_forms if not tells_of_trouble(form))
         is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
         is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CIRCUMSTANCES
         self.has_words = is_message and (len(self.usual) <= FEW or 1 < len(on_commits) <= FEW)
@@ -41,11 +46,9 @@ class Remarks:
     def doubtful(self, record: Record) -> str | None:
         """The text of a record, if it may report a failure."""
         text = record.get(self.field)
-        if (
-            not isinstance(text, str)
-            or is_blank(text)
-            or (self._form(record) in self.usual and not rollback_scope(text))
-        ):
+        if not isinstance(text, str) or is_blank(text):
+            return None
+        if self._form(record) in self.usual and not rollback_scope(text):
             return None
         return text if tells_of_trouble(text) or (self.has_words and known_meaning(text) != "ok") else None
 

@@ -162,7 +162,10 @@ class Answers:
         return self.meanings[key]
 
     def _decided(self, source: str, kind: str, value: Any) -> str:
-        f, token = "read" if kind in (READ, SCAN) else "write" if kind in STEPS else kind, option_token(value)
+        f = kind
+        if kind in STEPS:
+            f = "read" if kind in (READ, SCAN) else "write"
+        token = option_token(value)
         if user_meaning := self.draft.given_meaning(f, token):
             self.draft.outcomes.setdefault(f, {})[token] = user_meaning
             return user_meaning
@@ -197,9 +200,7 @@ class Answers:
         return ("value",) if self.has_texts and kind == READ else ("value", "null")
 
     def _of_remark(self, kind: str, value: Any) -> Sequence[str]:
-        """Return the possible meanings of an error that comes with a result, which may be left from an earlier
-        statement.
-        """
+        """Return the possible meanings of an error that comes with a result. It may be from an earlier statement."""
         meanings = self._of_word("error", kind, value)
         if _is_notice(value):
             return meanings[:1]

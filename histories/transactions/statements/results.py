@@ -57,34 +57,38 @@ def read_result(execution: Execution, draft: MappingBuilder) -> None:
 
 def unify_types(executions: Sequence[Execution]) -> None:
     """Convert the constants and results of each of a table's columns to one type, in place."""
-    groups: dict[Query, list[Execution]] = defaultdict(list)
-    for each in executions:
-        groups[each.query].append(each)
-    columns = executions[0].table.columns
-    constant_uses = [
-        (group, *each) for query, group in groups.items() for each in _columns_of_constants(query, columns)
-    ]
-    rows = [row for each in executions for row in each.rows or ()]
-    returned = {name: [row[name] for row in rows if name in row] for name in columns}
-    constants: dict[str, list[Any]] = defaultdict(list)
-    for group, index, name in constant_uses:
-        constants[name] += [each.constants[index] for each in group]
-    defaults = dict(executions[0].table.defaults)
-    for name in columns:
-        kind = executions[0].table.types.get(name) or undeclared_kind(name, constants[name], returned[name])
-        is_ordered = any(re.search(" [<>]=? ", query.where.tests.get(name, "")) for query in groups)
-        if is_mixed(kind, constants[name], returned[name], is_ordered=is_ordered):
+    table = executions[0].table
+    by_query: dict[Query, list[Execution]] = defaultdict(list)
+    for execution in executions:
+        by_query[execution.query].append(execution)
+    uses: dict[str, list[tuple[Query, int]]] = defaultdict(list)  # Where each column's constants are.
+    for query in by_query:
+        for index, name in _columns_of_constants(query, table.columns):
+            uses[name].append((query, index))
+
+    rows = [row for execution in executions for row in execution.rows or ()]
+    defaults = dict(table.defaults)
+    for name in table.columns:
+        returned = [row[name] for row in rows if name in row]
+        constants = [execution.constants[index] for query, index in uses[name] for execution in by_query[query]]
+        kind = table.types.get(name) or undeclared_kind(name, constants, returned)
+        is_ordered = any(re.search(" [<>]=? ", query.where.tests.get(name, "")) for query in by_query)
+        if is_mixed(kind, constants, returned, is_ordered=is_ordered):
             raise HistoryError(
                 f"engines differ on how they compare the values in the column {name}: use values of its type"
             )
-        if convert := one_type([*returned[name], *constants[name], defaults.get(name, NULL)], kind):
-            require_digits(name, [*returned[name], *constants[name]])
-            for row in (each for each in (*rows, defaults) if name in each):
+        convert = one_type([*returned, *constants, defaults.get(name, NULL)], kind)
+        if convert is None:
+            continue
+
+        require_digits(name, [*returned, *constants])
+        for row in (*rows, defaults):
+            if name in row:
                 row[name] = convert(row[name])
-            for group, index, _ in (each for each in constant_uses if each[2] == name):
-                for each in group:
-                    each.constants[index] = convert(each.constants[index])
-    executions[0].table.defaults = defaults
+        for query, index in uses[name]:
+            for execution in by_query[query]:
+                execution.constants[index] = convert(execution.constants[index])
+    table.defaults = defaults
 
 
 def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation) -> None:
@@ -92,7 +96,14 @@ def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation)
     table = executions[0].table
     has_fractions = any(float in map(type, each.constants) for each in executions)
     types = (str, float, int) if has_fractions or OTHER in table.types.values() else (str, float)
-    returned = {(n, v): e for e in executions[::-1] for r in e.rows or () for n, v in r.items() if type(v) in types}
+    # Each returned cell, with the first execution that returned it.
+    returned = {
+        (name, value): execution
+        for execution in reversed(executions)
+        for row in execution.rows or ()
+        for name, value in row.items()
+        if type(value) in types
+    }
     if not returned:
         return
     changes = (each for each in executions if each.query.verb != SELECT)
@@ -118,12 +129,12 @@ def doubt_order(execution: Execution, draft: MappingBuilder) -> None:
     cells = [row[query.order] for row in rows if query.order in row]
     if isinstance(execution.answer.result, dict) or ascends(cells[::-1] if query.descends else cells):
         return
-    question, why = ROWS_REORDERED, f"the engine has sorted the rows of line {execution.statement.line} wrongly"
-    if question.given(draft) is False:
+    ambiguity, why = ROWS_REORDERED, f"the engine has sorted the rows of line {execution.statement.line} wrongly"
+    if ambiguity.given(draft) is False:
         raise HistoryError(why)
-    if question.given(draft) is None:
-        choices = {question.yes: {("answers", question.name): "true"}}
-        draft.ask(question.subject, choices, UnsupportedChoice(question.no, why, only_adds=True))
+    if ambiguity.given(draft) is None:
+        choices = {ambiguity.yes: {("answers", ambiguity.name): "true"}}
+        draft.ask(ambiguity.subject, choices, UnsupportedChoice(ambiguity.no, why, only_adds=True))
 
 
 def count_in(result: Any) -> int | None:
@@ -179,10 +190,11 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
     row.pop("", None)
     if not _CELLS.issuperset(map(type, cells)):
         row = {name: NULL if cell is None else cell for name, cell in row.items()}
-        for name in (name for name, cell in row.items() if type(cell) not in _CELLS):
-            raise HistoryError(
-                f"a cell of this result is a list or an object: use numbers and strings in the column {name}"
-            )
+        for name, cell in row.items():
+            if type(cell) not in _CELLS:
+                raise HistoryError(
+                    f"a cell of this result is a list or an object: use numbers and strings in the column {name}"
+                )
     return row
 
 
@@ -196,8 +208,8 @@ def _require_all_rows(execution: Execution, rows: int) -> None:
 
 
 def _columns_of_constants(query: Query, columns: Sequence[str]) -> list[tuple[int, str]]:
-    """The place of each constant that is written to a column or compared with one, and that column."""
+    """The index of each constant that is written to a column or compared with one, and that column."""
     terms = [*query.assigned.items()]
     terms += (cell for row in query.inserted for cell in zip(query.named or columns, row, strict=False))
-    places = ((term.operand if isinstance(term, Formula) else term, name) for name, term in terms)
-    return [*query.where.compared.items(), *((place, name) for place, name in places if type(place) is int)]
+    operands = ((term.operand if isinstance(term, Formula) else term, name) for name, term in terms)
+    return [*query.where.compared.items(), *((index, name) for index, name in operands if type(index) is int)]

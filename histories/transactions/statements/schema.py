@@ -69,8 +69,10 @@ class _Usage:
         key = self._key()
         if key and not self.widths and not self.lists:
             others = [name for name in self.names if name != key]
-            return key, *(others or ["2"] * any(query.shown == (STAR,) for query in self.queries))
-        width = max(self.widths, default=0) or max(len(self.names), *map(len, self.lists[:1]), 2 - bool(self.lists))
+            if not others and any(query.shown == (STAR,) for query in self.queries):
+                return key, "2"
+            return key, *others
+        width = max(self.widths, default=0) or max(len(self.names), *map(len, self.lists[:1]), 1 if self.lists else 2)
         is_usual = width <= 2 and not any(key in query.named[1:] for query in self.queries)
         if key and not is_usual and 0 not in self._places(key, [*range(width)]):
             return tuple(map(str, range(1, width + 1)))
@@ -85,9 +87,7 @@ class _Usage:
         return tuple(columns.get(position, str(position + 1)) for position in range(width))
 
     def _key(self) -> str | None:
-        """Guess the key column: a conventional name, a value that an insert lets the engine choose, or its first
-        column.
-        """
+        """Guess the key column: a conventional name, one that an insert leaves to the engine, or an insert's first."""
         inserts = [query for query in self.queries if query.named]
         chosen = [query.shown[0] for query in inserts if query.shown and query.shown[0] not in (STAR, *query.named)]
         candidates = [*(name for name in KEYS if name in self.names), *chosen, *(query.named[0] for query in inserts)]
@@ -102,8 +102,8 @@ class _Usage:
     def _places(self, name: str, positions: list[int]) -> list[int]:
         """Narrow a column's possible positions to the ones that share the most values with it."""
         is_assigned = any(name in query.assigned for query in self.queries)
-        is_looked_up = any(name in query.where.listed for query in self.queries)
-        if positions == [0, 1] and (name in VALUES or (is_assigned and not is_looked_up)):
+        is_lookup_column = any(name in query.where.listed for query in self.queries)
+        if positions == [0, 1] and (name in VALUES or (is_assigned and not is_lookup_column)):
             return [1]
         if len(positions) <= 1:
             return positions
@@ -129,10 +129,10 @@ class _Usage:
             for result_row in _listed(each.answer.result):
                 if isinstance(result_row, dict):
                     yield from ((str(label).lower(), value) for label, value in result_row.items())
+                elif query.shown == (STAR,):
+                    yield from enumerate(result_row)
                 else:
-                    yield from (
-                        enumerate(result_row) if query.shown == (STAR,) else zip(query.shown, result_row, strict=False)
-                    )
+                    yield from zip(query.shown, result_row, strict=False)
 
 
 def _listed(result: Any) -> Sequence[Any]:

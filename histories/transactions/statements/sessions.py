@@ -192,11 +192,8 @@ class _Sessions:
             return "fail"  # its commit was refused, and was not tried again
         unsure = [each for each in group if each.outcome == "info" and each.kind != BEGIN]
         unsure_writes = [each for each in unsure if _writes(each)]
-        if (
-            unsure_writes
-            and last.kind == COMMIT
-            and sum(each.outcome != "fail" and _writes(each) for each in group) > 1
-        ):
+        commits_unsure_write = unsure_writes and last.kind == COMMIT
+        if commits_unsure_write and sum(statement.outcome != "fail" and _writes(statement) for statement in group) > 1:
             advice = "roll back after such an error, or specify its meaning with --answers"
             why = f"cannot determine whether this write is part of the commit that follows: {advice}"
             raise HistoryError(why, self.path, unsure_writes[0].line)
@@ -206,11 +203,12 @@ class _Sessions:
 
 def _require_whole_batches(transaction: Transaction, path: str) -> None:
     """Raise HistoryError for a failed `executemany`, unless its earlier executions were definitely rolled back too."""
-    statements = transaction.statements
-    if transaction.outcome != "fail" or len(statements) == 1:
-        for each in (each for each in statements if each.is_in_batch and each.outcome == "fail"):
+    if transaction.outcome == "fail" and len(transaction.statements) != 1:
+        return
+    for statement in transaction.statements:
+        if statement.is_in_batch and statement.outcome == "fail":
             advice = "roll back after such an error, or record them one by one"
-            raise HistoryError(f"cannot determine which parameter sets were applied: {advice}", path, each.line)
+            raise HistoryError(f"cannot determine which parameter sets were applied: {advice}", path, statement.line)
 
 
 def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:

@@ -101,7 +101,7 @@ def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
         elif token[0] not in "?$%:@":
             yield constant_of(token.replace("%%", "%") if is_format else token)
         else:
-            name = "" if token == "%s" else token[2:-2] if token[0] == "%" else token[1:]
+            name = token[2:-2] if token[0] == "%" else token[1:]  # `%s` and `?` have none.
             yield _parameter(parameters, token, name or str(next(positions) + 1))
 
 
@@ -109,8 +109,10 @@ def _parameter(parameters: Any, token: str, name: str) -> Value:
     """Look up a parameter by name, or by its position from 1."""
     if isinstance(parameters, dict):
         value = parameters.get(name, parameters.get(token, ()))
+    elif parameters is None:
+        value = ()
     else:
-        listed = parameters if isinstance(parameters, list | tuple) else [] if parameters is None else [parameters]
+        listed = parameters if isinstance(parameters, list | tuple) else [parameters]
         value = listed[int(name) - 1] if name.isdecimal() and 0 < int(name) <= len(listed) else ()
     if not isinstance(value, int | float | str | None):
         advice = "record a number, a string or null for it, and specify the parameter field with --fields input=FIELD"

@@ -61,13 +61,13 @@ _HARMLESS: Final = (
 """Built-in functions that change no row, in addition to the ones that sqlglot knows."""
 
 _Test = tuple[exp.Expression, str, Sequence[int]]
-"""A column or its remainder, a comparison operator, and the places of the constants."""
+"""A column or its remainder, a comparison operator, and the indices of the constants."""
 
 
 def query_of(shape: str) -> Query | None:
     """Parse a statement's shape. Return None if it uses no user table. Raises HistoryError if it is unsupported."""
-    places = count()
-    text = re.sub(r"\?", lambda _: f" :p{next(places)} ", shape.replace("%%", "%"))
+    indices = count()
+    text = re.sub(r"\?", lambda _: f" :p{next(indices)} ", shape.replace("%%", "%"))
     tree = _tree(re.sub(r"(?i)^\s*do\b", "select", text), _DIALECTS)
     if tree is None or type(tree) not in _CLAUSES:
         raise _refusal("it is not a single select, insert, update or delete")
@@ -153,16 +153,16 @@ def _column(node: Any) -> str | None:
 
 
 def _place(node: Any) -> int | None:
-    """The place of a constant. A cast, as ORMs add it, only repeats the type of the column."""
+    """The index of a constant. A cast, as ORMs add it, only repeats the type of the column."""
     while isinstance(node, exp.Paren | exp.Cast):
         node = node.this
     return int(node.name[1:]) if isinstance(node, exp.Placeholder) and node.name[1:].isdecimal() else None
 
 
 def _needed_place(node: Any) -> int:
-    if (place := _place(node)) is None:
+    if (index := _place(node)) is None:
         raise _refusal("its limit is not a number")
-    return place
+    return index
 
 
 def _text(node: Any) -> str:
@@ -177,10 +177,17 @@ def _result(items: Sequence[Any]) -> dict[str, Any]:
         counted = nodes[0].this
         if isinstance(counted, exp.Star) or _place(counted) is not None:
             return {"is_count": True}
-    columns = [STAR if each.is_star else "" if _place(each) is not None else _column(each) for each in nodes]
+    columns = [*map(_result_column, nodes)]
     if None in columns or (STAR in columns and len(columns) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
         raise _refusal("it selects something other than columns")
     return {"shown": tuple(columns), "labels": tuple(each.alias_or_name.lower() for each in items)}
+
+
+def _result_column(node: Any) -> str | None:
+    """Return `STAR`, a column's name, "" for a constant, or None for any other expression."""
+    if node.is_star:
+        return STAR
+    return "" if _place(node) is not None else _column(node)
 
 
 def _stars(nodes: Sequence[Any]) -> Iterator[exp.Star]:
@@ -190,10 +197,8 @@ def _stars(nodes: Sequence[Any]) -> Iterator[exp.Star]:
 def _order_and_limit(tree: Any) -> dict[str, Any]:
     parts: dict[str, Any] = {}
     if order := tree.args.get("order"):
-        first, aliases = (
-            order.expressions[0],
-            {each.alias.lower(): _column(each.unalias()) for each in tree.expressions},
-        )
+        first = order.expressions[0]
+        aliases = {item.alias.lower(): _column(item.unalias()) for item in tree.expressions}
         name = _column(first.this)
         parts |= {"order": (name and aliases.get(name, name)) or "", "descends": bool(first.args.get("desc"))}
     for name in ("limit", "offset"):
@@ -213,8 +218,8 @@ def _assigned(assignments: Sequence[Any]) -> dict[str, Term]:
 
 def _term(node: Any, *, in_row: bool) -> Term:
     node = node.unnest()
-    if (place := _place(node)) is not None:
-        return place
+    if (index := _place(node)) is not None:
+        return index
     if isinstance(node.this if isinstance(node, exp.Cast) else node, exp.Null):
         return NULL_PLACE
     if node.sql().lower() == "default":
@@ -223,8 +228,8 @@ def _term(node: Any, *, in_row: bool) -> Term:
         return Formula(column)
     if in_row and (operator := _OPERATORS.get(type(node))):
         for one, other in ((node.left, node.right), (node.right, node.left)):
-            if (column := _column(one)) and (place := _place(other)) is not None:
-                return Formula(column, operator, place, is_second=one is node.right)
+            if (column := _column(one)) and (index := _place(other)) is not None:
+                return Formula(column, operator, index, is_second=one is node.right)
     return Opaque(_text(node), reads_row=node.find(exp.Column) is not None)
 
 
@@ -233,8 +238,8 @@ def _where(clause: Any) -> Where:
     opaque, constant = [], []
     if clause:
         for part in _joined(clause.this, exp.And):
-            if places := _constants_of(part):
-                constant.append(places)
+            if indices := _constants_of(part):
+                constant.append(indices)
             elif (tests := _tests(part)) and (column := _column_of(tests[0][0])):
                 by_column[column] += tests
             else:
@@ -242,8 +247,8 @@ def _where(clause: Any) -> Where:
     plain = [(name, *test[1:]) for name, own in by_column.items() for test in own if _column(test[0])]
     return Where(
         {name: " and ".join(map(_template, own)) for name, own in by_column.items()},
-        {name: tuple(places) for name, sign, places in plain if sign == "=" and len(by_column[name]) == 1},
-        {place: name for name, _, places in plain for place in places if place != NULL_PLACE},
+        {name: tuple(indices) for name, sign, indices in plain if sign == "=" and len(by_column[name]) == 1},
+        {index: name for name, _, indices in plain for index in indices if index != NULL_PLACE},
         " and ".join(opaque),
         tuple(constant),
     )
@@ -267,25 +272,37 @@ def _column_of(subject: Any) -> str | None:
 
 
 def _constants_of(node: Any) -> tuple[int, ...]:
-    """The places in `true` or `1 = 1`; none for any other condition."""
+    """The indices in `true` or `1 = 1`; none for any other condition."""
     operands = [node.left, node.right] if isinstance(node, exp.EQ) else [node]
-    places = [place for each in operands if (place := _place(each)) is not None]
-    return tuple(places) if len(places) == len(operands) else ()
+    indices = [index for each in operands if (index := _place(each)) is not None]
+    return tuple(indices) if len(indices) == len(operands) else ()
 
 
 def _tests(node: Any) -> list[_Test]:
     """Rewrite a condition as a conjunction of comparisons of one column with constants, or return [] if impossible."""
     if isinstance(node, exp.Not) or node.args.get("negate"):
         match _tests(node.this.unnest()) if isinstance(node, exp.Not) else _plain_tests(node):
-            case [(subject, "=", places)] if not node.find(exp.NullSafeEQ):
-                return [(subject, "<>", [place]) for place in places]
+            case [(subject, "=", indices)] if not node.find(exp.NullSafeEQ):
+                return [(subject, "<>", [index]) for index in indices]
         return []
     if isinstance(node, exp.Or):
         alternatives = [_tests(each) for each in _joined(node, exp.Or)]
-        equal = [own[0] for own in alternatives if len(own) == 1 and own[0][1] == "=" and NULL_PLACE not in own[0][2]]
-        is_list = len(equal) == len(alternatives) and len({subject for subject, _, _ in equal}) == 1
-        return [(equal[0][0], "=", [place for _, _, places in equal for place in places])] if is_list else []
+        return _as_in_list(alternatives)
     return _plain_tests(node)
+
+
+def _as_in_list(alternatives: Sequence[list[_Test]]) -> list[_Test]:
+    """Rewrite `v = 1 or v = 2` as `v in (1, 2)`. Return [] for any other disjunction."""
+    subjects = set()
+    all_indices: list[int] = []
+    for tests in alternatives:
+        match tests:
+            case [(subject, "=", indices)] if NULL_PLACE not in indices:
+                subjects.add(subject)
+                all_indices += indices
+            case _:
+                return []
+    return [(subjects.pop(), "=", all_indices)] if len(subjects) == 1 else []
 
 
 def _plain_tests(node: Any) -> list[_Test]:
@@ -303,12 +320,12 @@ def _plain_tests(node: Any) -> list[_Test]:
     else:
         return []
     tests: list[Any] = [(subject.unnest(), sign, [*map(_place, operands)]) for subject, sign, operands in comparisons]
-    return [] if any(None in places for _, _, places in tests) else tests
+    return [] if any(None in indices for _, _, indices in tests) else tests
 
 
 def _template(test: _Test) -> str:
-    subject, sign, places = test
-    constants = [literal_of(NULL) if place == NULL_PLACE else f"{{{place}}}" for place in places]
+    subject, sign, indices = test
+    constants = [literal_of(NULL) if index == NULL_PLACE else f"{{{index}}}" for index in indices]
     name = f"{{column}} % {{{_place(subject.right)}}}" if isinstance(subject, exp.Mod) else "{column}"
     return f"{name} {sign} {constants[0]}" if len(constants) == 1 else f"{name} in ({', '.join(constants)})"
 
@@ -356,7 +373,9 @@ def _default(column: Any) -> Value:
     """The value of a column that an insert leaves out; None if the engine chooses it."""
     if constraint := column.find(exp.DefaultColumnConstraint):
         text = constraint.this.unnest().sql()
-        return NULL if text == "NULL" else constant_of(text) if re.fullmatch(LITERAL, text, re.IGNORECASE) else None
+        if text == "NULL":
+            return NULL
+        return constant_of(text) if re.fullmatch(LITERAL, text, re.IGNORECASE) else None
     is_chosen = column.find(*_NEVER_NULL) or any(
         "serial" in each.sql().lower() for each in column.find_all(exp.DataType)
     )

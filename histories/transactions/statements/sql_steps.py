@@ -65,7 +65,7 @@ def add_steps(statements: list[Statement], draft: MappingBuilder, path: str) -> 
 def _answered(statements: list[Statement], draft: MappingBuilder, location: ErrorLocation) -> list[Execution]:
     """Parse the statements, and read their responses."""
     parsed, parameters, split = cache(query_of), first_field(draft, "input"), cache(sql.split)
-    batches: list[list[Execution] | None] = []
+    batches: list[list[Execution] | None] = []  # Each statement's executions, or None for one such as `commit`.
     for statement in in_time(statements):
         if statement.kind in STEPS or is_select_without_table(statement, draft.options):
             location.statement, (shape, tokens) = statement, split(statement.text)
@@ -97,23 +97,19 @@ def _answered(statements: list[Statement], draft: MappingBuilder, location: Erro
 
 def _executions(statement: Statement, query: Query, tokens: list[str], parameters: Any) -> list[Execution]:
     """An execution for each set of parameters, of which `executemany` has several."""
-    if (
-        parameters
-        and query.verb != SELECT
-        and isinstance(parameters, list | tuple)
-        and isinstance(parameters[0], list | tuple | dict)
-    ):
+    may_be_batch = parameters and query.verb != SELECT and isinstance(parameters, list | tuple)
+    if may_be_batch and isinstance(parameters[0], list | tuple | dict):
         return [Execution(statement, query, _constants(query, tokens, each)) for each in parameters]
     return [Execution(statement, query, _constants(query, tokens, parameters))]
 
 
 def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
     constants = sql.constants_of(tokens, parameters)
-    for place in query.negated:
-        if not isinstance(number := as_decimal(constants[place]), int | float):
+    for index in query.negated:
+        if not isinstance(number := as_decimal(constants[index]), int | float):
             raise HistoryError(f"{literal_of(number)} is negated but is not a number")
-        constants[place] = -number
-    if NULL in constants and any(constants[place] == NULL for place in query.where.compared):
+        constants[index] = -number
+    if NULL in constants and any(constants[index] == NULL for index in query.where.compared):
         raise HistoryError("this condition compares a column with null: write `is null`")
     constants.append(NULL)
     return constants
@@ -147,14 +143,16 @@ def _with_rows(
 ) -> Table:
     """Build the table, and set each execution's `table`, `rows` and `only_key`."""
     table = table_of(definition, executions, location)
-    for each in executions:
-        location.statement, each.table = each.statement, table
-        results.read_result(each, draft)
+    for execution in executions:
+        location.statement, execution.table = execution.statement, table
+        results.read_result(execution, draft)
     results.unify_types(executions)
-    places_of_key = {query: query.where.places_of(table.key) for query in {each.query for each in executions}}
-    for each in executions:
-        if (places := places_of_key[each.query]) is not None:
-            each.only_key = tuple(map(each.constants.__getitem__, places))
+    indices_by_query = {
+        query: query.where.places_of(table.key) for query in {execution.query for execution in executions}
+    }
+    for execution in executions:
+        if (indices := indices_by_query[execution.query]) is not None:
+            execution.only_key = tuple(map(execution.constants.__getitem__, indices))
     table.begins_empty = bool(definition or _has_inserts(executions)) and _with_older_row(executions, location) is None
     results.require_same_spelling(executions, location)
     return table
@@ -197,7 +195,7 @@ def _choose_columns(
     unchanged = {each.query for each in executions if each.answer.count == 0}  # the values may have been there
     observed |= {name for query in unchanged for name, term in query.assigned.items() if type(term) is int}
     formulas = [(q, name, t.column) for q in queries for name, t in q.assigned.items() if isinstance(t, Formula)]
-    for _ in formulas:
+    for _ in formulas:  # Enough rounds to follow the longest chain of formulas.
         observed |= {source for _, name, source in formulas if name in observed}
     if definition:
         for name in sorted(observed & definition.generated):
@@ -231,7 +229,8 @@ def _add_steps(table: Table, executions: Sequence[Execution], draft: MappingBuil
         location.statement = older.statement
         advice = "begin the log with `create table` and the inserts of all rows"
         raise HistoryError(f"this statement found a row that no statement inserts: {advice}")
-    reads = Reads(table, possible := PossibleRows(table, executions))
+    possible = PossibleRows(table, executions)
+    reads = Reads(table, possible)
     changes = Changes(reads, draft)
     for each in in_time(executions):
         location.statement = statement = each.statement

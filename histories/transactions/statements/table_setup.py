@@ -22,20 +22,21 @@ def without_setup(
     by_table: dict[str, list[Execution]] = defaultdict(list)
     for each in executions:
         by_table[each.query.table].append(each)
-    for own in by_table.values():
-        while own and _clears(own[0]) and _precedes_test(own, statements[position_of[id(own[0].statement)] :]):
-            own.pop(0).statement.kind = SETTING
-        if own and _clears(own[-1]) and own[-1].answer.count is None and not own[-1].answer.result:
-            own.pop().statement.kind = SETTING
+    for uses in by_table.values():
+        while uses and _clears(uses[0]) and _precedes_test(uses, statements[position_of[id(uses[0].statement)] :]):
+            uses.pop(0).statement.kind = SETTING
+        if uses and _clears(uses[-1]) and uses[-1].answer.count is None and not uses[-1].answer.result:
+            uses.pop().statement.kind = SETTING
     spans = {
-        name: (position_of[id(own[0].statement)], position_of[id(own[-1].statement)])
-        for name, own in by_table.items()
-        if own
+        name: (position_of[id(uses[0].statement)], position_of[id(uses[-1].statement)])
+        for name, uses in by_table.items()
+        if uses
     }
-    for position, blame.statement in (
-        (position, each) for position, each in enumerate(statements) if each.kind == RESET
-    ):
-        names = emptied_by(blame.statement.text)
+    for position, statement in enumerate(statements):
+        if statement.kind != RESET:
+            continue
+        blame.statement = statement
+        names = emptied_by(statement.text)
         if any(first < position < last for name, (first, last) in spans.items() if names is None or name in names):
             raise HistoryError("this statement removes all rows: use a separate file for each test")
     return [each for each in executions if each.statement.kind != SETTING]
@@ -60,6 +61,13 @@ def definitions_in(
                 raise HistoryError(f"{other} and {parsed.spelling} may be one table or two: use a unique name for each")
             if parsed.table not in used:
                 definitions[parsed.table] = parsed
+    _require_no_cascades(definitions, by_table, blame)
+    return definitions
+
+
+def _require_no_cascades(
+    definitions: Mapping[str, Definition], by_table: Mapping[str, Sequence[Execution]], location: ErrorLocation
+) -> None:
     for name, definition in definitions.items():
         if name not in by_table:
             continue
@@ -67,9 +75,8 @@ def definitions_in(
             key = definitions[parent].key if parent in definitions else ()
             for change in by_table.get(parent, ()):
                 if change.query.verb == DELETE or not change.query.assigned.keys().isdisjoint(key):
-                    blame.statement = change.statement
+                    location.statement = change.statement
                     raise HistoryError(f"this statement may also change {name}: declare its reference without cascade")
-    return definitions
 
 
 def _clears(execution: Execution) -> bool:
@@ -79,9 +86,9 @@ def _clears(execution: Execution) -> bool:
     return query.verb == DELETE and is_whole and execution.statement.outcome == "ok"
 
 
-def _precedes_test(own: Sequence[Execution], statements: Sequence[Statement]) -> bool:
+def _precedes_test(uses: Sequence[Execution], statements: Sequence[Statement]) -> bool:
     """Whether the first of these statements is not rolled back, and the table's next use is to clear or fill it."""
     session = statements[0].session
     end = next((each.kind for each in statements if each.session == session and each.kind in (BEGIN, *ENDS)), None)
-    following = next((each for each in own[1:] if each.query.verb != SELECT or each.answer.result), None)
+    following = next((each for each in uses[1:] if each.query.verb != SELECT or each.answer.result), None)
     return end != ROLLBACK and following is not None and (following.query.verb == INSERT or _clears(following))

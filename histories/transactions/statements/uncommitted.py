@@ -14,7 +14,7 @@ from ..step_lists import QUERIES
 
 
 class _Contradiction(Exception):  # noqa: N818
-    """A read does not show an earlier write of its own transaction."""
+    """A read does not show an earlier write in the same transaction."""
 
 
 def reads_of(steps: Sequence[Any]) -> tuple[Any, ...]:
@@ -54,9 +54,10 @@ class _OwnWrites:
         """Return the read without the transaction's own appends, or no step if it only saw the transaction's write."""
         if key in self.values:
             written = self.values[key]
-            _require(
-                written is not None and _matches(found, key, written) is not False if f == EXISTS else found == written
-            )
+            if f == EXISTS:  # Here, `found` is a predicate or None.
+                _require(written is not None and _matches(found, key, written) is not False)
+            else:
+                _require(found == written)
             return []
         if elements := self.appended.get(key):
             _require(isinstance(found, tuple) and found[-len(elements) :] == elements)
@@ -64,9 +65,7 @@ class _OwnWrites:
         return [(f, key, found)]
 
     def scan_without(self, bounds: Any, rows: Any) -> list[Any]:
-        """Return the scan with the transaction's own keys removed from its predicate and rows. It may be dropped
-        entirely.
-        """
+        """Return the scan without the transaction's own keys in its predicate and rows. It may be dropped entirely."""
         own_keys = [*self.values, *self.appended]
         if (
             not own_keys
@@ -95,7 +94,9 @@ def _matches(where: str | None, key: Value, value: Value) -> bool | None:
     """Whether a row meets a predicate; None if that is not known."""
     predicate = parse(where or "")
     results = (meets(predicate.of_key, key), meets(predicate.of_value, value)) if predicate else (None,)
-    return False if False in results else None if None in results else True
+    if False in results:
+        return False
+    return None if None in results else True
 
 
 def _is_within(low: Any, key: Any, high: Any) -> bool:

@@ -97,4 +97,6 @@ def _begin(statement: Statement) -> float:
 
 
 def _end(statement: Statement) -> float:
-    return statement.line if statement.call is None else inf if statement.return_ is None else statement.return_
+    if statement.call is None:
+        return statement.line
+    return inf if statement.return_ is None else statement.return_
