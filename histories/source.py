@@ -7,6 +7,7 @@ from msgspec import Struct
 
 from .field_mapping import FieldMapping, Options
 from .operation import Operation
+from .process_splits import ProcessSplits
 
 H = TypeVar("H")
 """`History`, whose module imports this one."""
@@ -32,6 +33,8 @@ class Source(Struct, Generic[H], frozen=True):
     """The initial value that the file format prescribes. Reads of it were loaded as reads of null."""
     unjudged: str = ""
     """Describes missing data that could hide a violation. If set, the history cannot be reported as valid."""
+    process_splits: ProcessSplits = ProcessSplits()
+    """The operations that the reader moved to new processes."""
 
 
 def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:

@@ -21,11 +21,12 @@ from ..field_mapping import OWN, FieldMapping
 from ..history import History
 from ..labels import Labels
 from ..operation import is_of_lock
+from ..process_splits import ProcessSplits
 from ..value import to_value
 from .error_texts import hints_at_missing, is_silent_on_key
 from .parsers.lines import Record, connect_errors
 from .rows import plain
-from .rows.numbering import recoded, split_warnings
+from .rows.numbering import recoded
 from .vocabulary import READ_OPS, UNITS, operation
 
 if TYPE_CHECKING:
@@ -167,7 +168,8 @@ def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, Fi
         return None
     events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
     columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
-    warnings = [*split_warnings(after_unknown, while_open), *connect_errors(unconnected)]
+    splits = ProcessSplits(after_unknown, while_open)
+    warnings = [*splits.warnings(), *connect_errors(unconnected)]
     labels = Labels("numbers", unit, clients=_continued(continued))
     unused = [str(value) for flags, value in flagged_values if flags & _FIELD]
     if nemesis_lines:  # the fields of the nemesis do not count
@@ -175,14 +177,16 @@ def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, Fi
         quoted = {name: f'"{name}"'.encode() for name in unused}
         unused = [name for name in unused if data.count(quoted[name]) != nemesis_text.count(quoted[name])]
     if format == "paired":
-        history = History.from_columns(columns, (), warnings, coarse=bool(coarse)).with_labels(labels)
+        history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
+        history = history.with_labels(labels).with_source(process_splits=splits)
         is_all_pending = columns.outcomes == {OUTCOMES.index("info")} and unused  # another field may hold the returns
         return None if is_all_pending else (history, constant(format, len(columns), unused))
     from .jepsen import nemesis, value_conventions
 
     lines = [_fault(each, each.get("t"), unit) for each in map(msgspec.json.decode, nemesis_lines)]
     raw_history = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
-    history = value_conventions.understood(raw_history, (), True).with_labels(labels)
+    history = value_conventions.understood(raw_history, (), True)
+    history = history.with_labels(labels).with_source(process_splits=splits)
     return history, constant(format, events + len(lines) + unconnected, unused)
 
 
@@ -213,7 +217,7 @@ class _NativeJepsen(NamedTuple):
     columns: Any
     after_unknown: Sequence[int]
     while_open: Sequence[int]
-    """The operations that were moved to new processes for these two reasons, in the form of `split_warnings`."""
+    """The operations that were moved to new processes for these two reasons, as in `ProcessSplits`."""
     stated: Any
     """For each operation, whether its response was in an `:output` field."""
     untold: bytes
@@ -246,12 +250,12 @@ def _of_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, F
         line = forms.record_of(named or edn.read("", 1, data[begin:end].decode())[0])
         lines.append(_fault(line, line.get("time") if has_times else position))
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
-    raw_history = History.from_columns(
-        columns, nemesis.faults(lines), split_warnings(read.after_unknown, read.while_open)
-    )
+    splits = ProcessSplits(read.after_unknown, read.while_open)
+    raw_history = History.from_columns(columns, nemesis.faults(lines), splits.warnings())
     unused = (name.lstrip(":") for name in read.other_fields.split())
     labels = Labels("nanoseconds" if has_times else "positions", clients=_continued(read.continued))
-    history = value_conventions.understood(raw_history, read.stated, bool(has_keys)).with_labels(labels)
+    history = value_conventions.understood(raw_history, read.stated, bool(has_keys))
+    history = history.with_labels(labels).with_source(process_splits=splits)
     return history, constant(format, records, unused)
 
 

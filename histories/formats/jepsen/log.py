@@ -41,7 +41,7 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
             elif line.strip():
                 skipped_lines.append(source.number)
     except HistoryError as error:  # `_op` gets no line number, so that it can be cached.
-        raise source.blame(error.reason.replace("line 0", f"line {source.number}")) from None
+        raise source.blame(error.reason) from None
     with suppress(HistoryError):
         if (match := LINE.search(last)) and match[5]:
             records[len(lines) + 1] = _op(*match.groups())

@@ -86,14 +86,14 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     are_events = table.format == "events"
     idle, is_own = values_at(clients, unconnected), reading.is_for_own_model
     columns, splits = in_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
-    warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
+    warnings = [*table.source.warnings, *layout.warnings, *splits.warnings(), *connect_errors(len(unconnected))]
     initial = _initial(cells, fields["key"])
     history = History.from_columns(columns, faults_in(cells), warnings, coarse=coarse, initial=initial)
     stated = [each is not None for each in values_at(cells.answered("stated", "output"), indices)]
     history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
     labels = labels_of(reading, table, layout, columns.process, values_at(layout.asked, indices))
-    return history.with_labels(labels), indices
+    return history.with_labels(labels).with_source(process_splits=splits), indices
 
 
 def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:

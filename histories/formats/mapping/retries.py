@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ...field_mapping import FieldMapping
 from ...history import History
 from ...operation import Operation
-from ..rows.numbering import FRESH_PROCESSES, in_columns
+from ..rows.numbering import in_columns
 from ..rows.table import Table
 from ..vocabulary import ONLY_READING, is_blank
 from .labels import labels_of
@@ -93,7 +93,8 @@ def _rebuilt(
             events.append((each.call if each.return_ is None else each.return_, ~number))
     order = [event for _, event in sorted(events, key=lambda each: each[0])]
     columns, splits = in_columns(table.source.path, fields, order, for_own_model=reading.is_for_own_model)
-    warnings = [each for each in history.warnings if FRESH_PROCESSES not in each]
-    warnings += [f"retries were merged with their first attempts: {len(history) - len(merged):,}", *splits]
+    obsolete = history.source.process_splits.warnings()
+    warnings = [warning for warning in history.warnings if warning not in obsolete]
+    warnings += [f"retries were merged with their first attempts: {len(history) - len(merged):,}", *splits.warnings()]
     labels = labels_of(reading, table, layout_of(reading, table), columns.process, rows)
-    return history.with_columns(columns).with_warnings(warnings).with_labels(labels)
+    return history.with_columns(columns).with_warnings(warnings).with_labels(labels).with_source(process_splits=splits)

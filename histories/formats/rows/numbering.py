@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import compress, count
 from operator import is_not
-from typing import Any, Final
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -14,10 +14,8 @@ from splitbrain.errors import HistoryError
 from ...column_functions import kinds, take_rows
 from ...columns import NEVER, NO_TIME, OUTCOMES, Columns, numbered
 from ...operation import Value, is_of_lock
+from ...process_splits import ProcessSplits
 from ...value import ATOMS, to_value
-
-AFTER_UNKNOWN: Final = "after one of unknown outcome"
-FRESH_PROCESSES: Final = "were assigned to new processes"
 
 
 def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
@@ -44,13 +42,6 @@ def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
     return map((OUTCOMES if name == "outcome" else columns.values).__getitem__, take_rows(getattr(columns, name), rows))
 
 
-def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> list[str]:
-    """Return the warnings about reassigned processes. Each argument is (count, first line, that line's process)."""
-    both = {AFTER_UNKNOWN: after_unknown, "while their process had another one open": while_open}
-    text = "operations invoked {} {}: {}, the first on line {}, of process {}"
-    return [text.format(reason, FRESH_PROCESSES, *split) for reason, split in both.items() if split[0]]
-
-
 def in_columns(
     path: str,
     given: Mapping[str, Sequence[Any]],
@@ -59,8 +50,8 @@ def in_columns(
     gives_up: bool = True,
     *,
     for_own_model: bool = False,
-) -> tuple[Columns, list[str]]:
-    """Build the columns, and return them with warnings. Raises `HistoryError` for an invalid value.
+) -> tuple[Columns, ProcessSplits]:
+    """Build the columns, and return them with the process splits. Raises `HistoryError` for an invalid value.
 
     Args:
         path: The file, for error messages.
@@ -70,7 +61,7 @@ def in_columns(
         abandons_pending: Whether an operation without a completion counts as abandoned, rather than pending.
         for_own_model: If true, no operation name is treated as a lock.
     """
-    process, call, return_, warnings = _assign_processes(given, order, idle, gives_up, for_own_model)
+    process, call, return_, splits = _assign_processes(given, order, idle, gives_up, for_own_model)
     outcome, completed = given["outcome"], given["completed"]
     first_line, last_line = given["line"], given["last line"]
     rows = [event for event in order if event >= 0]
@@ -101,7 +92,7 @@ def in_columns(
         values=values,
         lines=(array("i", [first_line[row] for row in rows]), array("i", [last_line[row] or 0 for row in rows])),
     )
-    return columns, warnings
+    return columns, splits
 
 
 def _assign_processes(
@@ -110,8 +101,8 @@ def _assign_processes(
     idle_clients: Iterable[Any],
     abandons_pending: bool,
     for_own_model: bool,
-) -> tuple[list[int], list[int], list[int], list[str]]:
-    """Return each operation's process, call position and return position, and the warnings about new processes.
+) -> tuple[list[int], list[int], list[int], ProcessSplits]:
+    """Return each operation's process, call position and return position, and a summary of the new processes.
 
     An integer client keeps its number, and named clients get the numbers after the largest. An operation gets a new
     process if its client's previous one is still pending or is indeterminate. This never adds an ordering constraint.
@@ -125,7 +116,7 @@ def _assign_processes(
     free_processes = {name: [name if isinstance(name, int) else next(fresh)] for name in names}
 
     pending_count = Counter[Any]()
-    after_unknown, while_open = [0], [0]  # The arguments of `split_warnings`.
+    after_unknown, while_open = [0], [0]  # The fields of `ProcessSplits`.
     process = [0] * len(f)
     call = [0] * len(f)
     return_ = [NEVER] * len(f)
@@ -149,4 +140,4 @@ def _assign_processes(
             pending_count[client] -= 1
             if return_[index] != NEVER or (not for_own_model and is_of_lock(f[index])):
                 free.append(process[index])
-    return process, call, return_, split_warnings(after_unknown, while_open)
+    return process, call, return_, ProcessSplits(tuple(after_unknown), tuple(while_open))

@@ -16,32 +16,49 @@ from msgspec.structs import replace
 from ...column_functions import distinct, kinds, rows_with, take_rows
 from ...columns import OUTCOMES
 from ...history import History
+from ...process_splits import ProcessSplits
 from ..vocabulary import ONLY_READING
-from .numbering import AFTER_UNKNOWN
 
 
 def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
     """Reassign processes so that no read ends a session. `names` has the kind of each operation name."""
-    columns, clients = history.columns, dict(history.labels.clients)
-    if not any(AFTER_UNKNOWN in each for each in history.warnings):
+    splits = history.source.process_splits
+    if not splits.has_any_after_unknown:
         return history
-    unknown = rows_with(columns.outcome, {OUTCOMES.index("info")})
-    read_ids = {each for each in distinct(columns.f) if names.get(str(columns.values[each])) in ONLY_READING}
-    if not (reads := [row for row in unknown if columns.f[row] in read_ids]):
+    columns = history.columns
+    unknown_rows = rows_with(columns.outcome, {OUTCOMES.index("info")})
+    read_ids = {f for f in distinct(columns.f) if names.get(str(columns.values[f])) in ONLY_READING}
+    read_rows = [row for row in unknown_rows if columns.f[row] in read_ids]
+    if not read_rows:
         return history
+
+    process = _reassigned(columns.process, dict(history.labels.clients), read_rows)
+    history = history.with_columns(replace(columns, process=process))
+    if len(read_rows) < len(unknown_rows):
+        return history
+
+    # Only reads were indeterminate, so no session is split for that reason any more.
+    remaining = ProcessSplits(while_open=splits.while_open)
+    obsolete = {*splits.warnings()} - {*remaining.warnings()}
+    warnings = [warning for warning in history.warnings if warning not in obsolete]
+    return history.with_warnings(warnings).with_source(process_splits=remaining)
+
+
+def _reassigned(process: "array[int]", clients: Mapping[int, int | str], read_rows: list[int]) -> "array[int]":
+    """Return a process column in which each read has swapped numbers with the rest of its client's session."""
     # Native column functions take 32-bit numbers, but processes have 64 bits.
-    halves = array("i", columns.process.tobytes())
+    halves = array("i", process.tobytes())
     process_indices, first_rows = kinds(halves[::2], halves[1::2])
-    begins = {columns.process[row]: row for row in first_rows}
-    successors = _successors(columns.process, begins, clients, reads)
-    session = {each: each for each in begins}
+    begins = {process[row]: row for row in first_rows}
+    successors = _successors(process, begins, clients, read_rows)
+
+    session_of = {number: number for number in begins}
     for row, successor in successors.items():
-        session[successor] = session[columns.process[row]]
-    process = _spread([*session.values()], process_indices)
+        session_of[successor] = session_of[process[row]]
+    new_process = _spread([*session_of.values()], process_indices)
     for row, successor in successors.items():
-        process[row] = successor
-    warnings = [each for each in history.warnings if len(reads) < len(unknown) or AFTER_UNKNOWN not in each]
-    return history.with_columns(replace(columns, process=process)).with_warnings(warnings)
+        new_process[row] = successor
+    return new_process
 
 
 def _spread(numbers: list[int], indices: "array[int]") -> "array[int]":

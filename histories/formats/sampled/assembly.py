@@ -13,12 +13,13 @@ from ...columns import NO_TIME, OUTCOMES, Columns
 from ...field_mapping import FieldMapping
 from ...history import History
 from ...operation import is_of_lock
+from ...process_splits import ProcessSplits
 from ..mapping.cells import Cells
 from ..mapping.labels import labels_of
 from ..mapping.operations import faults_in, malformed_comparison, with_value_conventions
 from ..mapping.urls import holds_urls
 from ..parsers.forms import key_of, text_of
-from ..rows.numbering import recoded, split_warnings
+from ..rows.numbering import recoded
 from ..vocabulary import CONNECT_ERROR
 from .excerpt import Excerpt
 from .scan import NeedsGeneralReaderError, Scan, require
@@ -59,11 +60,11 @@ def assembled(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
         values=values,
         lines=(take_rows(lines, call_order), take_rows(timeline.at_completion(scan.lines), call_order)),
     )
-    named_splits = [(number, line, names.get(client, client)) for number, line, client in splits]
-    warnings = [*excerpt.source.warnings, *cells.layout.warnings, *split_warnings(*named_splits)]
+    named_splits = ProcessSplits(*((number, line, names.get(client, client)) for number, line, client in splits))
+    warnings = [*excerpt.source.warnings, *cells.layout.warnings, *named_splits.warnings()]
     history = History.from_columns(_normalized(columns, cells), faults_in(cells), warnings, coarse=bool(coarse))
     stated = take_rows(array("B", templates["stated"]), take_rows(shapes, call_order))
-    history = with_value_conventions(cells, history, stated)
+    history = with_value_conventions(cells, history, stated).with_source(process_splits=named_splits)
     require(malformed_comparison(reading, history) is None, "a malformed compare-and-set")
     labels = labels_of(reading, excerpt, cells.layout, (), ())
     return history.with_labels(replace(labels, clients=_client_labels(names, array("q", continued))))
