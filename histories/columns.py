@@ -59,7 +59,8 @@ class Columns(Struct, frozen=True, dict=True):
 
     @classmethod
     def _of(cls, operations: Sequence[Operation]) -> "Columns":
-        values, numbers = list[Value]([None]), {None: 0}
+        values = list[Value]([None])
+        numbers = {None: 0}
 
         def column(name: str) -> "array[int]":
             return numbered([*map(attrgetter(name), operations)], values, numbers)

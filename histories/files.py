@@ -171,9 +171,11 @@ class _Rejoined:
         if not self._begin:
             chunk = self._rest.read(size)
         elif size < 0:
-            chunk, self._begin = self._begin + self._rest.read(), b""
+            chunk = self._begin + self._rest.read()
+            self._begin = b""
         else:
-            chunk, self._begin = self._begin[:size], self._begin[size:]
+            chunk = self._begin[:size]
+            self._begin = self._begin[size:]
         self.count += len(chunk)
         return chunk
 

@@ -73,7 +73,8 @@ class FileJournal:
 
     def close(self) -> None:
         """Stop accepting events. Closing twice has no effect."""
-        file, self._file = self._file, -1
+        file = self._file
+        self._file = -1
         if file != -1:
             os.close(file)
 

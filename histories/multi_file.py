@@ -138,7 +138,9 @@ def _part(path: str, format: str | None, options: Options) -> _Part | None:
         return None
     if history.reading is None or not len(history) or history.labels.times in ("positions", "none"):
         return None
-    columns, fields, names = history.columns, history.reading.fields, dict(history.labels.clients)
+    columns = history.columns
+    fields = history.reading.fields
+    names = dict(history.labels.clients)
     client_field = next(iter(fields.get("client", ())), None)
     intervals = zip(columns.invoked, columns.completed, strict=True)
     return _Part(

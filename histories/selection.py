@@ -15,7 +15,8 @@ READS: Final = frozenset({"read", "get"})
 
 def sizes(history: History) -> Mapping[Value, int]:
     """Count the operations on each key, in order of first use."""
-    columns, totals = history.columns, dict[Value, int]()
+    columns = history.columns
+    totals = dict[Value, int]()
     for (number, _), size in pairs(columns.key, columns.outcome).items():
         key = columns.values[number]
         totals[key] = totals.get(key, 0) + size

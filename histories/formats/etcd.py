@@ -61,13 +61,15 @@ class _Request:
         self.given = record["Input"]
         txn = self.given["Txn"] or {}
         self.conditions = txn.get("Conditions") or []
-        self.then, self.otherwise = txn.get("OperationsOnSuccess") or [], txn.get("OperationsOnFailure") or []
+        self.then = txn.get("OperationsOnSuccess") or []
+        self.otherwise = txn.get("OperationsOnFailure") or []
         self.puts = [each["Put"] for each in self.then + self.otherwise if each["Type"] == _PUT]
         self.learn(record.get("Output") or {}, record["Return"])
 
     def learn(self, output: Record, returned: int) -> None:
         """Record the response, and the time at which it arrived."""
-        self.returned, self.found = returned, output.get("Range")
+        self.returned = returned
+        self.found = output.get("Range")
         self.revision: int = max(0, output.get("Revision") or output.get("PersistedRevision") or 0)
         """The store's revision after the request, or 0 if it is not reported, as for a compaction."""
         is_lost = output.get("Error") not in (None, "")  # Go serializes some errors as an empty object.
@@ -76,7 +78,8 @@ class _Request:
         self.fate = "fail" if output.get("ClientError") else "info" if is_lost else "ok"
         txn = output.get("Txn") or {}
         self.held = self.conditions if txn and not txn.get("Failure") else []
-        chosen, results = self.otherwise if txn.get("Failure") else self.then, txn.get("Results") or []
+        chosen = self.otherwise if txn.get("Failure") else self.then
+        results = txn.get("Results") or []
         self.done = [*zip_longest(chosen, results[: len(chosen)])]
         """The operations of the executed branch, each with its result, or None if that was not reported."""
         self.seen = [each for found in (self.found, *results) for each in (found or {}).get("KVs") or ()]
@@ -166,7 +169,9 @@ class Transactions:
                 yield from self._written_by(entry["Key"], _modified(entry))
             else:
                 yield ["r", entry["Key"], self._held(entry, _modified(entry))]
-        names, begin, end = {entry["Key"] for entry in entries}, range_request["Start"], range_request.get("End")
+        names = {entry["Key"] for entry in entries}
+        begin = range_request["Start"]
+        end = range_request.get("End")
         last = max(names) if range_request.get("Limit") and len(entries) >= range_request["Limit"] else end
         covered = {key for key in self.keys if begin <= key < last} if end else {begin}
         yield from (["r", key, None] for key in sorted(covered - names))

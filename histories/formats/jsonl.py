@@ -102,7 +102,8 @@ def read(path: str, data: bytes) -> History:
 
 def line_of(path: str, data: bytes, index: int, answer: bool) -> int | None:
     """Return the line of an operation's invocation, or of its `completion`. Raises `HistoryError`."""
-    source, invoked = Source(path, data), []
+    source = Source(path, data)
+    invoked = []
     for line in source.lines(_decode, first_line(data)[0] + 1):
         if isinstance(line, _Invoke):
             invoked.append(astuple(line)[0])
@@ -116,7 +117,8 @@ def _to_event(line: _Line) -> Event:
         number, process, time, f, key, input_value, node = astuple(line)
         return Invocation(operation=number, process=process, f=f, key=key, input=input_value, time=time, node=node)
     if isinstance(line, _Ok):
-        outcome, (number, process, time, output, error) = _OUTCOMES[type(line)], astuple(line)
+        outcome = _OUTCOMES[type(line)]
+        number, process, time, output, error = astuple(line)
         return Completion(operation=number, process=process, outcome=outcome, output=output, time=time, error=error)
     return NemesisEvent(**asdict(line))
 

@@ -67,7 +67,8 @@ def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: boo
 
 def is_complete(history: History, data: bytes) -> bool:
     """Return whether the fixed mapping that produced `history` explains all of `data`, so no inference is needed."""
-    columns, reading = history.columns, history.reading or FieldMapping()
+    columns = history.columns
+    reading = history.reading or FieldMapping()
     for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
         if not all(_are_parts(each, kind) for each in inputs):
             return False
@@ -161,7 +162,8 @@ def _begins_with_named_field(data: bytes) -> bool:
 
 def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     raw, usage_flags, after_unknown, while_open, unconnected, coarse, continued = native_result
-    columns, nemesis_lines = _tidy(plain.to_columns(raw), after_unknown), plain.others(data, raw)
+    columns = _tidy(plain.to_columns(raw), after_unknown)
+    nemesis_lines = plain.others(data, raw)
     flagged_values = [*compress(zip(usage_flags, columns.values, strict=False), usage_flags)]
     names_are_strings = all(isinstance(value, str | None) or flags == _NODE for flags, value in flagged_values)
     if not names_are_strings or "" in columns.functions:
@@ -241,10 +243,12 @@ def _of_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, F
     for number, form in zip(spans[::3], edn.read("", 1, "\n".join(texts)), strict=True):
         values[number] = to_value(forms.value_of(form))
     columns = _tidy(replace(columns, values=values), read.after_unknown)
-    has_times, has_keys = read.flags & 1, read.flags & 2
+    has_times = read.flags & 1
+    has_keys = read.flags & 2
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
         return None
-    spans, lines = array("q", read.columns[-2]), []
+    spans = array("q", read.columns[-2])
+    lines = []
     for begin, end, position in zip(spans[::3], spans[1::3], spans[2::3], strict=True):
         named = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
         line = forms.record_of(named or edn.read("", 1, data[begin:end].decode())[0])

@@ -72,8 +72,13 @@ class Assembly:
 
     def add(self, t: int, steps: Iterable[Sequence[Any]]) -> None:
         """Add a transaction's steps, after `end`. Values must be canonical, and a read of a list must be a `list`."""
-        keys, values_by_key, registers, key_column = self.keys, self.found, self.registers, self.key
-        kinds, version_column, written = self.kind, self.place, self.written
+        keys = self.keys
+        values_by_key = self.found
+        registers = self.registers
+        key_column = self.key
+        kinds = self.kind
+        version_column = self.place
+        written = self.written
         slots: Any = self.slots
         ok = self.outcome[t] == OK
         self.first[t] = len(kinds)
@@ -97,7 +102,8 @@ class Assembly:
                     version = 0 if value is None else slots[k].get(value) or self._slot(k, value)
                 elif value:
                     # Of this read and the longest one so far, one must be a prefix of the other.
-                    version, order = len(value), values_by_key[k]
+                    version = len(value)
+                    order = values_by_key[k]
                     if version <= len(order):
                         if order[:version] != value:
                             version = self._incompatible(t)
@@ -185,7 +191,9 @@ class Assembly:
         for k, order in enumerate(self.found if self.written else ()):
             positions = {element: index for index, element in enumerate(order, 1)} if self.slots[k] is None else {}
             positions_by_key.append(positions)
-        key, step_version, outcome = self.key, self.place, self.outcome
+        key = self.key
+        step_version = self.place
+        outcome = self.outcome
         for t, step, element in self.written:
             k = key[step]
             position = positions_by_key[k].get(element)

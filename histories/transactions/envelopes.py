@@ -44,7 +44,8 @@ class Envelopes(msgspec.Struct, frozen=True):
         self, process: "array[int]", outcome: "array[int]", call: "array[int]", return_: "array[int]"
     ) -> Columns:
         """Combine the envelopes with these transaction columns into `Columns` with lazily decoded values."""
-        size, first = len(process), TXN + len(self.texts)
+        size = len(process)
+        first = TXN + len(self.texts)
         return Columns(
             process=process,
             f=array("i", [TXN]) * size,
@@ -130,5 +131,6 @@ class _Values(Sequence[Value]):
             return [self[each] for each in range(*number.indices(len(self)))]
         if number < len(self.known):
             return self.known[number]
-        t, size = number - len(self.known), len(self.envelopes.invoked)
+        t = number - len(self.known)
+        size = len(self.envelopes.invoked)
         return self.envelopes.asked(t) if t < size else self.envelopes.answered(t - size)

@@ -82,7 +82,8 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
     }
 
     # `value_spans` has the values of all registers, key after key.
-    versions, is_list = columns["versions"], columns["ordered"]
+    versions = columns["versions"]
+    is_list = columns["ordered"]
     value_counts = (0 if is_list[k] else versions[k + 1] - versions[k] for k in range(len(is_list)))
     first_value = [0, *accumulate(value_counts)]
 

@@ -24,7 +24,8 @@ def records(path: str, text: str) -> Excerpt | None:
         if list_start != spans[0][0]:
             line = text.count("\n", 0, begin) + 1
             raise HistoryError("a second list of operations begins here: save each history in its own file", path, line)
-    first, last = spans[0][0] + 1, spans[-1][2]
+    first = spans[0][0] + 1
+    last = spans[-1][2]
     after = _REST_OF_LIST.match(text, last)
     require_whole(path, text[first : after.end() if after else last], text.count("\n", 0, first) + 1)
     ends = [0, *(end for _, _, end in spans)]

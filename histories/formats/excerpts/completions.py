@@ -54,7 +54,8 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
     if (order := order_of(events)) is not None:
         history = read(as_lines(with_invocations(events, order)))
         return history.with_warnings((_NO_CALLS, *history.warnings))
-    invocations, equal_times = [*invocations_of(events)], [0] * len(events)
+    invocations = [*invocations_of(events)]
+    equal_times = [0] * len(events)
     event_order, coarse = in_time_order([event["process"] for event in events], equal_times, equal_times)
     history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in event_order))
     labels = Labels("none", clients=history.labels.clients)

@@ -84,7 +84,8 @@ def _ask_about_the_rest(sample: Sample, field: Field, key_count: int) -> None:
 
     Ask about others, such as `PX 30000`, which may change the semantics.
     """
-    draft, rest = sample.draft, dict[str, set[str]]()
+    draft = sample.draft
+    rest = dict[str, set[str]]()
     for cell, kind in zip(field.asked, sample.kinds, strict=True):
         for index in range(key_count + max(_ARGUMENTS[kind]), len(cell or ())):
             rest.setdefault(f"{field.name}.{index}", set()).add(str(cell[index]))

@@ -50,7 +50,8 @@ def _tags_that_conditions_name(sample: Sample) -> None:
     """`etag=t1`, and later `if_match=t1`. If the tag field's name is not recognized, ask about it."""
     if not sample.draft.having("ifmatch"):
         return
-    named, expected_tags = _named_tags(sample), _tags_in(sample.having("ifmatch").inputs())
+    named = _named_tags(sample)
+    expected_tags = _tags_in(sample.having("ifmatch").inputs())
     sharing = [each for each in named or sample.free() if expected_tags & _tags_in(each.answers())]
     if not named:
         sharing += filter(_answers_tags, map(sample.field, sample.draft.having("output")))
@@ -70,7 +71,8 @@ def _joined(fields: list[Field], are_named: bool) -> list[str]:
     Fields with recognized names are merged if no row fills more than one. For other fields, "no tag" is the first
     choice.
     """
-    names, rows = [each.name for each in fields], zip(*(each.answered for each in fields), strict=True)
+    names = [each.name for each in fields]
+    rows = zip(*(each.answered for each in fields), strict=True)
     if not are_named:
         return ["", *names]
     return ["+".join(names)] if all(sum(tag is not None for tag in row) <= 1 for row in rows) else names
@@ -97,7 +99,8 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
 
 def _condition_that_is_no_tag(sample: Sample) -> None:
     """`put expected_version=-1` is any version in ZooKeeper. Other stores write it for a missing object."""
-    draft, conditions = sample.draft, sample.having("ifmatch")
+    draft = sample.draft
+    conditions = sample.having("ifmatch")
     observed_tags = {
         tag_of(tag) for tag, proof in zip(sample.having("tag").answered, sample.proofs(), strict=True) if proof
     }
@@ -123,7 +126,8 @@ def _condition_of_reads(sample: Sample) -> None:
 
 def _tags_without_expected_tags(sample: Sample) -> None:
     """`put etag=t1`, `get etag=t1`. Ask about the tags, unless the store has conditions and the name is unambiguous."""
-    draft, kinds = sample.draft, {"get" if "head" in stems(kind) else kind for kind in sample.present}
+    draft = sample.draft
+    kinds = {"get" if "head" in stems(kind) else kind for kind in sample.present}
     if draft.having("ifmatch", "tag") or not kinds <= {"put", "write", "create", "delete", "get", "read"}:
         return
     has_conditions = draft.having("ifabsent") or "create" in kinds
@@ -170,7 +174,8 @@ def _head_is_a_get(sample: Sample) -> None:
 
 def _only_empty_contents(sample: Sample) -> None:
     """`get body="" etag=t1`. If no other field has the contents of gets, the input field also holds the responses."""
-    draft, inputs = sample.draft, sample.having("input")
+    draft = sample.draft
+    inputs = sample.having("input")
     if not draft.having("tag") or draft.having("output", "value") or draft.invocations or draft.is_given("input"):
         return
     cells = values_at(sample.table.first(draft.having("input"), sample.leaves), sample.rows[1])
@@ -181,7 +186,8 @@ def _only_empty_contents(sample: Sample) -> None:
 
 def _tagged_reads_and_writes(sample: Sample) -> None:
     """`write etag=t1` and `read etag=t1` are a put and a get of an object, since a register has no tags."""
-    draft, ours = sample.draft, {"read": "get", "write": "put"}
+    draft = sample.draft
+    ours = {"read": "get", "write": "put"}
     if draft.having("tag") and not draft.having("ifmatch"):
         draft.names |= {f: draft.options.get(("f", f), ours[kind]) for f, kind in draft.names.items() if kind in ours}
 

@@ -19,16 +19,19 @@ _OF_REDIS: Final = words("sadd hset rpush del hdel")
 
 def counts_in_answers(survey: ResponseIndex, f: str) -> None:
     """`SADD → 1` may say that the element was new, and `RPUSH → 3` that the queue has three elements."""
-    draft, kind = survey.draft, survey.names[f]
+    draft = survey.draft
+    kind = survey.names[f]
     if kind not in _COUNTED or (survey.is_sum(f) and stems(f)[0] not in _OF_REDIS):
         return
     meaning = draft.given_meaning(f, ALL, anywhere=False)
-    subject, key = f"what the responses to {f} mean", ("answers", f"{option_token(f)}:{ALL}")
+    subject = f"what the responses to {f} mean"
+    key = ("answers", f"{option_token(f)}:{ALL}")
     numbers = {each for each in survey.said[f] if isinstance(each, int)}
     may_count = meaning is None and _may_count(survey, f, numbers)
     if may_count and not any(draft.given_meaning(f, option_token(number)) for number in numbers):
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
-        draft.questions[subject], meaning = Ambiguity(subject, choices, only_adds=True), "ok"
+        draft.questions[subject] = Ambiguity(subject, choices, only_adds=True)
+        meaning = "ok"
     # For a missing key, memcached returns a different word.
     elif meaning is None and kind == "delete" and survey.said[f] == {"DELETED"}:
         deleted_key = ("answers", f"{option_token(f)}:DELETED")

@@ -29,11 +29,15 @@ class MappingBuilder:
     """Collects the parts of a `FieldMapping`. The user's options always override guesses."""
 
     def __init__(self, options: Options, known: FieldMapping) -> None:
-        self.options, self.format, self.records = options, known.format, known.records
+        self.options = options
+        self.format = known.format
+        self.records = known.records
         self.is_for_own_model = OWN_MODEL in options
         self.is_jepsen = known.format.startswith("jepsen")
         """Whether Jepsen wrote the file. Its words then mean the same in history.edn and history.txt."""
-        self.fields, self.units, self.invocations = dict(known.fields), dict(known.units), known.invocations
+        self.fields = dict(known.fields)
+        self.units = dict(known.units)
+        self.invocations = known.invocations
         self.outcomes: dict[str, dict[str, str]] = {}
         self.answers: dict[str, dict[str, str]] = {}
         self.names: dict[str, str] = {}

@@ -27,7 +27,8 @@ class Events(Intervals):
 
         `f` holds each row's operation name. Unless `by_word`, the first type that occurs may stand for an invocation.
         """
-        draft, free = self.draft, self.draft.free(self.columns)
+        draft = self.draft
+        free = self.draft.free(self.columns)
         clients = self.table.first(self.candidates("client", bool)[:1])
         first_operation = f.index(next(filter(None, f)))
         rows = [row for row in range(first_operation, len(clients)) if clients[row] != NEMESIS]
@@ -91,7 +92,10 @@ class _TypeField:
     """A candidate for the event type field, merged with same-named fields in other maps."""
 
     def __init__(self, search: Intervals, field: str, rows: Sequence[int], *, by_word: bool) -> None:
-        self.draft, self.field, self.rows, self.by_word = search.draft, field, rows, by_word
+        self.draft = search.draft
+        self.field = field
+        self.rows = rows
+        self.by_word = by_word
         same_named = (each for each in self.draft.free(search.columns) if stem(each) == stem(field))
         self.names = self.draft.having("type") or [*dict.fromkeys((field, *same_named))]
         self.column = search.table.first(self.names)

@@ -21,7 +21,8 @@ def infer_function_field(draft: MappingBuilder, columns: Mapping[str, Sequence[A
         fitting_model = [each for each in candidates if each.said and each.said <= model_operations]
         fitting = [each for each in fitting_model if each.rank is not None] or fitting or fitting_model
     for candidate in sorted(fitting, key=_Candidate.doubtfulness):
-        field, best = candidate.field, next(iter(draft.having("f")), candidate.field)
+        field = candidate.field
+        best = next(iter(draft.having("f")), candidate.field)
         is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`
         if is_nested or (stem(field) == stem(best) and candidate.known):  # `request.op` may be `op` in completions
             draft.give("f", field)
@@ -31,7 +32,8 @@ class _Candidate:
     """A field and its distinct values. `known_count` is the number of values that are known operation names."""
 
     def __init__(self, draft: MappingBuilder, field: str, column: Sequence[Any]) -> None:
-        self.field, self.rank = field, candidate_meanings(field).get("f")
+        self.field = field
+        self.rank = candidate_meanings(field).get("f")
         self.said = {*column[: SAMPLE if self.rank is None else None]} - {None}
         may_be_names = self.rank is not None or len(self.said) <= 20
         self.texts = [each for each in self.said if isinstance(each, str) and may_be_names]

@@ -86,7 +86,8 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
     if draft.is_given("key"):
         return
     for field in keys or sample.free("key"):
-        urls, paths = _urls_in(field), {url.path for url in _urls_in(field)}
+        urls = _urls_in(field)
+        paths = {url.path for url in _urls_in(field)}
         parts = {name for url in urls for name in url.others if stem(name) in TAGS}
         parts |= {name for url in _urls_in(field, MUTATING_OPS) for name in url.others if stem(name) not in _SETTINGS}
         parts |= {url.path for url in urls if url.ends_with_operation and url.path.rpartition("/")[0] in paths}

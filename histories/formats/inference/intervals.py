@@ -28,7 +28,8 @@ class Intervals:
     """Searches a table for time fields. This runs before the records are grouped into operations."""
 
     def __init__(self, draft: MappingBuilder, table: Table) -> None:
-        self.draft, self.table = draft, table
+        self.draft = draft
+        self.table = table
         self.columns = {field: table.column(field, table.raw) for field in table.raw if table.types[field] != {dict}}
 
     def missing(self, what: str, option: str) -> HistoryError:
@@ -74,7 +75,8 @@ class Intervals:
 
         `fields` names a call or return time, then a duration.
         """
-        ((clock, time_field), (_, duration_field)), timed = fields.items(), self._timed(fields.values(), rows, clients)
+        (clock, time_field), (_, duration_field) = fields.items()
+        timed = self._timed(fields.values(), rows, clients)
         unit = normalize_name(time_field)[1] or unit_of([time for _, time, _ in timed])
         units = {clock: unit, "duration": normalize_name(duration_field)[1] or unit} | self.draft.units
         return not timed or _load(timed, units, clock, tolerance=0, slack=_slack(timed, units, clock)) is not None
@@ -99,7 +101,8 @@ class Intervals:
         """Choose the unit of the time or the duration if it is not stated, and ask about the plausible alternatives."""
         if len(timed) <= 1:
             return
-        draft, (_, time, duration) = self.draft, timed[0]
+        draft = self.draft
+        _, time, duration = timed[0]
         ambiguous = clock if stated["duration"] or isinstance(duration, str) else "duration"
         usual = draft.units[ambiguous]
         if stated[ambiguous] or (ambiguous == clock and is_since_1970(time, usual)):
@@ -109,7 +112,8 @@ class Intervals:
         facts = _Units(usual, possible, time if ambiguous == clock else None)
         likely = first(UNIT_RULES, facts) or [usual]
         likely += [unit for rule in FURTHER_UNIT_RULES for unit in rule(facts) if unit not in likely]
-        name, draft.units[ambiguous] = draft.having(ambiguous)[0], likely[0]
+        name = draft.having(ambiguous)[0]
+        draft.units[ambiguous] = likely[0]
         draft.ask(f"the unit of `{name}`", {unit: field_option(ambiguous, name, unit=unit) for unit in likely})
 
 
@@ -117,7 +121,10 @@ class _TimeFields:
     """The fields that may hold the times of these rows, by their names and their values."""
 
     def __init__(self, search: Intervals, rows: Sequence[int], *, by_name: bool) -> None:
-        self.search, self.draft, self.rows, self.by_name = search, search.draft, rows, by_name
+        self.search = search
+        self.draft = search.draft
+        self.rows = rows
+        self.by_name = by_name
         self.values = cache(lambda field: values_at(search.table.column(field), rows))
         self.times = cache(lambda field: search.times(field, rows))
         varied = search.candidates("client", lambda field: len({*self.values(field)}) > 1 or stem(field) in OFFICIAL)

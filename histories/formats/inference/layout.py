@@ -73,7 +73,8 @@ def require_readable_times(draft: MappingBuilder, table: Table) -> None:
 
 def _refuse_days(draft: MappingBuilder, table: Table) -> None:
     """Reject spreadsheet dates in days, such as 46085.41667. Read as seconds, all operations would seem to overlap."""
-    clocks, durations = draft.having("call", "return"), table.first(draft.having("duration"))[:SAMPLE]
+    clocks = draft.having("call", "return")
+    durations = table.first(draft.having("duration"))[:SAMPLE]
     if len(clocks) != 1 or draft.is_given("call") or draft.is_given("return") or normalize_name(clocks[0])[1]:
         return
     days = table.column(clocks[0])[:SAMPLE]

@@ -43,7 +43,8 @@ def infer_outcome_fields(sample: Sample) -> None:
 
 def refusals_in_a_flag(sample: Sample) -> None:
     """`cas ok=false` without an error may mean that the comparison failed, which is a result that can be checked."""
-    draft, flag = sample.draft, sample.having("outcome")
+    draft = sample.draft
+    flag = sample.having("outcome")
     if draft.having("swapped") or draft.is_given("swapped") or draft.is_given("outcome"):
         return
     rows = zip(sample.kinds, flag.answered, sample.having("error", "unknown", "output").answered, strict=True)
@@ -84,8 +85,10 @@ class _Candidate:
     """A field that is named like an outcome, with its distinct values for all operations and for reads."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
-        self.sample, self.field = sample, field
-        self.said, self.read = field.answers(), field.answers(READ_OPS)
+        self.sample = sample
+        self.field = field
+        self.said = field.answers()
+        self.read = field.answers(READ_OPS)
         self.known = {*map(known_meaning, self.said)}
         self.others = [each for each in sample.free() if each is not field]
         self.rivals = [each for each in self.others if each.suggests("output", "value")]

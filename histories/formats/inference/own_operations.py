@@ -86,7 +86,8 @@ def _outcomes_and_identities(sample: Sample) -> None:
 
 def _thing_as_key(sample: Sample) -> None:
     """`deposit item=a arg=5` already has an input, so an `item` in every record may be the key."""
-    draft, value = sample.draft, sample.having("value")
+    draft = sample.draft
+    value = sample.having("value")
     if draft.having("key") or draft.is_given("key") or draft.is_given("value"):
         return
     if value.is_thing and value.suggests("key") and None not in value.asked and sample.having("input").inputs():
@@ -95,7 +96,8 @@ def _thing_as_key(sample: Sample) -> None:
 
 def _flag_as_answer(sample: Sample) -> None:
     """`contains in=3 found=true` has its response in the flag."""
-    draft, flag = sample.draft, sample.having("found")
+    draft = sample.draft
+    flag = sample.having("found")
     operations = _users(sample, flag)
     if not flag or draft.is_given("found") or operations & _users(sample, sample.having("output")):
         return
@@ -106,7 +108,8 @@ def _flag_as_answer(sample: Sample) -> None:
 
 def _outcome_as_answer(sample: Sample) -> None:
     """`push success=false` or `push status=full` may be the response, if `push` has no other."""
-    draft, outcome = sample.draft, sample.having("outcome")
+    draft = sample.draft
+    outcome = sample.having("outcome")
     without_output = _users(sample, outcome) - _users(sample, sample.having("output"))
     if not without_output or draft.is_given("outcome") or draft.is_given("output"):
         return

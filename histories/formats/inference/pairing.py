@@ -19,15 +19,21 @@ class Pairing:
     def __init__(
         self, search: Intervals, type_: str, rows: Sequence[int], opens: list[bool], f: Sequence[Any], *, is_sure: bool
     ) -> None:
-        self.search, self.draft, self.free = search, search.draft, search.draft.free(search.columns)
-        self.type, self.opens, self.f, self.is_sure = type_, opens, f, is_sure
+        self.search = search
+        self.draft = search.draft
+        self.free = search.draft.free(search.columns)
+        self.type = type_
+        self.opens = opens
+        self.f = f
+        self.is_sure = is_sure
         self.values = cache(lambda field: values_at(search.table.joined(field.split("+")), rows))
         self.named = self._named_clients()
         self.ids = self._ids()
 
     def choose(self) -> bool:
         """Assign the meanings `client` and `id`, and return whether the records are events. Raises `HistoryError`."""
-        draft, client_field = self.draft, "+".join(self.draft.having("client"))
+        draft = self.draft
+        client_field = "+".join(self.draft.having("client"))
         clients = [] if draft.is_given("client") else first(CLIENT_RULES, self) or []
         if not self.ids and self.is_sure and not clients and not client_field:
             raise self.search.missing("the client", "client=NAME")

@@ -61,7 +61,8 @@ class _Candidates:
     """The fields that may be parts. `values` maps each to its values for this kind, and `own` lists the best fits."""
 
     def __init__(self, sample: Sample, kind: str) -> None:
-        self.sample, self.kind = sample, kind
+        self.sample = sample
+        self.kind = kind
         self.inputs = sample.draft.having("input", "value")
         inner = [name for name in sample.table.raw if name.rpartition(".")[0] in self.inputs]
         names = (*sample.draft.free(sample.leaves), *inner, *self.inputs)
@@ -82,7 +83,8 @@ class _Candidates:
 
     def assignments(self) -> Choices:
         """Return all assignments of the missing parts to the first four remaining fields, in file order."""
-        lacking, taken = self.lacking(), self.sample.draft.having(*PARTS[self.kind])
+        lacking = self.lacking()
+        taken = self.sample.draft.having(*PARTS[self.kind])
         rest = [name for name in self.own if name not in taken][:4]
         return [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
 
@@ -116,7 +118,8 @@ def _cas_expects_written_values(candidates: _Candidates, choices: Choices) -> Ch
     """After `write 1`, a cas with 2 and 1 expects 1 and writes 2."""
     if candidates.kind != "cas" or len(candidates.lacking()) != 2:
         return choices
-    written, values = candidates.sample.field(*candidates.inputs).inputs(WRITE_OPS), candidates.said
+    written = candidates.sample.field(*candidates.inputs).inputs(WRITE_OPS)
+    values = candidates.said
     expecting_written = [choice for choice in choices if values[choice["expected"]] & written]
     return [choice for choice in expecting_written if not values[choice["new"]] & written] or choices
 

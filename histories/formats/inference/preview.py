@@ -87,7 +87,8 @@ class FilePreview:
 
     def _line_at(self, offset: int) -> bytes:
         """Return the line around the offset, limited to 500 bytes on each side."""
-        before, after = self.data[max(offset - 500, 0) : offset], self.data[offset : offset + 500]
+        before = self.data[max(offset - 500, 0) : offset]
+        after = self.data[offset : offset + 500]
         return before.rpartition(b"\n")[2] + after.partition(b"\n")[0]
 
 

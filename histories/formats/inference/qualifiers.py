@@ -90,7 +90,8 @@ class _Runs:
     """The runs of consecutive operations of a client that have one value in a field."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
-        self.sample, self.field = sample, field
+        self.sample = sample
+        self.field = field
         rows = zip(sample.invoked, sample.joined(sample.draft.having("client")), field.asked, strict=True)
         self.timed = [(client, value) for _, client, value in sorted(rows, key=lambda row: row[0] or 0)]
         self.by_client: defaultdict[Any, list[Any]] = defaultdict(list)

@@ -28,7 +28,8 @@ class ResponseIndex(Answers):
 
     def __init__(self, draft: MappingBuilder, history: History) -> None:
         super().__init__(history, draft.reading())
-        self.draft, self.initial = draft, history.initial
+        self.draft = draft
+        self.initial = history.initial
         self.said = {f: self.distinct(self.of(f, self.columns.output)) for f in self.names if self.names[f] != "txn"}
         self.read = set[Any]().union(*map(self.said.__getitem__, self.named(READ_OPS)))
         self.has_lists = tuple in types(self.read)
@@ -92,8 +93,12 @@ class Answer:
     """One distinct response to operation `f`. `known` is its usual meaning, if it is a known token."""
 
     def __init__(self, survey: ResponseIndex, f: str, value: Any) -> None:
-        self.survey, self.f, self.value = survey, f, value
-        self.kind, self.said, self.known = survey.names[f], survey.said[f], known_text(value)
+        self.survey = survey
+        self.f = f
+        self.value = value
+        self.kind = survey.names[f]
+        self.said = survey.said[f]
+        self.known = known_text(value)
 
 
 def known_text(answer: Any) -> str | None:

@@ -115,7 +115,8 @@ def _ask_about_options(survey: ResponseIndex) -> None:
 
 def _echoes(survey: ResponseIndex, f: str) -> None:
     """`write 5 → 5` echoes its input. A counter may also return a total that equals its input."""
-    kind, responses = survey.names[f], survey.said[f]
+    kind = survey.names[f]
+    responses = survey.said[f]
     may_echo = kind in MUTATING_OPS - {"exchange", "fetch-add"}
     if not may_echo or types(responses - {None}) <= {bool} or all(map(is_blank, responses)):
         return
@@ -195,7 +196,8 @@ WHOLE_OPERATION_RULES: Final = (counts_in_answers, _echoes, _other_spelling, _le
 
 def _decide_words(survey: ResponseIndex, f: str) -> None:
     """Decide the meaning of each response that may be a status token. By default, a written value is not one."""
-    responses, draft = _AnswersOf(survey, f), survey.draft
+    responses = _AnswersOf(survey, f)
+    draft = survey.draft
     meanings_for = meanings_for_read if responses.is_read else meanings_for_change
     possible_tokens = set[Any]().union(*(rule(responses) for rule in WORD_RULES))
     for value in sorted(possible_tokens, key=repr):
@@ -215,7 +217,9 @@ class _AnswersOf:
     """The distinct responses of one operation. `unexplained` excludes written values if the operation is a read."""
 
     def __init__(self, survey: ResponseIndex, f: str) -> None:
-        self.survey, self.f, self.said = survey, f, survey.said[f]
+        self.survey = survey
+        self.f = f
+        self.said = survey.said[f]
         self.is_read = survey.names[f] not in MUTATING_OPS - {"exchange", "compare-exchange"}
         self.strange = self.said - survey.written if self.is_read and self.said - {None} else self.said
 

@@ -62,7 +62,9 @@ class _Records:
     """All operations of the table, since a single retry can change the verdict."""
 
     def __init__(self, sample: Sample) -> None:
-        self._sample, self._table, self._layout = sample, sample.table, sample.layout
+        self._sample = sample
+        self._table = sample.table
+        self._layout = sample.layout
 
     def repeats(self, fields: Sequence[str], *, must_differ: bool) -> int:
         """Count the operations that look like retries of an earlier id. Return 0 if different updates share an id.

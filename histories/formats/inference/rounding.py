@@ -20,7 +20,8 @@ def infer_rounding(draft: MappingBuilder, table: Table) -> None:
     rounding = None if draft.is_given("rounded") else rounding_of(reading, table, draft.having(*TIMES))
     if rounding is None:
         return
-    layout, clients = layout_of(reading, table), clients_of(reading, table)
+    layout = layout_of(reading, table)
+    clients = clients_of(reading, table)
     if _order(clients, layout) == _order(clients, widened(layout, clients, rounding)):
         return
     is_measured = len(clients) >= MEASURED and rounding.slack > 1

@@ -122,7 +122,8 @@ def _may_hold_outcomes(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_identify(field: Field) -> bool:
     """Whether every operation has a name or a number in the field, and some share one."""
-    cells, values = field.asked, {*field.asked}
+    cells = field.asked
+    values = {*field.asked}
     has_duplicates = len(values) > 1 and (len(values) < len(cells) or len(cells) <= 3)
     are_names = None not in values and not types(values) & {bool, float}
     return has_duplicates and are_names and not field.suggests("remark", "time") and not _is_harmless(field)
@@ -140,14 +141,16 @@ def _may_be_the_client(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
     """`write shard=a`, `read shard=a`: values are read in the group in which they were written."""
-    keys, values = sample.draft.having("key"), {*field.asked}
+    keys = sample.draft.having("key")
+    values = {*field.asked}
     if not _may_identify(field) or field.is_circumstance or {"transfer", "txn"} & sample.present:
         return
     are_words = all(type(each) is str and len(each) > 1 and known_meaning(each) for each in values)
     if are_words or sample.determines(keys, field.name):
         return
     inside, across = _flows(sample, field.asked)
-    is_phase, are_numbers = len([*groupby(field.asked)]) == len(values), int in types(values)
+    is_phase = len([*groupby(field.asked)]) == len(values)
+    are_numbers = int in types(values)
     if any(stem(each) in OFFICIAL or len(sample.field(each).inputs()) > 1 for each in keys):
         is_of_clients = sample.determines(sample.draft.having("client"), field.name)
         is_clear = inside > 1 or (inside and not are_numbers and not is_of_clients)
@@ -212,7 +215,8 @@ def _flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
 
     A counter's value comes from another group if it exceeds the total that was added in its own.
     """
-    writer_groups, added = defaultdict(set), Counter[Any]()
+    writer_groups = defaultdict(set)
+    added = Counter[Any]()
     inputs = zip(groups, sample.kinds, sample.having("input", "value").asked, sample.having("new").asked, strict=True)
     for group, kind, argument, new in inputs:
         if kind not in MUTATING_OPS:

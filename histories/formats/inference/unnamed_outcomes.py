@@ -25,7 +25,8 @@ def as_outcome(sample: Sample, field: Field) -> Iterator[str]:
 
 def is_surely_outcome(sample: Sample, field: Field) -> bool:
     """Return whether the field has known failure tokens, and a success token that is known or evident from reads."""
-    tokens, success_tokens = field.answers(), sample.beside_answers(field)
+    tokens = field.answers()
+    success_tokens = sample.beside_answers(field)
     if any(str(each).lower() in ("no", "false", "running", "pending", "open", "crash") for each in tokens):
         return False
     known = {each: known_meaning(each) for each in tokens if type(each) is str and len(each) > 1}
@@ -38,9 +39,11 @@ class _Candidate:
     """A free field, with its distinct values for completed operations and for evidently successful ones."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
-        self.sample, self.field = sample, field
+        self.sample = sample
+        self.field = field
         self.said = {value for value, end in zip(field.answered, sample.completed, strict=True) if end is not None}
-        self.words, self.good = self.said - {None}, sample.beside_answers(field)
+        self.words = self.said - {None}
+        self.good = sample.beside_answers(field)
         informative = (value for value in self.words if len(str(value)) > 1 or self.said == {"Y", "N"})
         self.known = {*map(known_meaning, informative)} - {None}
         """The usual meanings of its words."""

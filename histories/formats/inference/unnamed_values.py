@@ -34,9 +34,11 @@ def fit_as_answer(sample: Sample, field: Field) -> int:
         return 0
     if "transfer" in sample.present or tuple in types(values):
         return 2 if tuple in types(values) else 0
-    is_counter, written = bool(sample.present & (COUNTER_OPS | {"add"})), {*map(str, sample.written())}
+    is_counter = bool(sample.present & (COUNTER_OPS | {"add"}))
+    written = {*map(str, sample.written())}
     fitting = sum(each.isdecimal() if is_counter else each in written for each in map(str, values))
-    is_rich, is_late = fitting > 2 and not is_counter, sample.is_late(field)
+    is_rich = fitting > 2 and not is_counter
+    is_late = sample.is_late(field)
     is_own = is_late and field.is_only_of(READ_OPS | COUNTER_OPS, answered=True)
     fits = 2 * fitting >= len(values) or (fitting and is_own)
     return 1 + sum((is_rich, is_late, is_own)) if fits else 0
@@ -68,7 +70,9 @@ class _Candidate:
     """A field without a meaning. `read` has its values in the completions of reads."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
-        self.sample, self.field, self.is_late = sample, field, sample.is_late(field)
+        self.sample = sample
+        self.field = field
+        self.is_late = sample.is_late(field)
         self.read = elements(elements(field.answers(READ_OPS)))
         self.is_varied = len({*field.answered}) > 1 and not field.suggests("remark", "id")
         self.nothing_is_read = elements(sample.read()).isdisjoint(sample.written())
@@ -91,7 +95,8 @@ class _Candidate:
 
 def _shows_written_values(candidate: _Candidate) -> bool:
     """`read saw=5` after `write 5`, where the known responses include no written value."""
-    read, written = candidate.read, candidate.sample.written()
+    read = candidate.read
+    written = candidate.sample.written()
     return bool(candidate.nothing_is_read and read & written) and (candidate.is_late or read <= written)
 
 

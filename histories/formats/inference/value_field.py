@@ -21,7 +21,9 @@ class _ValueField:
     """The `value` field. `inputs` is the field named like an input, if any. `as_value` and `as_output` are choices."""
 
     def __init__(self, sample: Sample) -> None:
-        self.sample, self.values, self.inputs = sample, sample.having("value"), sample.having("input")
+        self.sample = sample
+        self.values = sample.having("value")
+        self.inputs = sample.having("input")
         self.name, self.said = self.values.name, self.values.inputs(MUTATING_OPS)
         self.writes_have_inputs = all(self.inputs.inputs({kind}) for kind in sample.present & WRITE_OPS)
         self.as_it_is = {"value": self.name}

@@ -60,7 +60,8 @@ def _is_input(sample: Sample, field: Field) -> bool:
 
 def answers_in_inputs(sample: Sample) -> None:
     """`read arg=5`: a field named like an input also holds the responses, if no other field does."""
-    draft, inputs = sample.draft, sample.having("input")
+    draft = sample.draft
+    inputs = sample.having("input")
     if sample.read() or draft.having("output") or draft.is_given("output"):
         return
     swaps = {each for each in inputs.answers({"cas"}) if type(each) is bool}
@@ -125,7 +126,9 @@ def unnamed_inputs(sample: Sample) -> None:
 
 def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
     """Return the signs that the field holds these writes' inputs, or an empty set if it cannot."""
-    cells, is_own, read = field.of(writes), field.is_only_of(MUTATING_OPS), elements(sample.read())
+    cells = field.of(writes)
+    is_own = field.is_only_of(MUTATING_OPS)
+    read = elements(sample.read())
     is_varied = len({*field.asked}) > 1 or field.is_thing or len(cells) == 1
     if None in cells or not is_varied or field.stem in IGNORABLE_FIELDS | {"level"}:
         return set()

@@ -105,15 +105,18 @@ def _fields(event: Event, invoked: dict[int, Invocation]) -> dict[str, Any]:
         fields = {"type": "invoke", "process": event.process, "f": event.f, "key": event.key, "value": event.input}
         optional: dict[str, Any] = {"node": event.node}
     elif isinstance(event, Completion):
-        fields, optional = _completed(invoked.pop(event.operation), event), {"error": event.error}
+        fields = _completed(invoked.pop(event.operation), event)
+        optional = {"error": event.error}
     else:
         f = f"{event.what}-{event.fault}" if event.fault else event.what
-        fields, optional = {"type": "info", "process": NEMESIS, "f": f, "value": event.detail}, asdict(event)
+        fields = {"type": "info", "process": NEMESIS, "f": f, "value": event.detail}
+        optional = asdict(event)
     return fields | {"time": event.time} | {name: each for name, each in optional.items() if each not in (None, ())}
 
 
 def _completed(invocation: Invocation, event: Completion) -> dict[str, Any]:
-    ok, output = event.outcome == "ok", event.output
+    ok = event.outcome == "ok"
+    output = event.output
     value = output if ok and invocation.f != "cas" and output is not None else invocation.input
     fields = {"type": event.outcome, "process": event.process, "f": invocation.f, "key": invocation.key, "value": value}
     if ok and invocation.f == "cas" and output is False:

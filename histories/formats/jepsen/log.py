@@ -71,7 +71,8 @@ def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> 
     except HistoryError:
         if kind in ("invoke", "ok"):
             raise
-        value, rest = None, text or ""
+        value = None
+        rest = text or ""
     if error := rest.strip() or None:
         with suppress(HistoryError):
             form, rest = edn.first("", 0, error)

@@ -198,7 +198,8 @@ def _on_every_key(history: History) -> History:
     if len(keys) * len(keyless) > MOST:
         why = f"{len(keyless)} operations have no key, and each would apply to all {len(keys)} keys"
         raise HistoryError(f"{why}: remove them, or record their keys")
-    numbers, processes = count(len(history)), count(1 + max(history.columns.process))
+    numbers = count(len(history))
+    processes = count(1 + max(history.columns.process))
     copies = {each.index: [(next(numbers), next(processes), key) for key in keys] for each in keyless}
 
     events: list[Event] = []

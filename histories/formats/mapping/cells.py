@@ -25,7 +25,9 @@ class Cells:
     """The values with each meaning, one for each operation."""
 
     def __init__(self, reading: FieldMapping, table: Table, layout: Layout | None = None) -> None:
-        self.reading, self.table, self.layout = reading, table, layout or widened_layout(reading, table)
+        self.reading = reading
+        self.table = table
+        self.layout = layout or widened_layout(reading, table)
         self.f: list[str] = values_at(functions_of(reading, table), self.layout.asked)
         self.kinds = [reading.names.get(f, f) for f in self.f]
         self._used = {*chain.from_iterable(reading.fields.values())}
@@ -220,7 +222,8 @@ class Cells:
 
     def _outcome_columns(self) -> Iterator[list[Any]]:
         """Yield the tokens of each outcome field. An operation name that never uses one falls back to the others."""
-        fields, anywhere = self.fields("outcome"), self.answered("outcome")
+        fields = self.fields("outcome")
+        anywhere = self.answered("outcome")
         if len(fields) == 1:
             yield anywhere
             return

@@ -25,7 +25,8 @@ def labels_of(
     )
     meaning = next((each for each in ("time", "call", "return") if reading.fields.get(each)), "time")
     first = next((each for each in table.first(reading.fields.get(meaning, ())) if each is not None), None)
-    unit, zone = UNITS[reading.units.get(meaning, "ns")], zone_of(first) if layout.has_times else None
+    unit = UNITS[reading.units.get(meaning, "ns")]
+    zone = zone_of(first) if layout.has_times else None
     times: Times = "numbers"
     if not layout.has_times:
         times, unit = "positions", 1

@@ -75,9 +75,11 @@ def _layout(reading: FieldMapping, table: Table) -> Layout:
 
 def _times(reading: FieldMapping, table: Table, meaning: str, rows: Sequence[int]) -> list[Any]:
     """The times with this meaning in nanoseconds; None where there is none."""
-    unit, convert = UNITS[reading.units.get(meaning, "ns")], span if meaning == "duration" else nanoseconds
+    unit = UNITS[reading.units.get(meaning, "ns")]
+    convert = span if meaning == "duration" else nanoseconds
     times = values_at(table.first(reading.fields.get(meaning, ())), rows)
-    limit, may_lack = (2**63 - 1) // unit, meaning in ("return", "duration")
+    limit = (2**63 - 1) // unit
+    may_lack = meaning in ("return", "duration")
     try:
         for index, time in enumerate(times):
             if type(time) is int and 0 <= time < limit:
@@ -97,7 +99,8 @@ def _of_operations(reading: FieldMapping, table: Table) -> Layout:
     has_times = any(map(reading.fields.get, ("call", "return", "duration")))
     calls, ends, durations = (_times(reading, table, meaning, rows) for meaning in ("call", "return", "duration"))
     if not has_times:  # The operations are sequential, in line order.
-        calls, ends = [*range(0, 2 * len(rows), 2)], [*range(1, 2 * len(rows), 2)]
+        calls = [*range(0, 2 * len(rows), 2)]
+        ends = [*range(1, 2 * len(rows), 2)]
     for index, (row, call, end, duration) in enumerate(zip(rows, calls, ends, durations, strict=True)):
         if call is None:
             if end is None or duration is None:
@@ -153,12 +156,15 @@ def _classify_rows(
     fields = reading.fields
     clients = table.joined(fields.get("client", ()))
     invoked = {name for name, kind in zip(f, kinds, strict=True) if kind == "invoke"}
-    rows, faults, skipped_lines = [], [], []
+    rows = []
+    faults = []
+    skipped_lines = []
     waiting = set()
     open_count = Counter[Any]()  # In the format `events`, a process may have several operations open.
 
     for row, type_ in enumerate(table.first(fields["type"])):
-        owner, kind = owners[row], kinds[row]
+        owner = owners[row]
+        kind = kinds[row]
         if owner is None and kind in ("invoke", "ok", "fail") and (f[row] or type_ == kind):
             raise table.blame(row, f"the operation has no `{'+'.join(fields.get('id') or fields['client'])}`")
         if clients[row] == NEMESIS:
@@ -200,7 +206,8 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, owners: Any, k
         return rows[::-1], "time"  # the newest line is the first
     last: dict[Any, int] = {}
     for row in rows:
-        before, last[owners[row]] = last.get(owners[row], row), row
+        before = last.get(owners[row], row)
+        last[owners[row]] = row
         if time[before] > time[row]:
             why = ", and ".join(f"at {time[each]} ns on line {table.lines[each]}" for each in (before, row))
             advice = "sort the lines, and pass --fields time= to use line order"
@@ -214,7 +221,9 @@ def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequenc
     In the `events` format, several may be pending, and a completion is matched by its name, key and value.
     """
     key, value = (table.first([name] if name in table else []) for name in ("key", "value"))
-    layout, lines, pending_by_owner = Layout(), table.lines, defaultdict[Any, dict[int, int]](dict)
+    layout = Layout()
+    lines = table.lines
+    pending_by_owner = defaultdict[Any, dict[int, int]](dict)
     for row in rows:
         waiting = pending_by_owner[owners[row]]
         if kinds[row] == "invoke":

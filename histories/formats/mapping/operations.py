@@ -48,7 +48,8 @@ def without_retries(reading: FieldMapping, table: Table, history: History) -> Hi
 
 def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]) -> History:
     """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that came from a separate field."""
-    reading, are_events = cells.reading, cells.table.format == "events"
+    reading = cells.reading
+    are_events = cells.table.format == "events"
     if reading.is_for_own_model:
         may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
         return with_own_keys(history) if may_have_keys else history
@@ -75,7 +76,9 @@ def _kept(reading: FieldMapping, table: Table) -> tuple[History, list[int]]:
 
 def _history(cells: Cells) -> tuple[History, list[int]]:
     """Return the history, and each operation's index in `cells`."""
-    reading, table, layout = cells.reading, cells.table, cells.layout
+    reading = cells.reading
+    table = cells.table
+    layout = cells.layout
     clients = _clients(cells)
     fields = operation_fields(cells, values_at(clients, layout.asked))
     order, coarse = layout.order, False
@@ -84,7 +87,8 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     indices = [number for number in order if number >= 0]
     unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
     are_events = table.format == "events"
-    idle, is_own = values_at(clients, unconnected), reading.is_for_own_model
+    idle = values_at(clients, unconnected)
+    is_own = reading.is_for_own_model
     columns, splits = in_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
     warnings = [*table.source.warnings, *layout.warnings, *splits.warnings(), *connect_errors(len(unconnected))]
     initial = _initial(cells, fields["key"])
@@ -171,7 +175,8 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     if "unchanged" in outcomes:
         for row, tag in enumerate(cells.unchanged_tags()):
             if outcomes[row] == "unchanged":  # the tag joins the output later
-                outcomes[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok", None
+                outcomes[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok"
+                outputs[row] = None
     for row, is_found in cells.marked("found"):
         if not is_found and outcomes[row] == "ok" and cells.kinds[row] in READ_OPS | {OWN}:
             outcomes[row] = "absent"
@@ -182,7 +187,8 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
             outcomes[row] = "info"
         elif outcome in ("absent", "false"):
             returns_false = outcome == "false" or cells.kinds[row] in CONDITIONAL | {"contains", "remove"}
-            outcomes[row], outputs[row] = "ok", False if returns_false else None
+            outcomes[row] = "ok"
+            outputs[row] = False if returns_false else None
     return outcomes
 
 
@@ -204,7 +210,8 @@ def _initial(cells: Cells, keys: Sequence[Value]) -> Value:
     value = next(recorded, None)
     if not isinstance(value, dict) or not value:
         return value_of(value)
-    listed, used = {str(value_of(name)) for name in value}, {str(key) for key in {*keys} - {None}}
+    listed = {str(value_of(name)) for name in value}
+    used = {str(key) for key in {*keys} - {None}}
     has_inner_keys = not {"txn", "transfer"}.isdisjoint(cells.kinds)
     covers_all = listed in ({"value"}, {"default"}) and listed.isdisjoint(used)
     covers_all |= used <= listed and not has_inner_keys

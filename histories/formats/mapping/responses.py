@@ -28,7 +28,8 @@ class Answers:
     """Cached views of a history's inputs and responses by operation name. A *cell* is an index into `values`."""
 
     def __init__(self, history: History, reading: FieldMapping) -> None:
-        self.columns, self.names = history.columns, reading.names
+        self.columns = history.columns
+        self.names = reading.names
         self.values: Any = self.columns.values
         self.functions = {number: str(self.values[number]) for number in sorted(distinct(self.columns.f))}
         self._inputs: dict[str, Set[Any]] = {}
@@ -72,16 +73,21 @@ class Answers:
 
         This fast path avoids building sets of all values for most long histories.
         """
-        names, inputs, outputs = self.names, self.columns.input, self.columns.output
+        names = self.names
+        inputs = self.columns.input
+        outputs = self.columns.output
         if {*names} not in _STORES or any(f != kind for f, kind in names.items()):
             return False
         read = "read" if "read" in names else "get"
-        written, unused = array("i", [0]), self.of(read, inputs, ok=False)
+        written = array("i", [0])
+        unused = self.of(read, inputs, ok=False)
         for f in names.keys() - {read}:
-            written, unused = written + self.of(f, inputs, ok=False), unused + self.of(f, outputs)
+            written = written + self.of(f, inputs, ok=False)
+            unused = unused + self.of(f, outputs)
         if distinct(unused) != {0} or not any(written):
             return False
-        read_outputs, values = self.of(read, outputs), self.values
+        read_outputs = self.of(read, outputs)
+        values = self.values
         if "append" not in names:
             _, first_rows = kinds(written + read_outputs)
             return first_rows[-1] < len(written)  # No cell first appears among the reads.
@@ -168,7 +174,9 @@ class _Rewriter:
         self.new_processes = count(largest + 1) if largest < 2**62 else count(min(old.process) - 1, -1)
 
     def rewrite_responses(self, f: str, token_meanings: Mapping[str, str]) -> None:
-        old, new, values = self.old, self.new, self.values
+        old = self.old
+        new = self.new
+        values = self.values
         success_cell = self._new_cell(True if self.kinds[f] == "cas" else None)
         outputs, outcomes = self._replacements(f, token_meanings, success_cell)
         rows = self.responses.rows(f)
@@ -210,7 +218,8 @@ class _Rewriter:
     ) -> tuple[dict[int, int], dict[int, tuple[str, int]]]:
         """Return two maps from output cells: to new output cells, and to (new outcome, error cell)."""
         meanings = _by_typed_value(token_meanings)
-        outputs, outcomes = {}, {}
+        outputs = {}
+        outcomes = {}
         for cell in distinct(self.responses.of(f, self.old.output)):
             response = self.values[cell]
             meaning = meanings.get((type(response), response), token_meanings.get(ALL, "value"))
@@ -244,7 +253,8 @@ def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mappi
 
 
 def _end(columns: Columns, row: int, outcome: str, error: int) -> None:
-    columns.outcome[row], columns.output[row] = OUTCOMES.index(outcome), 0
+    columns.outcome[row] = OUTCOMES.index(outcome)
+    columns.output[row] = 0
     columns.error[row] = columns.error[row] or error
     columns.return_[row] = NEVER if outcome == "info" else columns.return_[row]
 
@@ -263,7 +273,8 @@ def _with_one_key(history: History) -> History:
     numbers = {str(key): key for key in keys if type(key) is int and str(key) in keys}
     if not numbers:
         return history
-    changed, key = recoded(history.columns, "key", lambda key: numbers.get(key, key)), min(numbers.values())
+    changed = recoded(history.columns, "key", lambda key: numbers.get(key, key))
+    key = min(numbers.values())
     return history.with_columns(changed, f'keys mix numbers and strings: "{key}" was interpreted as {key}')
 
 

@@ -82,7 +82,8 @@ def _rebuilt(
     reading: FieldMapping, table: Table, history: History, merged: Sequence[Operation], rows: Sequence[int]
 ) -> History:
     """Number the processes again, because a client whose retry succeeds continues its session."""
-    clients, rows = dict(history.labels.clients), [rows[each.index] for each in merged]
+    clients = dict(history.labels.clients)
+    rows = [rows[each.index] for each in merged]
     fields: dict[str, Sequence[Any]] = {name: [getattr(each, name) for each in merged] for name in _FIELDS}
     fields["process"] = [clients.get(each.process, each.process) for each in merged]
     fields["line"] = fields["last line"] = [table.lines[row] for row in rows]

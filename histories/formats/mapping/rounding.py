@@ -84,7 +84,8 @@ def rounding_of_samples(
         step = resolution(cells[meaning], UNITS[reading.units.get(meaning, "ns")], zeros)
         resolutions[meaning] = step if reading.fields[meaning][0] in fields else 0
     if "duration" in used:
-        moved, rounded = "return" if "call" in used else "call", used
+        moved = "return" if "call" in used else "call"
+        rounded = used
     else:
         moved = max(resolutions, key=resolutions.__getitem__)
         factor = 10 if is_wall_clock and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
@@ -96,7 +97,8 @@ def rounding_of_samples(
 
 def widened_layout(reading: FieldMapping, table: Table) -> Layout:
     """Return the layout, widened for the mapping's `rounded` fields. Raises `HistoryError`."""
-    layout, fields = layout_of(reading, table), reading.fields.get("rounded")
+    layout = layout_of(reading, table)
+    fields = reading.fields.get("rounded")
     if not fields:
         return layout
 

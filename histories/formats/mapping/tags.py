@@ -20,7 +20,9 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
     """Return the history with tags in its inputs and outputs. `order` has each operation's index in `cells`."""
     if len(history) != len(order):
         raise cells.table.blame(0, "some operations have no key: with tags, each one needs its key")
-    columns, conditions, tags = history.columns, cells.asked("ifmatch"), cells.answered("tag")
+    columns = history.columns
+    conditions = cells.asked("ifmatch")
+    tags = cells.answered("tag")
     if any("unchanged" in words.values() for words in cells.reading.outcomes.values()):
         rows = zip(cells.meant_endings(), cells.unchanged_tags(), tags, strict=True)
         tags = [unchanged if ending == "unchanged" else tag for ending, unchanged, tag in rows]
@@ -31,7 +33,8 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
         input_ == "" and cells.kinds[index] in PUTS | CONDITIONAL for input_, index in zip(inputs, order, strict=True)
     )
     for row, index in enumerate(order):
-        kind, tag = cells.kinds[index], tag_of(tags[index])
+        kind = cells.kinds[index]
+        tag = tag_of(tags[index])
         if kind in ("put-if", "delete-if") and (condition := tag_of(conditions[index])) is not None:
             inputs[row] = condition if kind == "delete-if" else (condition, inputs[row])
         if columns.outcome[row]:  # It is not ok, so it has no output.

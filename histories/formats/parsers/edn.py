@@ -62,7 +62,9 @@ def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
     If the first form is a vector or a list, yield its elements instead; nothing may follow it. Raises `HistoryError`
     with the path, line and reason, or `CutOffError` if the text ends inside a form.
     """
-    reader, line, counted = _Reader(path, 1, text, spreads=True), 1, 0
+    reader = _Reader(path, 1, text, spreads=True)
+    line = 1
+    counted = 0
     for form in reader.until(""):
         line += text.count("\n", counted, reader.begin)
         counted, reader.spreads = reader.begin, False
@@ -111,8 +113,12 @@ class _Reader:
     """Builds forms from tokens. `begin` is the offset of the latest top-level form."""
 
     def __init__(self, path: str, line: int, text: str, *, spreads: bool = False) -> None:
-        self.path, self.line, self.text, self.spreads = path, line, text, spreads
-        self.tokens, self.begin = _TOKENS.finditer(text), 0
+        self.path = path
+        self.line = line
+        self.text = text
+        self.spreads = spreads
+        self.tokens = _TOKENS.finditer(text)
+        self.begin = 0
 
     def until(self, closing: str | None, depth: int = 0) -> Iterator[Form]:
         """Yield forms until the `closing` token.

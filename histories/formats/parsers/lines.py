@@ -29,7 +29,9 @@ class Source:
     """A file that is being read: its bytes, the number (from 1) of the line that is read, and the warnings so far."""
 
     def __init__(self, path: str, data: bytes, number: int = 0) -> None:
-        self.path, self.data, self.number = path, data, number
+        self.path = path
+        self.data = data
+        self.number = number
         self.warnings: list[str] = []
         self.spellings: dict[int, dict[str, str]] = {}
         """Line -> field -> the original text of a cell that was parsed as, for example, a float, a boolean or null."""
@@ -47,7 +49,8 @@ class Source:
                 yield decode(line)
             except UNDECODABLE as error:
                 if line.strip():
-                    why, is_json = describe(error, line), isinstance(error, msgspec.ValidationError | RecursionError)
+                    why = describe(error, line)
+                    is_json = isinstance(error, msgspec.ValidationError | RecursionError)
                     is_whole = is_json or (line.rstrip().endswith(b"}") and why != _NO_TEXT)
                     self.refuse(why, is_torn=self.number == len(lines) and not is_whole)
 

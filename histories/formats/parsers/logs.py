@@ -74,7 +74,9 @@ def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Re
     Raises `HistoryError` for a malformed record, unless it is a truncated last line.
     """
     text = printed.with_literals(text.rstrip())
-    skipped_lines, offset, source.number = [], 0, 1
+    skipped_lines = []
+    offset = 0
+    source.number = 1
     while offset < len(text):
         try:
             parsed, end = in_line(text, offset, notation)
@@ -88,7 +90,8 @@ def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Re
         yield from parsed
         if not parsed and (not offset or text[offset - 1] == "\n") and re.search(r"[\w\0]", text[offset:end]):
             skipped_lines.append(source.number)
-        source.number, offset = source.number + text.count("\n", offset, end), end
+        source.number = source.number + text.count("\n", offset, end)
+        offset = end
     source.warnings += left_out(skipped_lines)
 
 
@@ -98,12 +101,16 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
     With `PRINTED`, stop after the first record. Raises one of `UNDECODABLE`.
     """
     objects: list[Record] = []
-    plain_text, start, is_list = "", at, False
+    plain_text = ""
+    start = at
+    is_list = False
     while (begin := notation.search(text, at)) and begin[0]:
         if not begin["record"]:
-            plain_text, at = plain_text + text[at : begin.end()], begin.end()
+            plain_text = plain_text + text[at : begin.end()]
+            at = begin.end()
             continue
-        before, printed_start = text[at : begin.start()], printed.BEGIN.match(text, begin.start())
+        before = text[at : begin.start()]
+        printed_start = printed.BEGIN.match(text, begin.start())
         if printed_start or not begin[0].endswith('"'):
             parsed, at = printed.inside(text, begin.start() + 1, printed_start["sign"] if printed_start else ":")
         else:

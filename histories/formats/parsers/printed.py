@@ -46,7 +46,8 @@ def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
     """Parse the bracket that opens just before `at`. Return its value and the next offset. Raises `ValueError`."""
     fields: dict[str, Any] = {}
     items: list[Any] = []
-    name, is_list = None, text[at - 1] == "["
+    name = None
+    is_list = text[at - 1] == "["
     while token := _tokens(sign).match(text, at):
         at = token.end()
         field_name = token["name"] and token["name"].strip("'\":")
@@ -72,7 +73,8 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     """Parse the value that starts with the token, and return it with the next offset."""
     if not token["open"]:
         return unquoted(token["text"]) if token["text"] else value_of(token["word"]), token.end()
-    inner, kind = BEGIN.match(text, token.end() - 1), token["kind"]
+    inner = BEGIN.match(text, token.end() - 1)
+    kind = token["kind"]
     if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]` has no names
         inner, sign = None, "|->"
     is_numbered = token["open"] == "{" and re.match(r"\d+: ", text[token.end() : token.end() + 30])  # {0: 25, 1: 10}

@@ -158,7 +158,9 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
     document: Record = {}
     with suppress(*UNDECODABLE):
         document = json.loads(text) if text.lstrip()[0] == "{" else {}
-    source.number, table_rows, lists = 1, _turned(document), [*_lists(document)]
+    source.number = 1
+    table_rows = _turned(document)
+    lists = [*_lists(document)]
     if operation_lists := [(name, records) for name, records in lists if are_operations(records)]:
         lists = operation_lists
     elif table_rows:
@@ -189,11 +191,17 @@ def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
     An array may also hold a header followed by rows, or one list of objects per client.
     """
     header: Sequence[str] = ()
-    in_array, counted, index = False, 0, 0
+    in_array = False
+    counted = 0
+    index = 0
     while begin := _NEXT.search(text, at):
-        source.number, counted = source.number + text.count("\n", counted, begin.start()), begin.start()
+        source.number = source.number + text.count("\n", counted, begin.start())
+        counted = begin.start()
         if begin[0] == ("]" if in_array else "["):
-            in_array, at, header, index = not in_array, begin.end(), (), 0
+            in_array = not in_array
+            at = begin.end()
+            header = ()
+            index = 0
             continue
         try:
             item, at = _document(text, begin.start())

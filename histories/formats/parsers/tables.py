@@ -72,7 +72,9 @@ def rows(source: Source, text: str) -> Iterator[Record]:
     detected = header_of(text)
     if not detected:
         return
-    (delimiter, first), lines, comment_lines = detected, [*_lines(text)], []
+    delimiter, first = detected
+    lines = [*_lines(text)]
+    comment_lines = []
     csv.field_size_limit(_LONGEST_CELL)
     if initial := _INITIAL.search("".join(lines[:first])):
         yield {"initial": value_of(initial[1])}
@@ -82,8 +84,10 @@ def rows(source: Source, text: str) -> Iterator[Record]:
         names = [name.strip("# ") for name in header]
         if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
             names = ["", *filter(None, names)]  # pandas prints an index column without a name.
-        has_dotted_names, source.number = any("." in name for name in names), first + 1 + reader.line_num
-        names, parsed_cells = _distinct(names, delimiter), _Cells(delimiter)
+        has_dotted_names = any("." in name for name in names)
+        source.number = first + 1 + reader.line_num
+        names = _distinct(names, delimiter)
+        parsed_cells = _Cells(delimiter)
         for row in reader:
             # A multi-line row may be an unclosed quote, so parse it again strictly.
             if source.number < first + reader.line_num:

@@ -69,7 +69,8 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
                 open_collections.append((event, items))
                 items = []
             elif isinstance(event, yaml.CollectionEndEvent):
-                (start, outer), value = open_collections.pop(), items
+                start, outer = open_collections.pop()
+                value = items
                 items = outer
                 items.append(value if isinstance(event, yaml.SequenceEndEvent) else _map(value, start.tag))
                 lines[id(items[-1])] = start.start_mark.line + 1

@@ -31,7 +31,8 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
     """
     row_groups, first = kinds(*(getattr(columns, each) for each in sources or [name]))
     new = [*map(convert, *(_values(columns, each, first) for each in sources or [name]))]
-    numbers, values = take_rows(getattr(columns, name), first), [*columns.values]
+    numbers = take_rows(getattr(columns, name), first)
+    values = [*columns.values]
     changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
     for group, number in zip(changed, numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
         numbers[group] = number
@@ -62,8 +63,10 @@ def in_columns(
         for_own_model: If true, no operation name is treated as a lock.
     """
     process, call, return_, splits = _assign_processes(given, order, idle, gives_up, for_own_model)
-    outcome, completed = given["outcome"], given["completed"]
-    first_line, last_line = given["line"], given["last line"]
+    outcome = given["outcome"]
+    completed = given["completed"]
+    first_line = given["line"]
+    last_line = given["last line"]
     rows = [event for event in order if event >= 0]
     values: list[Value] = [None]
     numbers = {None: 0}

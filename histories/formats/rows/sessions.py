@@ -63,8 +63,10 @@ def _reassigned(process: "array[int]", clients: Mapping[int, int | str], read_ro
 
 def _spread(numbers: list[int], indices: "array[int]") -> "array[int]":
     """Return `numbers[i]` for each index, as a 64-bit column."""
-    halves, result = array("i", array("q", numbers).tobytes()), array("i", [0]) * (2 * len(indices))
-    result[::2], result[1::2] = take_rows(halves[::2], indices), take_rows(halves[1::2], indices)
+    halves = array("i", array("q", numbers).tobytes())
+    result = array("i", [0]) * (2 * len(indices))
+    result[::2] = take_rows(halves[::2], indices)
+    result[1::2] = take_rows(halves[1::2], indices)
     return array("q", result.tobytes())
 
 

@@ -22,7 +22,8 @@ class Table:
     """The records of a file. `raw` has a column for each field, under a name such as `args.value`."""
 
     def __init__(self, source: Source, records: Iterable[dict[str, Any]], format: str = "records") -> None:
-        self.source, self.format = source, format
+        self.source = source
+        self.format = format
         numbered = [(record, source.number) for record in in_time(records)]
         self.lines = [line for _, line in numbered]
         self.raw: dict[str, list[Any]] = {}

@@ -30,7 +30,9 @@ from .timeline import Timeline, positions
 
 def assembled(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection) -> History:
     """The history with its responses as they were recorded. Raises NeedsGeneralReaderError."""
-    scan, shapes, cells = excerpt.scan, selection.shapes, Cells(reading, excerpt)
+    scan = excerpt.scan
+    shapes = selection.shapes
+    cells = Cells(reading, excerpt)
     require(CONNECT_ERROR not in excerpt.first(cells.fields("type")), "clients that never connected")
     templates = templates_of(reading, excerpt, timeline, selection)
     outcomes = take_rows(array("B", map(OUTCOMES.index, templates["outcome"])), shapes)

@@ -15,7 +15,9 @@ class Excerpt(Table):
     """The `records` in these `rows` of the scan, with their lines in the whole file."""
 
     def __init__(self, path: str, format: str, scan: Scan, rows: Sequence[int], timeline: Timeline | None) -> None:
-        self.scan, self.rows, self.timeline = scan, rows, timeline
+        self.scan = scan
+        self.rows = rows
+        self.timeline = timeline
         source = scan.excerpt(path, rows)
         numbered = [(source.number, record) for record in source.as_written()]
         self.records: list[Record] = [record for _, record in numbered]

@@ -91,7 +91,8 @@ def _delimiter_of(data: bytes) -> str:
 
 
 def _guess_layout(path: str, format: str, head: Scan, options: Options) -> FieldMapping:
-    excerpt, draft = Excerpt(path, format, head, range(len(head)), None), MappingBuilder(options, FieldMapping())
+    excerpt = Excerpt(path, format, head, range(len(head)), None)
+    draft = MappingBuilder(options, FieldMapping())
     require(not is_request(excerpt.records[0]), "an etcd report")
     infer_layout(draft, excerpt)
     coverage.require_supported(draft.reading(), excerpt)

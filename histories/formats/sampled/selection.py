@@ -35,7 +35,8 @@ class Selection:
     """
 
     def __init__(self, scan: Scan, timeline: Timeline, reading: FieldMapping) -> None:
-        self._scan, self._timeline = scan, timeline
+        self._scan = scan
+        self._timeline = timeline
         self._all_places = row_numbers(len(timeline.invoked))
         self.literal_fields = {*reading.fields["f"], *reading.fields.get("type", ())}
         of_records = self._record_shapes()
@@ -51,7 +52,8 @@ class Selection:
 
     def rows(self) -> list[int]:
         """Return the rows of the sample, including all records that are not operations."""
-        timeline, indices = self._timeline, array("i", self.places)
+        timeline = self._timeline
+        indices = array("i", self.places)
         rows = {
             *take_rows(timeline.invocations, indices),
             *take_rows(timeline.completions, indices),

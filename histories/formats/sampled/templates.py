@@ -50,9 +50,12 @@ def templates_of(
 ) -> dict[str, Sequence[Any]]:
     """Return each operation field's template for each shape. `stated` marks outputs from a separate field."""
     record_in = dict(zip(excerpt.rows, excerpt.records, strict=True))
-    records, layout = list[Record](), Layout()
+    records = list[Record]()
+    layout = Layout()
     for index in selection.examples:
-        first, last, end = timeline.invocations[index], timeline.completions[index], timeline.completed[index]
+        first = timeline.invocations[index]
+        last = timeline.completions[index]
+        end = timeline.completed[index]
         layout.asked.append(len(records))
         records.append(_with_placeholders(record_in[first], _Placeholder, selection.literal_fields))
         if last != first:
@@ -78,7 +81,8 @@ def filled(
     is_used[ABSENT] = True
     for column in columns.values():
         scatter(is_used, column, True)
-    used, renumbered = rows_with(is_used, {True}), array("i", [0]) * len(is_used)
+    used = rows_with(is_used, {True})
+    renumbered = array("i", [0]) * len(is_used)
     scatter(renumbered, used, row_numbers(len(used)))
     scanned = bisect_left(used, len(scan.types))
     values = scan.values(used[:scanned])
@@ -90,7 +94,9 @@ class _Filler:
     """Fills templates with cell numbers. Constants and tuples get new numbers, after the scan's numbers."""
 
     def __init__(self, scan: Scan, timeline: Timeline, shapes: "array[int]") -> None:
-        self._scan, self._timeline, self._shapes = scan, timeline, shapes
+        self._scan = scan
+        self._timeline = timeline
+        self._shapes = shapes
         self.values: list[Value] = [None] * len(scan.types)
         self._numbers: dict[Any, int] = {None: ABSENT}
 

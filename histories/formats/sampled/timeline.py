@@ -57,10 +57,12 @@ def positions(count: int) -> "array[int]":
 
 
 def _of_operations(scan: Scan, reading: FieldMapping, has_name: "array[int]") -> Timeline:
-    calls, ends = reading.fields.get("call", ()), reading.fields.get("return", ())
+    calls = reading.fields.get("call", ())
+    ends = reading.fields.get("return", ())
     require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
     rows = rows_with(has_name, {True})
-    invoked, completed = take_rows(scan.times[calls[0]], rows), take_rows(scan.times[ends[0]], rows)
+    invoked = take_rows(scan.times[calls[0]], rows)
+    completed = take_rows(scan.times[ends[0]], rows)
     for index in rows_with(take_rows(scan.cells[ends[0]], rows), {TimeType.ZERO}):
         completed[index] = NO_TIME if invoked[index] > 0 else 0
     return Timeline(rows, rows, invoked, completed, array("i"), rows_with(has_name, {False}))
@@ -114,7 +116,8 @@ def _event_flags(scan: Scan, reading: FieldMapping, types: "array[int]", has_nam
 def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
     if not fields:
         return positions(len(rows))
-    times, missing = take_rows(scan.times[fields[0]], rows), row_numbers(len(rows))
+    times = take_rows(scan.times[fields[0]], rows)
+    missing = row_numbers(len(rows))
     for number, field in enumerate(fields):
         if number:
             scatter(times, missing, take_rows(scan.times[field], take_rows(rows, missing)))
@@ -155,6 +158,7 @@ def _first_filled(scan: Scan, fields: Sequence[str]) -> "array[int]":
 
 def _flags(scan: Scan, column: "array[int]", test: Callable[[Any], bool]) -> "array[int]":
     """The result of the test for each row. Each distinct value is tested once."""
-    cells, flags = array("i", distinct(column)), array("B", [0]) * len(scan.types)
+    cells = array("i", distinct(column))
+    flags = array("B", [0]) * len(scan.types)
     scatter(flags, cells, array("B", map(test, scan.values(cells))))
     return take_rows(flags, column)

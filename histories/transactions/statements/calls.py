@@ -31,14 +31,17 @@ def statements_of(log: Log, draft: MappingBuilder) -> tuple[list[Statement], Lab
     calls, labels = _calls(log, draft)
     statements = []
     for begin, end, call, return_ in calls:
-        request, response = log.records[begin], None if end is None else log.records[end]
+        request = log.records[begin]
+        response = None if end is None else log.records[end]
         text = request.get(f)
         kind = kind_named(text) if isinstance(text, str) else None
         if kind is None or text is None:
             raise HistoryError(_why_unknown(text, request), log.path, log.lines[begin])
-        session, name = request.get(client), txn and (response or request).get(txn, request.get(txn))
+        session = request.get(client)
+        name = txn and (response or request).get(txn, request.get(txn))
         if type(session) not in _PLAIN or type(name) not in _PLAIN:
-            session, name = value_of(session), value_of(name)
+            session = value_of(session)
+            name = value_of(name)
         if call is not None and return_ is None and kind != BEGIN:
             response = None
         statements.append(Statement(log.lines[begin], text, kind, session, name, call, return_, request, response))

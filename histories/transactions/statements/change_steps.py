@@ -36,7 +36,10 @@ class Changes:
     """Builds the steps for the inserts, updates and deletes of one table."""
 
     def __init__(self, reads: Reads, draft: MappingBuilder) -> None:
-        self.reads, self.table, self.possible, self.draft = reads, reads.table, reads.possible, draft
+        self.reads = reads
+        self.table = reads.table
+        self.possible = reads.possible
+        self.draft = draft
 
     def steps(self, execution: Execution) -> list[Any]:
         """The steps of a change. Raises HistoryError if the log does not show what it did."""
@@ -73,12 +76,15 @@ class Changes:
         return None if keys is None else [(key, rows[0] if rows else {}) for key in keys]
 
     def _insert(self, execution: Execution) -> Iterator[Any]:
-        table, statement, count = self.table, execution.statement, execution.answer.count
+        table = self.table
+        statement = execution.statement
+        count = execution.answer.count
         rows = [*execution.inserted()]
         if statement.outcome == "ok" and count not in (None, len(rows)) and not execution.rows:
             raise HistoryError(f"this insert of {len(rows)} rows reports a row count of {count}: record its error")
         for row in rows:
-            key, unknown = table.key_of(row), [name for name in (*table.key, *table.observed) if row[name] is None]
+            key = table.key_of(row)
+            unknown = [name for name in (*table.key, *table.observed) if row[name] is None]
             if key is None or unknown:
                 if statement.outcome == "fail":
                     continue
@@ -92,7 +98,8 @@ class Changes:
 
     def _is_duplicate_key(self, error: str) -> bool:
         """Whether an insert was refused because of its key. Another column may be unique too."""
-        table, named = self.table, re.search(_CONSTRAINT, error)
+        table = self.table
+        named = re.search(_CONSTRAINT, error)
         if named:
             may_be_key = any(
                 re.search(rf"(?i)(?<![a-z])(?:pk|{re.escape(each)})(?![a-z])", named[1].removesuffix("_key"))
@@ -131,7 +138,8 @@ class Changes:
 
     def _update(self, execution: Execution, matched: Found) -> list[Any]:
         """The reads of the old rows, and then the writes."""
-        table, cells = self.table, execution.assigned()
+        table = self.table
+        cells = execution.assigned()
         is_constant = not execution.rows and None not in cells.values() and cells.keys().isdisjoint(table.key)
         if is_constant and not execution.statement.is_uncounted:  # Fast path for the most common updates.
             names = [name for name in table.kept if name in cells]
@@ -157,8 +165,10 @@ class _RowUpdate:
     """The update of one row. `old` has the known old cells, and `needed` the registers of missing ones."""
 
     def __init__(self, execution: Execution, key: Key, returned: Row) -> None:
-        self.table, self.execution = execution.table, execution
-        self.key, self.returned = key, returned
+        self.table = execution.table
+        self.execution = execution
+        self.key = key
+        self.returned = returned
         self.old = {name: value for name, value in returned.items() if name not in execution.query.assigned}
         self.needed: list[Value] = []
         self.opaque = ""
@@ -183,7 +193,8 @@ class _RowUpdate:
 
     def _new(self, name: str) -> Any:
         """The value that is written to a column; None for an unknown value of a statement that has failed."""
-        execution, term = self.execution, self.execution.query.assigned[name]
+        execution = self.execution
+        term = self.execution.query.assigned[name]
         if (value := execution.value_of(term, name)) is not None:
             return value
         if name not in self.table.observed:
@@ -207,7 +218,8 @@ class _RowUpdate:
 
         The old value may be known from the key, the result, or a condition such as `v = 10`.
         """
-        table, indices = self.table, self.execution.query.where.listed.get(source, ())
+        table = self.table
+        indices = self.execution.query.where.listed.get(source, ())
         tested = {source: self.execution.constants[indices[0]]} if len(indices) == 1 else {}
         old = (tested | self.old | dict(zip(table.key, self.key, strict=True))).get(source)
         if old is not None and float not in map(type, (old, line.factor, line.term)):
@@ -222,7 +234,8 @@ class _RowUpdate:
 
 def _new_row(table: Table, key: Key, row: dict[str, Any]) -> Iterator[Any]:
     for name in table.kept:
-        register, value = table.register(key, name), row.get(name)
+        register = table.register(key, name)
+        value = row.get(name)
         yield from ((READ, register, None), (WRITE, register, PRESENT if value is None else value))
 
 

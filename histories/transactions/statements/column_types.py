@@ -74,7 +74,8 @@ def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Va
 
 def undeclared_kind(column: str, given: Collection[Value], returned: Collection[Value]) -> str | None:
     """Return `NUMBER` if the engine returns `100.00` for a written `100`. Raises HistoryError if this is ambiguous."""
-    given, returned = {*given} - {NULL}, {*returned} - {NULL}
+    given = {*given} - {NULL}
+    returned = {*returned} - {NULL}
     are_fixed = all(isinstance(each, str) and re.fullmatch(r"-?\d+\.\d+", each) for each in returned)
     if not are_fixed or len({len(str(each).partition(".")[2]) for each in returned}) != 1:
         return None

@@ -77,7 +77,8 @@ class _Cells:
 
     def follow(self, transaction: Transaction, place: int) -> None:
         """Resolve the placeholders of the transaction's statement at this index, and record its writes."""
-        statement, own = transaction.statements[place], self.own[id(transaction)]
+        statement = transaction.statements[place]
+        own = self.own[id(transaction)]
         old: dict[Value, Value] = {}
         steps = []
         for f, register, value in statement.steps:
@@ -99,7 +100,8 @@ class _Cells:
 
     def _old(self, transaction: Transaction, index: int, register: Value) -> tuple[Value, bool]:
         """Return the value that a statement saw in a register, and whether it is certain."""
-        own, steps = self.own[id(transaction)], transaction.statements[index].steps
+        own = self.own[id(transaction)]
+        steps = transaction.statements[index].steps
         writes = [(on, value.line) for f, on, value in steps if f == WRITE and _is_from(value, register)]
         is_exact = all(type(line.factor) is type(line.term) is int for _, line in writes)
         if register in own:

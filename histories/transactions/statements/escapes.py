@@ -37,8 +37,10 @@ def _are_escapes(literals: set[str], statements: Sequence[Statement], draft: Map
         each.response.get(f) for each in statements if each.response for f in draft.having("rows", "output", "value")
     )
     returned = {text for result in results for text in _texts(decoded(result))}
-    as_escapes, verbatim = {*map(_unescaped, literals)}, {*map(constant_of, literals)}
-    shows_escapes, shows_none = bool(returned & (as_escapes - verbatim)), bool(returned & (verbatim - as_escapes))
+    as_escapes = {*map(_unescaped, literals)}
+    verbatim = {*map(constant_of, literals)}
+    shows_escapes = bool(returned & (as_escapes - verbatim))
+    shows_none = bool(returned & (verbatim - as_escapes))
     ends_in_a_text = any("\\'" in each.text and each.text.count("'") % 2 for each in statements)
     if shows_escapes == shows_none and not ends_in_a_text:
         return BACKSLASH_ESCAPES.ask(draft)

@@ -60,8 +60,10 @@ class Execution(Struct, gc=False):
 
     def inserted(self) -> Iterator[Row]:
         """The rows of an insert, with None for the cells that neither it nor its result shows. Raises HistoryError."""
-        table, returned = self.table, self.rows or []
-        names, by_key = self.query.named or table.columns, {table.key_of(row): row for row in returned}
+        table = self.table
+        returned = self.rows or []
+        names = self.query.named or table.columns
+        by_key = {table.key_of(row): row for row in returned}
         for index, terms in enumerate(self.query.inserted):
             if len(terms) > len(names):
                 raise HistoryError(f"this insert has {len(terms)} values for {len(names)} columns")

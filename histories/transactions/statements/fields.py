@@ -105,7 +105,8 @@ def _give(log: Log, draft: MappingBuilder, meanings: Sequence[str]) -> None:
 
 def _find_times(log: Log, draft: MappingBuilder) -> None:
     """Find the time fields, if any. They may describe single statements or whole transactions."""
-    search, rows = Events(draft, log.table), range(min(len(log.records), SAMPLE))
+    search = Events(draft, log.table)
+    rows = range(min(len(log.records), SAMPLE))
     types = draft.having("type") or [f for f in draft.free(named("type", log.names)) if _has_invocations(log, draft, f)]
     if types:
         if not named("client", draft.free(log.names)) and not draft.is_given("client"):

@@ -68,7 +68,8 @@ def whole(path: str, data: bytes, first: Log) -> Log:
     """Read the whole log, given its `first` records. Raises HistoryError."""
     source = Records(path, data)
     is_plain = is_edn(data) or _has_sql(first.records)  # the general reader would take `id = 1` for a field
-    records, lines = [], []
+    records = []
+    lines = []
     for record in in_time(_as_written(source) if is_plain else source):
         records.append(record)
         lines.append(source.number)

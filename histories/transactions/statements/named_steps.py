@@ -97,8 +97,10 @@ class _Reader:
         return READ, key, result[1] if is_pair and isinstance(result, tuple) else result
 
     def _bounds(self, statement: Statement) -> Value:
-        key, where = value_of(decoded(self._cell(statement, "key"))), self._cell(statement, "where")
-        low, high = self._cell(statement, "low"), self._cell(statement, "high")
+        key = value_of(decoded(self._cell(statement, "key")))
+        where = self._cell(statement, "where")
+        low = self._cell(statement, "low")
+        high = self._cell(statement, "high")
         if not isinstance(key, tuple) and key is not None and not self.draft.having("high"):
             raise HistoryError("a scan needs [LOW, HIGH] as its key, or the fields low and high")
         if self._cell(statement, "input") is not None:
@@ -108,7 +110,8 @@ class _Reader:
 
     def _change(self, statement: Statement, response: StatementResult) -> Iterator[Any]:
         """The steps of a write, an append or a delete. Its count says whether it found a row."""
-        kind, key = statement.kind, self._key(statement)
+        kind = statement.kind
+        key = self._key(statement)
         if kind != DELETE and not self.draft.having("input", "value"):
             raise HistoryError("cannot find the field with written values: specify it with --fields input=FIELD")
         value = None if kind == DELETE else self._key_and_value(statement)[1]

@@ -42,7 +42,8 @@ def operations_of(
     """The operations in the order of their calls, and the name of the session or transaction of each process."""
     _drop_implied(transactions)
     parts = [part for transaction in transactions for part in _parts(transaction, draft)]
-    calls, ends = [each.call for each in parts], [each.end for each in parts]
+    calls = [each.call for each in parts]
+    ends = [each.end for each in parts]
     processes, names = _processes(parts, ends)
     if parts and parts[0].statements[0].call is not None:
         events, _ = in_time_order(processes, calls, ends)

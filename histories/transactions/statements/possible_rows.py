@@ -33,7 +33,8 @@ class PossibleRows:
     """The writes to one table, indexed on first use."""
 
     def __init__(self, table: Table, executions: Sequence[Execution]) -> None:
-        self.table, self.executions = table, executions
+        self.table = table
+        self.executions = executions
         self.results = cache(self._results)
 
     def found_by(self, execution: Execution, count: int) -> list[Key] | None:
@@ -51,7 +52,8 @@ class PossibleRows:
 
     def keys_for(self, execution: Execution) -> Iterator[Key]:
         """Yield the inserted keys that the condition may match."""
-        listed, inserted = execution.listed_keys(), self._writes.inserts
+        listed = execution.listed_keys()
+        inserted = self._writes.inserts
         tests = [*map(execution.test, self.table.key)]
         if listed is not None:
             return (key for key in listed if key in inserted)
@@ -63,7 +65,8 @@ class PossibleRows:
         return any(each is not by_other_than for each in chain(writers.get(value, ()), writers.get(None, ())))
 
     def _keys_of(self, execution: Execution, rows: Sequence[Row]) -> list[Key]:
-        listed, query = execution.listed_keys(), execution.query
+        listed = execution.listed_keys()
+        query = execution.query
         if listed is not None and len(listed) == 1:
             return listed * len(rows)
         possible = self._matching(execution) if self.table.begins_empty else []
@@ -127,7 +130,8 @@ def written_by(execution: Execution) -> Iterator[tuple[Key | None, Row, bool]]:
     if execution.query.verb == INSERT:
         yield from ((table.key_of(row), row, True) for row in execution.inserted())
     elif execution.query.verb == UPDATE:
-        cells, listed = execution.assigned(), execution.listed_keys()
+        cells = execution.assigned()
+        listed = execution.listed_keys()
         if cells.keys().isdisjoint(table.key):
             yield from ((key, cells, False) for key in listed) if listed else [(None, cells, False)]
         else:

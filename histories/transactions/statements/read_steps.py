@@ -31,7 +31,9 @@ class Reads:
     """Makes the steps that read one table."""
 
     def __init__(self, table: Table, possible: PossibleRows) -> None:
-        self.table, self.possible, self.covered = table, possible, 0
+        self.table = table
+        self.possible = possible
+        self.covered = 0
 
     def steps(self, execution: Execution, found: Found, more: Mapping[str, str] = {}, opaque: str = "") -> list[Any]:
         """The steps for exactly these rows. The condition may have `more` tests, and another `opaque` part."""
@@ -74,7 +76,8 @@ class Reads:
 
     def _malformed(self, execution: Execution, found: Found, tests: Mapping[str, str]) -> Any:
         """If a row is duplicated or fails the condition, return a scan that shows this to the checker, or else None."""
-        table, seen = self.table, set[Key]()
+        table = self.table
+        seen = set[Key]()
         all_tests = {**tests, **{name: execution.test(name) for name in table.key}}
         for key, row in found:
             cells = row | dict(zip(table.key, key, strict=True))
@@ -88,7 +91,9 @@ class Reads:
 
     def _of_others(self, execution: Execution, matched_keys: Sequence[Key], tests: Mapping[str, str]) -> Iterator[Any]:
         """Yield the steps which assert that no other row met the condition."""
-        table, listed, known = self.table, execution.listed_keys(), {*matched_keys}
+        table = self.table
+        listed = execution.listed_keys()
+        known = {*matched_keys}
         if listed is not None and known.issuperset(listed):
             return
         if table.is_plain:

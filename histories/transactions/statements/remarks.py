@@ -30,7 +30,8 @@ class Remarks:
         forms: dict[str, Counter[str]] = defaultdict(Counter)
         for kind, record in responses:
             forms[kind][self._form(record)] += 1
-        everywhere, on_commits = sum(forms.values(), Counter()), forms[COMMIT]
+        everywhere = sum(forms.values(), Counter())
+        on_commits = forms[COMMIT]
         if len(everywhere) == 1:
             self.usual |= everywhere.keys()
         elif self.usual - {""} or "" not in everywhere:  # the recorder has texts for successes, perhaps one per kind

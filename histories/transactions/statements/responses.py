@@ -50,9 +50,12 @@ class Answers:
     """Interprets the responses in a log. A `written` string is a value, even if it looks like a status."""
 
     def __init__(self, draft: MappingBuilder, statements: Sequence[Statement], written: Collection[Any]) -> None:
-        self.draft, self.written = draft, written
-        self.errors, self.counts = draft.having("error"), draft.having("rows")
-        self.outcomes, self.outputs = draft.having("outcome", "type"), draft.having("output")
+        self.draft = draft
+        self.written = written
+        self.errors = draft.having("error")
+        self.counts = draft.having("rows")
+        self.outcomes = draft.having("outcome", "type")
+        self.outputs = draft.having("output")
         self.results = draft.having("value", "output")
         commits = (each.response for each in statements if each.kind == COMMIT and each.response)
         self.codes = {code for record in commits for f in self.results if type(code := record.get(f)) is int}
@@ -68,7 +71,9 @@ class Answers:
 
         With `has_input`, the `value` field holds the written value, not a result.
         """
-        record, kind, result = statement.response, statement.kind, StatementResult()
+        record = statement.response
+        kind = statement.kind
+        result = StatementResult()
         if record is None:
             statement.outcome = "info"
             return result
@@ -140,10 +145,12 @@ class Answers:
             elif meaning == "absent":
                 result.count = 0
             elif isinstance(value, str) and (count := count_in(value)) is not None:
-                result.count, statement.has_tag = count, value.isupper()
+                result.count = count
+                statement.has_tag = value.isupper()
         if failures:
             outcome: Outcome = "fail" if "fail" in failures.values() and "open" not in failures.values() else "info"
-            statement.outcome, statement.error = outcome, ": ".join(failures)
+            statement.outcome = outcome
+            statement.error = ": ".join(failures)
 
     def _is_answered(self, kind: str, result: StatementResult, tokens: Sequence[tuple[str, Any]]) -> bool:
         """Whether the log has rows, a count or a word for success. Recorders also write `[]` and 0 after an error."""

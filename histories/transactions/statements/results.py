@@ -125,11 +125,13 @@ def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation)
 
 def doubt_order(execution: Execution, draft: MappingBuilder) -> None:
     """Ask about rows that contradict `order by`. No isolation level covers this, so it cannot make a log invalid."""
-    query, rows = execution.query, execution.rows or ()
+    query = execution.query
+    rows = execution.rows or ()
     cells = [row[query.order] for row in rows if query.order in row]
     if isinstance(execution.answer.result, dict) or ascends(cells[::-1] if query.descends else cells):
         return
-    ambiguity, why = ROWS_REORDERED, f"the engine has sorted the rows of line {execution.statement.line} wrongly"
+    ambiguity = ROWS_REORDERED
+    why = f"the engine has sorted the rows of line {execution.statement.line} wrongly"
     if ambiguity.given(draft) is False:
         raise HistoryError(why)
     if ambiguity.given(draft) is None:
@@ -146,7 +148,9 @@ def count_in(result: Any) -> int | None:
 
 
 def _rows(execution: Execution) -> list[Row]:
-    result, query, columns = execution.answer.result, execution.query, execution.table.columns
+    result = execution.answer.result
+    query = execution.query
+    columns = execution.table.columns
     is_whole = query.shown in ((), (STAR,))
     names, labels = (columns, columns) if is_whole else (query.shown, query.labels)
     if result is None:
@@ -177,7 +181,8 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
         if by_label.keys() >= {*labels}:
             cells = [by_label[label] for label in labels]
         elif by_label.keys() <= {*columns} and by_label.keys() - {*execution.table.key}:
-            names, cells = [*by_label], [*by_label.values()]
+            names = [*by_label]
+            cells = [*by_label.values()]
         else:
             cells = [*cells.values()]
     if isinstance(cells, list | tuple) and len(cells) != len(names) and len(columns) == 2:
@@ -200,7 +205,9 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
 
 def _require_all_rows(execution: Execution, rows: int) -> None:
     """Raise HistoryError if a `limit` or `offset` may have hidden rows."""
-    query, constants, keys = execution.query, execution.constants, execution.listed_keys()
+    query = execution.query
+    constants = execution.constants
+    keys = execution.listed_keys()
     limit = None if query.limit is None else as_number(constants[query.limit])
     is_below = not isinstance(limit, int) or limit < 0 or rows < limit or (keys is not None and len(keys) <= limit)
     if not is_below or (query.offset is not None and as_number(constants[query.offset]) != 0):

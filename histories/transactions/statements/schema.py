@@ -52,7 +52,8 @@ class _Usage:
     """Infers a table's columns from its statements, which use them by name or, like `select *`, by position."""
 
     def __init__(self, queries: Sequence[Query], executions: Sequence[Execution]) -> None:
-        self.queries, self.executions = queries, executions
+        self.queries = queries
+        self.executions = executions
         starred = [row for each in executions if each.query.shown == (STAR,) for row in _listed(each.answer.result)]
         names = [name for query in queries for name in (*query.names, query.order) if name]
         labels = dict.fromkeys(name for row in starred if isinstance(row, dict) for name in row)
@@ -81,7 +82,8 @@ class _Usage:
             positions = [] if name == key else self._places(name, [*range(bool(key), width)])
             if len(positions) == 1:
                 columns.setdefault(positions[0], name)
-        names, free = [n for n in self.names if n not in columns.values()], {*range(width)} - columns.keys()
+        names = [n for n in self.names if n not in columns.values()]
+        free = {*range(width)} - columns.keys()
         if len(names) == len(free) == 1:
             columns[free.pop()] = names[0]
         return tuple(columns.get(position, str(position + 1)) for position in range(width))

@@ -51,9 +51,12 @@ class _Sessions:
     """Follows the sessions through a log. `running` has their open transactions, `loose` their other statements."""
 
     def __init__(self, statements: Sequence[Statement], draft: MappingBuilder, path: str) -> None:
-        self.statements, self.draft, self.path = statements, draft, path
+        self.statements = statements
+        self.draft = draft
+        self.path = path
         kinds = {each.kind for each in statements}
-        self.has_begins, self.has_commits = BEGIN in kinds, COMMIT in kinds
+        self.has_begins = BEGIN in kinds
+        self.has_commits = COMMIT in kinds
         self.has_ids = any(each.txn is not None for each in statements)
         ends = Counter((each.txn, each.kind == BEGIN) for each in statements if each.kind in (BEGIN, *ENDS))
         # Otherwise, each session may number its transactions independently.
@@ -84,7 +87,8 @@ class _Sessions:
 
     def _after(self, statement: Statement) -> Iterator[Transaction]:
         """Process a statement, and yield the transactions that it completes."""
-        owner, session = self._owner(statement), statement.session
+        owner = self._owner(statement)
+        session = statement.session
         if statement.kind == BEGIN and statement.outcome == "fail":
             return
         if statement.kind == BEGIN:

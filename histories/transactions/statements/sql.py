@@ -94,7 +94,8 @@ def _kind_of_shape(shape: str) -> str | None:
 
 
 def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
-    positions, is_format = count(), any(token[0] == "%" for token in tokens)
+    positions = count()
+    is_format = any(token[0] == "%" for token in tokens)
     for token in tokens:
         if token[0].isdecimal() and "." in token and Decimal(token) != Decimal(repr(float(token))):
             yield f"Decimal('{token}')"  # it keeps its digits until the type of its column is settled

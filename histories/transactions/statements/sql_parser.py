@@ -235,7 +235,8 @@ def _term(node: Any, *, in_row: bool) -> Term:
 
 def _where(clause: Any) -> Where:
     by_column: dict[str, list[_Test]] = defaultdict(list)
-    opaque, constant = [], []
+    opaque = []
+    constant = []
     if clause:
         for part in _joined(clause.this, exp.And):
             if indices := _constants_of(part):

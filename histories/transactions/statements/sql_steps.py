@@ -50,7 +50,8 @@ def add_steps(statements: list[Statement], draft: MappingBuilder, path: str) -> 
         _require_distinct(by_table, location)
         require_one_scope(statements, by_table, location)
         is_collated = has_collation(statements)
-        definitions, unchecked_reason = definitions_in(statements, by_table, location), ""
+        definitions = definitions_in(statements, by_table, location)
+        unchecked_reason = ""
         for name, table_executions in by_table.items():
             table = _with_rows(definitions.get(name), table_executions, draft, location)
             require_exact_comparisons(table_executions, location, is_collated=is_collated)
@@ -64,12 +65,16 @@ def add_steps(statements: list[Statement], draft: MappingBuilder, path: str) -> 
 
 def _answered(statements: list[Statement], draft: MappingBuilder, location: ErrorLocation) -> list[Execution]:
     """Parse the statements, and read their responses."""
-    parsed, parameters, split = cache(query_of), first_field(draft, "input"), cache(sql.split)
+    parsed = cache(query_of)
+    parameters = first_field(draft, "input")
+    split = cache(sql.split)
     batches: list[list[Execution] | None] = []  # Each statement's executions, or None for one such as `commit`.
     for statement in in_time(statements):
         if statement.kind in STEPS or is_select_without_table(statement, draft.options):
-            location.statement, (shape, tokens) = statement, split(statement.text)
-            query, arguments = parsed(shape), parameters and decoded(statement.request.get(parameters))
+            location.statement = statement
+            shape, tokens = split(statement.text)
+            query = parsed(shape)
+            arguments = parameters and decoded(statement.request.get(parameters))
             batches.append(_executions(statement, query, tokens, arguments) if query else [])
         else:
             batches.append(None)
@@ -117,7 +122,9 @@ def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
 
 def _share(batch: Sequence[Execution], response: StatementResult) -> None:
     """Split an `executemany` into statements, each with its share of the response. Drivers report the total count."""
-    first, count, result = batch[0], response.count, response.result
+    first = batch[0]
+    count = response.count
+    result = response.result
     if not first.query.shown and results.count_in(result) is not None:
         result = None  # DuckDB's row has the count of the last execution only
     has_row_each = isinstance(result, list | tuple) and len(result) == len(batch)
@@ -168,7 +175,8 @@ def _makes_keys(execution: Execution) -> bool:
 
 def _with_older_row(executions: Sequence[Execution], location: ErrorLocation) -> Execution | None:
     """The first execution that has found a row which the log does not insert."""
-    table, inserted = executions[0].table, set[Key | None]((None,))
+    table = executions[0].table
+    inserted = set[Key | None]((None,))
     for each in executions:
         if _makes_keys(each):
             location.statement = each.statement

@@ -46,7 +46,8 @@ def definitions_in(
     statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: ErrorLocation
 ) -> dict[str, Definition]:
     """The last definition of each table before its use. Raises HistoryError if a delete may change a second table."""
-    definitions, used = dict[str, Definition](), set()
+    definitions = dict[str, Definition]()
+    used = set()
     firsts = {id(own[0].statement): name for name, own in by_table.items()}
     for each in statements:
         if id(each) in firsts:
