@@ -33,7 +33,7 @@ def from_records_with(records: Iterable[object], options: Options) -> History:
 
 def are_records(given: object) -> TypeGuard[Sequence[object]]:
     """Return whether the argument is a list or tuple of records with named fields."""
-    return isinstance(given, list | tuple) and all(_fields(each) is not None for each in given)
+    return isinstance(given, list | tuple) and all(_fields(record) is not None for record in given)
 
 
 def _fields(record: Any) -> Mapping[Any, Any] | None:

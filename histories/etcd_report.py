@@ -16,7 +16,7 @@ _CLIENT: Final = re.compile(r"client-([0-9]+)")
 
 
 def report_of(file: str, named: str = REQUESTS) -> str | None:
-    """Return the report folder that contains this client file, or None if it is not a client file called `named`."""
+    """Return the report folder that contains this client file, or None if it is not a client file called `file_name`."""
     folder, name = os.path.split(file)
     report, client = os.path.split(folder)
     return report if name == named and _CLIENT.fullmatch(client) else None
@@ -31,24 +31,24 @@ def clients(report: str, files: Iterable[str], named: str = REQUESTS) -> Sequenc
 def in_folder(report: str, named: str = REQUESTS) -> Sequence[str]:
     """Return the client files of a report on disk. The result is empty if the folder is not a report."""
     try:
-        names = [each.name for each in os.scandir(report) if _CLIENT.fullmatch(each.name)]
+        names = [entry.name for entry in os.scandir(report) if _CLIENT.fullmatch(entry.name)]
     except OSError:
         return ()
     files = [os.path.join(report, name, named) for name in names]
     return clients(report, filter(os.path.isfile, files), named)
 
 
-def with_watches(reading: FieldMapping, files: Sequence[str], options: Options) -> FieldMapping:
+def with_watches(mapping: FieldMapping, files: Sequence[str], options: Options) -> FieldMapping:
     """Add an ambiguity about the watch files, which are not checked, unless the user chose to ignore them."""
     ignore_option = field_option("none", WATCHES)
     if not files:
-        return reading
-    reading = replace(reading, fields={**reading.fields, "none": (WATCHES,)})
+        return mapping
+    mapping = replace(mapping, fields={**mapping.fields, "none": (WATCHES,)})
     if ignore_option.keys() <= options.keys():
-        return reading
+        return mapping
     more = f" and {len(files) - 1} more" if len(files) > 1 else ""
     unsupported = UnsupportedChoice(
         "counted", "watches cannot be checked here: validate them with etcd's own tests", only_adds=True
     )
     ambiguity = Ambiguity(f"whether `{files[0]}`{more} should count", {"ignored": ignore_option}, unsupported)
-    return replace(reading, questions=(*reading.questions, ambiguity))
+    return replace(mapping, questions=(*mapping.questions, ambiguity))

@@ -211,7 +211,11 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
         from .formats.field_names import RANKS  # slow to load
 
         name, equals, names = map(str.strip, entry.partition("="))
-        meaning = name if name in (*RANKS, *_OTHERS) else next((each for each in RANKS if name in RANKS[each]), None)
+        meaning = (
+            name
+            if name in (*RANKS, *_OTHERS)
+            else next((candidate for candidate in RANKS if name in RANKS[candidate]), None)
+        )
         if not equals or meaning is None:
             known = ", ".join((*RANKS, *_OTHERS))
             raise UsageError(f"invalid field mapping {entry!r}: use MEANING=NAME, where MEANING is one of {known}")
@@ -237,4 +241,6 @@ def _entries(spelled: Spelled) -> list[str]:
     if isinstance(spelled, Mapping):
         return [f"{name}={'null' if meaning is None else meaning}" for name, meaning in spelled.items()]
     text = spelled if isinstance(spelled, str) else ",".join(map(str, spelled or ()))
-    return [each.strip() for each in re.findall(r'(?:"(?:[^"\\]|\\.)*"|[^,])+', text) if each.strip()] if text else []
+    return (
+        [entry.strip() for entry in re.findall(r'(?:"(?:[^"\\]|\\.)*"|[^,])+', text) if entry.strip()] if text else []
+    )

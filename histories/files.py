@@ -78,7 +78,7 @@ def watches(report: str) -> Sequence[str]:
         paths = etcd_report.in_folder(report, etcd_report.WATCHES)
     else:
         paths = etcd_report.clients(report, archives.members(archives.around(report)) or (), etcd_report.WATCHES)
-    return [os.path.relpath(each, report) for each in paths if read(each, _CHUNK).strip(b"{}[] \r\n")]
+    return [os.path.relpath(path, report) for path in paths if read(path, _CHUNK).strip(b"{}[] \r\n")]
 
 
 def _is_standard_input(file: IO[bytes]) -> bool:

@@ -63,15 +63,15 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
     records = plain or records_in(name, data, format, options, native=False)
     if isinstance(records, History) and not options and store_of(name, None).workload:
         return records  # Maelstrom records responses exactly, so "4" is not 4, and no string is a status token.
-    reading = infer(records, options)
-    unused_tokens = [key.rpartition(":")[2].strip('"') for flag, key in reading.unused if flag == "answers"]
-    could_infer_fields = reading.format not in ("records", "jepsen-log", "etcd")
-    if could_infer_fields and any(os.fsencode(each) in data for each in unused_tokens):
+    mapping = infer(records, options)
+    unused_tokens = [key.rpartition(":")[2].strip('"') for flag, key in mapping.unused if flag == "answers"]
+    could_infer_fields = mapping.format not in ("records", "jepsen-log", "etcd")
+    if could_infer_fields and any(os.fsencode(token) in data for token in unused_tokens):
         records = records_in(name, data, format, options, constant=False)  # the word may be an outcome or an error
-        reading = infer(records, options)
-    if reading.format == "etcd":
-        reading = etcd_report.with_watches(reading, files.watches(name), options)
-    return apply(reading, records).with_reader(partial(read, name, data, format, options))
+        mapping = infer(records, options)
+    if mapping.format == "etcd":
+        mapping = etcd_report.with_watches(mapping, files.watches(name), options)
+    return apply(mapping, records).with_reader(partial(read, name, data, format, options))
 
 
 def _read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:

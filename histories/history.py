@@ -228,7 +228,9 @@ class History:
         outcomes: Counter[str] = Counter()
         for (_, outcome), number in self.counts.items():
             outcomes[outcome] += number
-        listed = ", ".join(f"{outcomes[each]:,} {each}" for each in ("ok", "fail", "info") if outcomes[each])
+        listed = ", ".join(
+            f"{outcomes[outcome]:,} {outcome}" for outcome in ("ok", "fail", "info") if outcomes[outcome]
+        )
         summary = _count(len(self), "operation") + (f" ({listed})" if listed else "")
         faults = f", {_count(len(self.nemesis), 'fault event')}" if self.nemesis else ""
         return f"<History: {summary}{faults}>"
@@ -390,7 +392,7 @@ def _wanted(name: str, value: object) -> Set[Value]:
         values = frozenset(map(to_value, value)) if isinstance(value, Set) else frozenset((to_value(value),))
     except HistoryError:
         raise argument_error(f"{name} must be a value or a set of values", value) from None
-    several = next((each for each in values if isinstance(each, tuple)), ())
+    several = next((item for item in values if isinstance(item, tuple)), ())
     if several and name not in ("key", "input", "output"):
         raise UsageError(f"{name} takes one value: to match several, pass a set, as in {name}={set(several)!r}")
     if name == "outcome" and not values <= {*OUTCOMES}:

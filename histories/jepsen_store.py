@@ -59,10 +59,10 @@ def file_of(path: str) -> str:
     return next(filter(os.path.isfile, (os.path.join(path, name) for name in HISTORIES)), path)
 
 
-def store_of(file: str, reading: FieldMapping | None) -> Store:
+def store_of(file: str, mapping: FieldMapping | None) -> Store:
     """Read the metadata for a history file. Its folder is used only if the file has a name from `HISTORIES`."""
     folder, name = os.path.split(file)
-    final = _marked_final(file) if reading and "final?" in reading.fields.get("none", ()) else 0
+    final = _marked_final(file) if mapping and "final?" in mapping.fields.get("none", ()) else 0
     if not name.startswith(HISTORIES):  # It may have a compression suffix.
         return Store(final=final)
 

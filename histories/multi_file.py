@@ -46,14 +46,14 @@ def likely_parts(paths: Sequence[str], format: str | None, options: Options) -> 
     """Groups of neighbouring files that have different clients, common keys, and overlapping times or one client."""
     for neighbours in _neighbours(paths):
         groups: defaultdict[Hashable, list[list[_Part]]] = defaultdict(lambda: [[]])
-        for part in sorted(_candidates(neighbours, format, options), key=lambda each: each.span[0]):
+        for part in sorted(_candidates(neighbours, format, options), key=lambda part: part.span[0]):
             runs = groups[part.layout]
-            if any(part.clients & each.clients for each in runs[-1]):
+            if any(part.clients & other.clients for other in runs[-1]):
                 runs.append([])  # A client appears again, so another run begins.
             runs[-1].append(part)
         for run in (run for runs in groups.values() for run in runs):
             if any(one.may_belong_with(other) for one, other in combinations(run, 2)):
-                yield sorted(each.path for each in run)
+                yield sorted(member.path for member in run)
 
 
 def joined(name: str, paths: Sequence[str], format: str | None, options: Options) -> History:
@@ -78,7 +78,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
                 lines.append(msgspec.json.encode(_with_client(record, parts.get(path), share_clients)))
             if source.torn:  # Another client may have seen the effect of the lost record.
                 raise source.torn
-            warnings += [f"{path}: {each}" for each in source.warnings]
+            warnings += [f"{path}: {warning}" for warning in source.warnings]
     else:
         raise HistoryError("--join takes records (JSON, CSV, logs), or EDN files with different processes", name)
     history = load_bytes(name, b"\n".join(lines), format, options)
@@ -145,8 +145,8 @@ def _part(path: str, format: str | None, options: Options) -> _Part | None:
     intervals = zip(columns.invoked, columns.completed, strict=True)
     return _Part(
         path=path,
-        clients=frozenset(names.get(each, each) for each in {*columns.process} if client_field),
-        keys=frozenset(columns.values[each] for each in distinct(columns.key)),
+        clients=frozenset(names.get(process, process) for process in {*columns.process} if client_field),
+        keys=frozenset(columns.values[number] for number in distinct(columns.key)),
         span=history.span,
         layout=(os.path.splitext(path)[1].strip("0123456789"), client_field, fields.get("f")),
         client_field=client_field,

@@ -59,7 +59,9 @@ def concerning(
         return value in targets or str(value) in targets or (isinstance(value, tuple) and any(map(concerns, value)))
 
     columns = history.columns
-    simple = targets | {int(each) for each in targets if type(each) is str and re.fullmatch(r"-?[0-9]{1,99}", each)}
+    simple = targets | {
+        int(target) for target in targets if type(target) is str and re.fullmatch(r"-?[0-9]{1,99}", target)
+    }
     are_simple = {*map(type, columns.values)} <= {int, str, type(None)}
     matching = {*compress(count(), map(simple.__contains__ if are_simple else concerns, columns.values))}
     nulls = {number for number in matching if columns.values[number] is None}

@@ -39,7 +39,7 @@ class Source(Struct, Generic[H], frozen=True):
 
 def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:
     """Whether these are some of the operations of `whole`, unchanged."""
-    return all(0 <= each.index < len(whole) and whole[each.index] == each for each in part)
+    return all(0 <= op.index < len(whole) and whole[op.index] == op for op in part)
 
 
 def same_part(part: Sequence[Operation], whole: Sequence[Operation], reread: Sequence[Operation]) -> list[Operation]:
@@ -48,8 +48,8 @@ def same_part(part: Sequence[Operation], whole: Sequence[Operation], reread: Seq
     If they cannot be matched, because `part` has other operations or the records were paired or ordered differently,
     return all of `reread`. This way, no violation in it is missed.
     """
-    same_times = [each.invoked for each in whole] == [each.invoked for each in reread]
-    same_processes = [each.process for each in whole] == [each.process for each in reread]
+    same_times = [op.invoked for op in whole] == [op.invoked for op in reread]
+    same_processes = [op.process for op in whole] == [op.process for op in reread]
     if is_part(part, whole) and (same_times or same_processes):
-        return [reread[each.index] for each in part]
+        return [reread[op.index] for op in part]
     return list(reread)

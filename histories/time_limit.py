@@ -30,7 +30,7 @@ def time_limit(seconds: float | None) -> Iterator[None]:
 
 
 def require_time(records: int) -> None:
-    """Raise OutOfTimeError if the limit has expired, unless the record count is below `BETWEEN_LOOKS`."""
+    """Raise OutOfTimeError if the limit has expired, unless the record count is below `RECORDS_PER_CHECK`."""
     if records >= BETWEEN_LOOKS and monotonic() > _END.get():
         raise OutOfTimeError
 

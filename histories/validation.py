@@ -141,7 +141,7 @@ def _with_positions(operations: Sequence[Operation]) -> tuple[tuple[Operation, .
     order, coarse = in_time_order(*([*map(attrgetter(name), operations)] for name in ("process", "call", "return_")))
     calls = {event: position for position, event in enumerate(order) if event >= 0}
     returns = {~event: position for position, event in enumerate(order) if event < 0}
-    if coarse and any((each.call, each.return_) != (each.invoked, each.completed) for each in operations):
+    if coarse and any((op.call, op.return_) != (op.invoked, op.completed) for op in operations):
         raise HistoryError(
             "several processes return and call again at one position: give each event a position of its own, "
             "or set `call` and `return_` to the times in `invoked` and `completed`"

@@ -110,7 +110,7 @@ def detect(path: str, data: bytes) -> str:
         reason = "not a text file: save the history as JSON Lines or CSV"
     elif text[0] not in "{[" and any(map(str.isdecimal, fields)):
         reason = "the table has no header: add one, as in client,op,key,value,start,end"
-    elif len(fields) > 2 or any(isinstance(each, dict) for each in first.values()):
+    elif len(fields) > 2 or any(isinstance(value, dict) for value in first.values()):
         return "records"
     else:
         reason = f"unrecognized history format: write one line per operation, as in {_EXAMPLE}"

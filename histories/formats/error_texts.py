@@ -104,7 +104,7 @@ def _texts(error: Any) -> Iterator[str]:
             else:
                 yield from _texts(value)
     elif isinstance(error, list | tuple):
-        for each in error:
-            yield from _texts(each)
+        for item in error:
+            yield from _texts(item)
     elif error not in (None, "", False):
         yield str(error).removeprefix(":")

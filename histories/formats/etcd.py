@@ -63,7 +63,7 @@ class _Request:
         self.conditions = txn.get("Conditions") or []
         self.then = txn.get("OperationsOnSuccess") or []
         self.otherwise = txn.get("OperationsOnFailure") or []
-        self.puts = [each["Put"] for each in self.then + self.otherwise if each["Type"] == _PUT]
+        self.puts = [op["Put"] for op in self.then + self.otherwise if op["Type"] == _PUT]
         self.learn(record.get("Output") or {}, record["Return"])
 
     def learn(self, output: Record, returned: int) -> None:
@@ -82,12 +82,12 @@ class _Request:
         results = txn.get("Results") or []
         self.done = [*zip_longest(chosen, results[: len(chosen)])]
         """The operations of the executed branch, each with its result, or None if that was not reported."""
-        self.seen = [each for found in (self.found, *results) for each in (found or {}).get("KVs") or ()]
+        self.seen = [entry for found in (self.found, *results) for entry in (found or {}).get("KVs") or ()]
         """The keys that the request read, with their values and the revisions that wrote them."""
         self.changed = [
-            (each["Put"]["Key"], _value(each["Put"])) if each["Type"] == _PUT else (each["Delete"]["Key"], None)
-            for each, result in (self.done if self.fate == "ok" else ())
-            if each["Type"] == _PUT or (each["Type"] == _DELETE and (result is None or result.get("Deleted")))
+            (op["Put"]["Key"], _value(op["Put"])) if op["Type"] == _PUT else (op["Delete"]["Key"], None)
+            for op, result in (self.done if self.fate == "ok" else ())
+            if op["Type"] == _PUT or (op["Type"] == _DELETE and (result is None or result.get("Deleted")))
         ]
         """The keys and values that it definitely wrote. Deleting a missing key creates no revision."""
 
@@ -145,19 +145,19 @@ class Transactions:
             yield ["r", REVISION, self._last(revision - bool(request.changed))]
         if (range_request := request.given["Range"]) and not range_request.get("Revision") and request.found:
             yield from self._read(range_request, request.found)
-        for each in request.held:
-            if not each.get("ExpectedVersion"):
-                expected = each.get("ExpectedRevision")
-                yield from self._written_by(each["Key"], expected) if expected else [["r", each["Key"], None]]
-        for each, result in request.done:
-            if each["Type"] == _PUT:
-                yield ["w", each["Put"]["Key"], self._held(each["Put"], revision)]
-            elif each["Type"] == _DELETE:
+        for condition in request.held:
+            if not condition.get("ExpectedVersion"):
+                expected = condition.get("ExpectedRevision")
+                yield from self._written_by(condition["Key"], expected) if expected else [["r", condition["Key"], None]]
+        for op, result in request.done:
+            if op["Type"] == _PUT:
+                yield ["w", op["Put"]["Key"], self._held(op["Put"], revision)]
+            elif op["Type"] == _DELETE:
                 if result is not None and not result.get("Deleted"):
-                    yield ["r", each["Delete"]["Key"], None]
-                yield ["w", each["Delete"]["Key"], None]
+                    yield ["r", op["Delete"]["Key"], None]
+                yield ["w", op["Delete"]["Key"], None]
             elif result is not None:
-                yield from self._read(each["Range"], result)
+                yield from self._read(op["Range"], result)
         if request.changed and revision:
             yield ["w", REVISION, revision]
 
@@ -223,7 +223,7 @@ def _modified(found: Record) -> int:
 
 
 def _writes(operations: list[Record]) -> bool:
-    return any(each["Type"] != "range-operation" for each in operations)
+    return any(op["Type"] != "range-operation" for op in operations)
 
 
 def _value(holder: Record) -> Any:

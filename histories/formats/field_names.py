@@ -174,8 +174,8 @@ def names_transaction(field: str) -> bool:
 def named(meaning: str, fields: Iterable[str]) -> list[str]:
     """The fields whose names suggest the meaning, the likeliest first."""
     return sorted(
-        (each for each in fields if meaning in candidate_meanings(each)),
-        key=lambda each: candidate_meanings(each)[meaning],
+        (field for field in fields if meaning in candidate_meanings(field)),
+        key=lambda field: candidate_meanings(field)[meaning],
     )
 
 
@@ -197,5 +197,7 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
         meanings = {meaning: BY_PART for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
         ends = [m for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]]  # `withdraw_from`
         meanings |= dict.fromkeys(ends, BY_PART)
-    inside = next((_INSIDE[each] for holder in reversed(outer) for each in _INSIDE if holder in RANKS[each]), {})
+    inside = next(
+        (_INSIDE[meaning] for holder in reversed(outer) for meaning in _INSIDE if holder in RANKS[meaning]), {}
+    )
     return {inside.get(meaning, meaning): rank for meaning, rank in reversed(meanings.items())}

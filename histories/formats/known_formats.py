@@ -59,41 +59,41 @@ def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: boo
     reported_mapping = constant(table.format, len(table.lines), unused)
     named = {**reported_mapping.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
     fields = {meaning: names for meaning, names in named.items() if meaning != "none" and names[0] in table}
-    reading = replace(reported_mapping, fields=fields, invocations=("invoke",) if "type" in fields else ())
+    mapping = replace(reported_mapping, fields=fields, invocations=("invoke",) if "type" in fields else ())
     if for_own_model and table.lines:
-        reading = replace(reading, names=dict.fromkeys(functions_of(reading, table), OWN))
-    return (operations_of(reading, table) if table.lines else History()).with_reading(reported_mapping)
+        mapping = replace(mapping, names=dict.fromkeys(functions_of(mapping, table), OWN))
+    return (operations_of(mapping, table) if table.lines else History()).with_reading(reported_mapping)
 
 
 def is_complete(history: History, data: bytes) -> bool:
     """Return whether the fixed mapping that produced `history` explains all of `data`, so no inference is needed."""
     columns = history.columns
-    reading = history.reading or FieldMapping()
+    mapping = history.reading or FieldMapping()
     for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
-        if not all(_are_parts(each, kind) for each in inputs):
+        if not all(_are_parts(value, kind) for value in inputs):
             return False
-    if reading.format in ("events", "elle") and _may_have_answers_in_errors(columns):
+    if mapping.format in ("events", "elle") and _may_have_answers_in_errors(columns):
         return False
-    if reading.format != "paired" and _has_keys_in_maps(columns):
+    if mapping.format != "paired" and _has_keys_in_maps(columns):
         return False
-    unused = [each for each in reading.fields["none"] if each not in _OF_CLIENTS or reading.format == "paired"]
-    read_inputs = {} if reading.format == "jepsen" else _read_inputs(columns)
+    unused = [field for field in mapping.fields["none"] if field not in _OF_CLIENTS or mapping.format == "paired"]
+    read_inputs = {} if mapping.format == "jepsen" else _read_inputs(columns)
     if not unused and not read_inputs:
         return True
     from .inference.guesses import needs_inference
     from .inference.preview import FilePreview  # most files need none of the inference, which is slow to load
 
-    return not needs_inference(FilePreview(data, reading.format, columns, unused, read_inputs), reading.records)
+    return not needs_inference(FilePreview(data, mapping.format, columns, unused, read_inputs), mapping.records)
 
 
 def _has_keys_in_maps(columns: Columns) -> bool:
     """Return whether a read's input is a map such as `{:key "x"}`, which holds record fields rather than a value."""
-    inputs = (each for found in _inputs(columns, ("read", "get")).values() for each in found)
-    return any(type(each) is tuple and each and not _are_parts(each, "read") for each in inputs)
+    inputs = (value for found in _inputs(columns, ("read", "get")).values() for value in found)
+    return any(type(value) is tuple and value and not _are_parts(value, "read") for value in inputs)
 
 
 def _may_have_answers_in_errors(columns: Columns) -> bool:
-    """Mirrors `_errors_beside_final_types`: a read has an error that may say "not found"."""
+    """Mirrors `_infer_errors_of_typed_events`: a read has an error that may say "not found"."""
     if columns.outcomes == {0}:
         return False
     reads = {f for f in distinct(columns.f) if operation(str(columns.values[f])) in READ_OPS}
@@ -117,8 +117,8 @@ def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
 def _read_inputs(columns: Columns) -> dict[str, list[Any]]:
     """For each kind of read that has inputs, the distinct ones. Go writes an empty text for none."""
     by_kind = _inputs(columns, ("read", "get", "dequeue", "pop"))
-    by_kind = {kind: [each for each in inputs if each is not None] for kind, inputs in by_kind.items()}
-    return {kind: inputs for kind, inputs in by_kind.items() if any(each != "" for each in inputs)}
+    by_kind = {kind: [value for value in inputs if value is not None] for kind, inputs in by_kind.items()}
+    return {kind: inputs for kind, inputs in by_kind.items() if any(value != "" for value in inputs)}
 
 
 def _are_parts(value: Any, kind: str) -> bool:
@@ -185,7 +185,7 @@ def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, Fi
         return None if is_all_pending else (history, constant(format, len(columns), unused))
     from .jepsen import nemesis, value_conventions
 
-    lines = [_fault(each, each.get("t"), unit) for each in map(msgspec.json.decode, nemesis_lines)]
+    lines = [_fault(line, line.get("t"), unit) for line in map(msgspec.json.decode, nemesis_lines)]
     raw_history = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
     history = value_conventions.understood(raw_history, (), True)
     history = history.with_labels(labels).with_source(process_splits=splits)
@@ -209,7 +209,7 @@ def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
 
     unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
     times = {name: getattr(columns, name) for name in ("invoked", "completed") if unit > 1}
-    scaled = {name: array("q", [t if t == NO_TIME else t * unit for t in each]) for name, each in times.items()}
+    scaled = {name: array("q", [t if t == NO_TIME else t * unit for t in column]) for name, column in times.items()}
     return replace(columns, **scaled), unit
 
 

@@ -183,7 +183,7 @@ _GENERIC: Final = words(
 def parts_of(name: str) -> list[str]:
     """Split a name into lowercase words."""
     parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name[:LONGEST_WORD]))
-    return [each.lower() for each in parts]
+    return [part.lower() for part in parts]
 
 
 @lru_cache(4096)
@@ -200,7 +200,7 @@ def stems(text: str) -> tuple[str, str, str]:
     constant = re.fullmatch(r"<?(?:[A-Za-z_]\w*(?:\.|::))+(\w+)(?:: [^>]*>)?", text)
     text = constant[1] if constant else text.replace("/", "")
     name = normalize_name(text)[0]
-    return name, re.sub(_AFFIX, "", name), "".join(each for each in parts_of(text) if each not in _GENERIC)
+    return name, re.sub(_AFFIX, "", name), "".join(part for part in parts_of(text) if part not in _GENERIC)
 
 
 @lru_cache(4096)
@@ -280,7 +280,7 @@ def _listed_meaning(value: object) -> str | None:
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
     head = None if head and stems(head[1])[0] in UNSPECIFIC else head  # In `failed: reason`, only the reason matters.
     name, *shorter = stems(value)
-    shorter = [each for each in shorter if each not in ("no", "n")]  # `no value` is not a rejection.
+    shorter = [form for form in shorter if form not in ("no", "n")]  # `no value` is not a rejection.
     meanings = filter(None, map(_MEANINGS.get, (name, *shorter, *(stems(head[1]) if head else ()))))
     return next(meanings, None)
 

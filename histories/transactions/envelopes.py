@@ -69,7 +69,7 @@ def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, h
     Native code has not validated errors, nodes or nemesis events. Raises one of `NOT_PLAIN` for an invalid one.
     """
     invoked, completed, node, error, *spans = columns
-    inputs, outputs, texts, others = (array("q", each) for each in spans)
+    inputs, outputs, texts, others = (array("q", raw) for raw in spans)
 
     def value(span: "array[int]", index: int) -> Value:
         text = data[span[2 * index] : span[2 * index + 1]]
@@ -81,7 +81,7 @@ def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, h
         return to_value(value_of(form))
 
     named = [value(texts, number) for number in range(1, len(texts) // 2)]
-    if notation == "ours" and not all(type(each) is str for each in named):
+    if notation == "ours" and not all(type(text) is str for text in named):
         raise HistoryError("errors and nodes must be strings")
     lines = [data[begin:end] for begin, end in zip(others[::2], others[1::2], strict=True)]
 
@@ -128,7 +128,7 @@ class _Values(Sequence[Value]):
     def __getitem__(self, number: slice) -> Sequence[Value]: ...
     def __getitem__(self, number: int | slice) -> "Value | Sequence[Value]":
         if isinstance(number, slice):
-            return [self[each] for each in range(*number.indices(len(self)))]
+            return [self[index] for index in range(*number.indices(len(self)))]
         if number < len(self.known):
             return self.known[number]
         t = number - len(self.known)

@@ -73,7 +73,9 @@ def read_events(path: str, data: bytes) -> History | None:
     if not any(event["value"] for event in events):
         return None
     if all(event["type"] != "invoke" for event in events):
-        return history_of((each.get("process", -1 - n), each["type"], each["value"]) for n, each in enumerate(events))
+        return history_of(
+            (event.get("process", -1 - n), event["type"], event["value"]) for n, event in enumerate(events)
+        )
     if len({"process" in event for event in events}) > 1:
         return None
     lines = (msgspec.json.encode({"process": 0, "f": "txn", **event}) for event in events)

@@ -121,7 +121,7 @@ def _step(value: Any) -> Sequence[Any]:
     """Convert an object or a list to a step. Return () if it is not one, for example if it also has timestamps."""
     if isinstance(value, list):
         return [_name(value[0]), *value[1:]] if 2 <= len(value) <= 4 and _name(value[0]) in STEPS else ()
-    if not isinstance(value, dict) or len(value) != sum(not value.keys().isdisjoint(each) for each in NAMES.values()):
+    if not isinstance(value, dict) or len(value) != sum(not value.keys().isdisjoint(names) for names in NAMES.values()):
         return ()
     parts = [next((value[name] for name in names if name in value), None) for names in NAMES.values()]
     recorded_name, key, content, version = parts
@@ -154,5 +154,7 @@ def _pairs(entries: Any) -> list[Sequence[Any]] | None:
         return [[key, value] for key, value in entries.items()]
     if not isinstance(entries, list):
         return None
-    pairs = [_step({"f": "r", **each})[1:] if isinstance(each, dict) and len(each) > 1 else each for each in entries]
-    return pairs if all(isinstance(each, list) and len(each) in (2, 3) for each in pairs) else None
+    pairs = [
+        _step({"f": "r", **entry})[1:] if isinstance(entry, dict) and len(entry) > 1 else entry for entry in entries
+    ]
+    return pairs if all(isinstance(pair, list) and len(pair) in (2, 3) for pair in pairs) else None

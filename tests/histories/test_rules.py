@@ -26,7 +26,7 @@ EFFECTS = EXAMPLES / "effects.txt"
 OPTIONS = {
     "sample/whole_for_own_model": {OWN_MODEL: ""},
     "responses/named_by_the_user": parse(answers="99=null"),
-    "outcomes/false_is_the_answer": parse(fields="swapped=ok"),
+    "outcomes/false_is_the_response": parse(fields="swapped=ok"),
 }
 
 

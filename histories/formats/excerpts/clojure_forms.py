@@ -16,8 +16,8 @@ _OPERATION: Final = re.compile(r"\{(?=[\s,]*:)(?:[^{}]|\{[^{}]*\})*?:type[\s,]+:
 
 def records(path: str, text: str) -> Excerpt | None:
     """Extract the operation maps, preserving line numbers, or return None. Raises `HistoryError` for two histories."""
-    blocks = [each.span(1) for each in _FENCED.finditer(text)] or [(0, len(text))]
-    spans = [each for block in blocks for each in _operations(text, *block)]
+    blocks = [match.span(1) for match in _FENCED.finditer(text)] or [(0, len(text))]
+    spans = [span for block in blocks for span in _operations(text, *block)]
     if not spans:
         return None
     for list_start, begin, _ in spans:

@@ -42,11 +42,15 @@ def events_in(path: str, data: bytes) -> list[Event] | None:
         events = [event for event in map(event_of, forms) if event.get("process") != NEMESIS]
     except (HistoryError, UnicodeDecodeError):
         return None
-    are_whole = all(each.get("type") in ("ok", "fail", "info") and "process" in each and "f" in each for each in events)
-    has_others = any(
-        each.keys() - {"type", "process", "f", "key", "value", "time", "index", "error", "node"} for each in events
+    are_whole = all(
+        event.get("type") in ("ok", "fail", "info") and "process" in event and "f" in event for event in events
     )
-    return events if are_whole and not has_others and not any(are_steps(each.get("value")) for each in events) else None
+    has_others = any(
+        event.keys() - {"type", "process", "f", "key", "value", "time", "index", "error", "node"} for event in events
+    )
+    return (
+        events if are_whole and not has_others and not any(are_steps(event.get("value")) for event in events) else None
+    )
 
 
 def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> History:
@@ -67,7 +71,7 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
 def order_of(events: Sequence[Event]) -> str | None:
     """The field that puts the completions in order; None if there is none."""
     for name in ("index", "time"):
-        if len({each[name] for each in events if type(each.get(name)) is int}) == len(events):
+        if len({event[name] for event in events if type(event.get(name)) is int}) == len(events):
             return name
     return None
 
@@ -90,7 +94,7 @@ def with_invocations(events: Sequence[Event], order: str, calls: Mapping[int, in
         last_completion[event["process"]] = event[order]
     return [
         {name: value for name, value in event.items() if name not in ("index", "time")}
-        for _, event in sorted(timeline, key=lambda each: each[0])
+        for _, event in sorted(timeline, key=lambda entry: entry[0])
     ]
 
 
@@ -104,7 +108,7 @@ def invocations_of(events: Sequence[Event]) -> Iterator[Event]:
 
     Values are taken as `[key value]` if all of them fit.
     """
-    values: list[tuple[str, Any]] = [(operation(str(each.get("f"))), each.get("value")) for each in events]
+    values: list[tuple[str, Any]] = [(operation(str(event.get("f"))), event.get("value")) for event in events]
     are_keyed = all(_is_pair(value) and (f != "cas" or _is_pair(value[1])) for f, value in values)
     for event, (f, value) in zip(events, values, strict=True):
         if f == "txn":

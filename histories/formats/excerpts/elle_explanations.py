@@ -40,11 +40,11 @@ def records(path: str, text: str) -> Excerpt:
             index_by_name[name]: int(index) for name, index in _INVOCATION.findall(cycle) if name in index_by_name
         }
         line += cycle.count("\n")
-    indexes = [each["index"] for each in events if "index" in each]
+    indexes = [event["index"] for event in events if "index" in event]
     if len({*indexes}) < len(indexes):
         raise HistoryError("two transactions have the same index: save each history's cycles in a separate file", path)
     steps = [("info", step) for step in _unwritten(events)] + [("ok", step) for step in _final_reads(events, text)]
-    numbered = enumerate(steps, 1 + max(each["process"] for each in events))
+    numbered = enumerate(steps, 1 + max(event["process"] for event in events))
     synthetic = [
         {"process": process, "type": type_, "f": "txn", "value": [step]} for process, (type_, step) in numbered
     ]
@@ -67,10 +67,10 @@ def _transaction(path: str, line: int, text: str) -> Event:
 
 def _unwritten(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
     """A write or an append for each value that was read, and that none of these transactions wrote."""
-    steps = [step for each in events for step in each["value"]]
+    steps = [step for event in events for step in event["value"]]
     known = {*steps}
     for _, key, found in (step for step in steps if step[0] == "r" and step[2] is not None):
-        writes = [("append", key, each) for each in found] if isinstance(found, tuple) else [("w", key, found)]
+        writes = [("append", key, element) for element in found] if isinstance(found, tuple) else [("w", key, found)]
         for step in writes:
             if step not in known:
                 known.add(step)

@@ -65,7 +65,7 @@ def _partitions(path: str, text: str) -> list[_Partition]:
         partitions = msgspec.convert(data.get("Partitions") if isinstance(data, dict) else data, list[_Partition])
     except (ValueError, msgspec.ValidationError):
         partitions = []
-    if not any(each.history for each in partitions):
+    if not any(partition.history for partition in partitions):
         raise HistoryError("this HTML page is not a Porcupine visualization: specify a history file", path)
     return partitions
 

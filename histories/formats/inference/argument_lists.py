@@ -22,7 +22,7 @@ _ARGUMENTS: Final = {
 
 def list_of_arguments(sample: Sample) -> None:
     """`write args=["x", 3]` and `read args=["x"]` have the key and the input in one list."""
-    if sample.draft.is_given("input") or sample.draft.is_given("value") or not sample.present <= _ARGUMENTS.keys():
+    if sample.builder.is_given("input") or sample.builder.is_given("value") or not sample.present <= _ARGUMENTS.keys():
         return
     candidates = [field for field in sample.free() if _may_be_arguments(sample, field)]
     for field in candidates:
@@ -41,13 +41,13 @@ def list_of_arguments(sample: Sample) -> None:
             return
 
 
-def guess_keys_in_arguments(glance: FilePreview) -> bool:
+def guess_keys_in_arguments(preview: FilePreview) -> bool:
     """Mirrors `list_of_arguments`: a read with the input `["x"]` or `"x"` may name its key there."""
 
     def is_key(value: Any) -> bool:
         return len(value) <= 1 if type(value) is tuple else type(value) is str and value != ""
 
-    return any(all(map(is_key, inputs)) for inputs in glance.read_inputs.values())
+    return any(all(map(is_key, inputs)) for inputs in preview.read_inputs.values())
 
 
 def _may_be_arguments(sample: Sample, field: Field) -> bool:
@@ -64,7 +64,7 @@ def _have_lengths(sample: Sample, field: Field, key_count: int) -> bool:
     lists_are_read_back = "add" not in sample.present and any(
         written & other.answers(READ_OPS) for other in sample.free()
     )
-    is_named = field.suggests("input") or (field.suggests("value") and sample.draft.invocations)
+    is_named = field.suggests("input") or (field.suggests("value") and sample.builder.invocations)
     may_omit_list = is_named and (key_count or (field.stem in LISTS and not lists_are_read_back))
     cells = zip(field.asked, sample.kinds, strict=True)
     return all(_fits(_listed(field, cell, kind) if may_omit_list else cell, kind, key_count) for cell, kind in cells)
@@ -84,41 +84,47 @@ def _ask_about_the_rest(sample: Sample, field: Field, key_count: int) -> None:
 
     Ask about others, such as `PX 30000`, which may change the semantics.
     """
-    draft = sample.draft
+    builder = sample.builder
     rest = dict[str, set[str]]()
     for cell, kind in zip(field.asked, sample.kinds, strict=True):
         for index in range(key_count + max(_ARGUMENTS[kind]), len(cell or ())):
             rest.setdefault(f"{field.name}.{index}", set()).add(str(cell[index]))
     flags = [name for name, values in rest.items() if {*map(str.lower, values)} == {"nx"}]
-    draft.give("ifabsent", *draft.free(flags))
-    if others := [name for name in sorted(rest) if name not in draft.having("ifabsent", "ifmatch", "none")]:
-        draft.give("none", *others)
+    builder.give("ifabsent", *builder.free(flags))
+    if others := [name for name in sorted(rest) if name not in builder.having("ifabsent", "ifmatch", "none")]:
+        builder.give("none", *others)
         subject = f"what `{min(rest[others[0]])}` in `{field.name}` is"
-        draft.ask(subject, {"irrelevant": field_option("none", *others)}, UNUSED_ARGUMENT)
+        builder.ask(subject, {"irrelevant": field_option("none", *others)}, UNUSED_ARGUMENT)
 
 
 def _other_keys(sample: Sample, field: Field) -> list[str]:
     """The field called `key`, unless the lists begin with the same key."""
     firsts = [*map(str, sample.field(f"{field.name}.0").asked)]
-    keys = (*sample.free("key"), *map(sample.field, sample.draft.having("key")))
-    return [each.name for each in keys if each.stem in ("key", "k") and [*map(str, each.asked)] != firsts][:1]
+    keys = (*sample.free("key"), *map(sample.field, sample.builder.having("key")))
+    return [
+        key_field.name
+        for key_field in keys
+        if key_field.stem in ("key", "k") and [*map(str, key_field.asked)] != firsts
+    ][:1]
 
 
 def _split(sample: Sample, field: Field, key_count: int) -> None:
     """Map the list's elements to the key and the inputs."""
-    draft = sample.draft
+    builder = sample.builder
     first = f"{field.name}.{key_count}"
     second = f"{field.name}.{key_count + 1}"
     if not key_count and sample.present <= COUNTER_OPS and all(field.asked):
-        draft.ask(f"what `{first}` is", {f"the {each}": field_option(each, first) for each in ("input", "key")})
+        builder.ask(
+            f"what `{first}` is", {f"the {meaning}": field_option(meaning, first) for meaning in ("input", "key")}
+        )
     if key_count:
-        draft.give("key", *_other_keys(sample, field), *(f"{field.name}.{index}" for index in range(key_count)))
-    draft.give("input", first)
-    sample.leaves = [each for each in sample.leaves if each != field.name]
+        builder.give("key", *_other_keys(sample, field), *(f"{field.name}.{index}" for index in range(key_count)))
+    builder.give("input", first)
+    sample.leaves = [name for name in sample.leaves if name != field.name]
     if field.answers(READ_OPS) - field.inputs(READ_OPS):
-        draft.give("output", field.name)
-    if any(len(each) >= 2 + key_count for each in field.inputs(PARTS)):
-        draft.choose("", [{"expected": first, "new": second}])
+        builder.give("output", field.name)
+    if any(len(arguments) >= 2 + key_count for arguments in field.inputs(PARTS)):
+        builder.choose("", [{"expected": first, "new": second}])
 
 
 def _fits(arguments: Any, kind: str, key_count: int) -> bool:

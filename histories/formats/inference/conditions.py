@@ -21,7 +21,7 @@ _OF_ONE_OBJECT: Final = ("etag", "generation", "versionid", "modrevision", "reso
 
 def infer_conditions(sample: Sample) -> None:
     """`put if_match=t1`: assign the meanings `ifabsent`, `ifmatch` and `tag`."""
-    if not sample.draft.having("versionfound") and not sample.present.isdisjoint(_CHANGES):
+    if not sample.builder.having("versionfound") and not sample.present.isdisjoint(_CHANGES):
         for rule in RULES:
             rule(sample)
 
@@ -30,7 +30,7 @@ def _flag_for_a_missing_key(sample: Sample) -> None:
     """`put if_none_match=*`, or `nx=true`, writes only if the key is missing."""
     candidates = [field for field in sample.free() if field.suggests("ifabsent")]
     for field in candidates:
-        values = {str(tag_of(each)).lower() for each in field.inputs(PUTS | {"create"}) if is_set(each)}
+        values = {str(tag_of(cell)).lower() for cell in field.inputs(PUTS | {"create"}) if is_set(cell)}
         is_flag = len(values) == 1 and values <= {"*", "true", "1", "yes", "nx"}
         if is_flag and not any(map(is_set, field.inputs({"delete"}))):
             sample.give("ifabsent", [field])
@@ -38,30 +38,30 @@ def _flag_for_a_missing_key(sample: Sample) -> None:
 
 def _expected_tag(sample: Sample) -> None:
     """`put if_match=t1`. If no field has tags and `t1` was written, it may also be the expected value of a cas."""
-    draft = sample.draft
-    fields = [each for each in sample.free("ifmatch") if each.inputs(_CHANGES) and not each.inputs(READ_OPS)]
+    builder = sample.builder
+    fields = [field for field in sample.free("ifmatch") if field.inputs(_CHANGES) and not field.inputs(READ_OPS)]
     for field in fields[:1]:
-        may_be_values = field.inputs(PUTS) & sample.written() and not _named_tags(sample) and not draft.having("tag")
+        may_be_values = field.inputs(PUTS) & sample.written() and not _named_tags(sample) and not builder.having("tag")
         meanings = ["expected", "ifmatch"] if may_be_values and "cas" not in sample.present else ["ifmatch"]
-        draft.choose(f"what `{field.name}` is", [{meaning: field.name} for meaning in meanings])
+        builder.choose(f"what `{field.name}` is", [{meaning: field.name} for meaning in meanings])
 
 
 def _tags_that_conditions_name(sample: Sample) -> None:
     """`etag=t1`, and later `if_match=t1`. If the tag field's name is not recognized, ask about it."""
-    if not sample.draft.having("ifmatch"):
+    if not sample.builder.having("ifmatch"):
         return
     named = _named_tags(sample)
     expected_tags = _tags_in(sample.having("ifmatch").inputs())
-    sharing = [each for each in named or sample.free() if expected_tags & _tags_in(each.answers())]
+    sharing = [field for field in named or sample.free() if expected_tags & _tags_in(field.answers())]
     if not named:
-        sharing += filter(_answers_tags, map(sample.field, sample.draft.having("output")))
+        sharing += filter(_answers_tags, map(sample.field, sample.builder.having("output")))
     choices = _joined(sharing or named, are_named=bool(named))
-    sample.draft.choose("which field holds the tags", [{"tag": name} for name in choices])
+    sample.builder.choose("which field holds the tags", [{"tag": name} for name in choices])
 
 
 def _answers_tags(field: Field) -> bool:
     """Return whether updates, but not reads, return values in the field other than known statuses, 0 and 1."""
-    tags = (each for each in field.answers(_CHANGES) if each not in (0, 1) and not known_meaning(each))
+    tags = (response for response in field.answers(_CHANGES) if response not in (0, 1) and not known_meaning(response))
     return any(tags) and not field.answers(READ_OPS)
 
 
@@ -71,8 +71,8 @@ def _joined(fields: list[Field], are_named: bool) -> list[str]:
     Fields with recognized names are merged if no row fills more than one. For other fields, "no tag" is the first
     choice.
     """
-    names = [each.name for each in fields]
-    rows = zip(*(each.answered for each in fields), strict=True)
+    names = [field.name for field in fields]
+    rows = zip(*(field.answered for field in fields), strict=True)
     if not are_named:
         return ["", *names]
     return ["+".join(names)] if all(sum(tag is not None for tag in row) <= 1 for row in rows) else names
@@ -84,7 +84,7 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
     In many stores, version 0 means a missing object. In others, it is the first version.
     """
     conditions = sample.having("ifmatch")
-    if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.draft.having("ifabsent"):
+    if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.builder.having("ifabsent"):
         return
     rows = zip(sample.kinds, sample.having("tag").answered, sample.proofs(), strict=True)
     found_value_at_zero = {proof is not None for kind, tag, proof in rows if kind in READ_OPS and tag_of(tag) == 0}
@@ -94,49 +94,49 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
         choices = [conditions.name]
     else:
         choices = [conditions.name, ""]
-    sample.draft.choose(f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices])
+    sample.builder.choose(f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices])
 
 
 def _condition_that_is_no_tag(sample: Sample) -> None:
     """`put expected_version=-1` is any version in ZooKeeper. Other stores write it for a missing object."""
-    draft = sample.draft
+    builder = sample.builder
     conditions = sample.having("ifmatch")
     observed_tags = {
         tag_of(tag) for tag, proof in zip(sample.having("tag").answered, sample.proofs(), strict=True) if proof
     }
-    has_creates = draft.having("ifabsent") or "create" in sample.present
+    has_creates = builder.having("ifabsent") or "create" in sample.present
     for token, tag in sorted((option_token(tag), tag) for tag in _tags_in(conditions.inputs(_CHANGES)) - observed_tags):
         is_negative = type(tag) is int and tag < 0
-        if user_meaning := draft.given_meaning("ifmatch", token, anywhere=False):
-            draft.conditions[token] = user_meaning
+        if user_meaning := builder.given_meaning("ifmatch", token, anywhere=False):
+            builder.conditions[token] = user_meaning
         elif is_negative or token.lower() == "any":
-            draft.conditions[token] = "null"
+            builder.conditions[token] = "null"
             meanings = {"any version": "null"}
             meanings |= {"only if absent": "absent"} if is_negative and not has_creates else {}
             choices = {label: {("answers", f"ifmatch:{token}"): meaning} for label, meaning in meanings.items()}
-            draft.ask(f"what {token} in `{conditions.name}` means", choices)
+            builder.ask(f"what {token} in `{conditions.name}` means", choices)
 
 
 def _condition_of_reads(sample: Sample) -> None:
     """`get if_none_match=t1` requests the content only if the object's tag has changed."""
-    fields = [each for each in sample.free("ifabsent") if each.inputs() and not each.inputs(_CHANGES)]
-    if not sample.draft.having("ifabsent"):
+    fields = [field for field in sample.free("ifabsent") if field.inputs() and not field.inputs(_CHANGES)]
+    if not sample.builder.having("ifabsent"):
         sample.give("ifabsent", fields[:1])
 
 
 def _tags_without_expected_tags(sample: Sample) -> None:
     """`put etag=t1`, `get etag=t1`. Ask about the tags, unless the store has conditions and the name is unambiguous."""
-    draft = sample.draft
+    builder = sample.builder
     kinds = {"get" if "head" in stems(kind) else kind for kind in sample.present}
-    if draft.having("ifmatch", "tag") or not kinds <= {"put", "write", "create", "delete", "get", "read"}:
+    if builder.having("ifmatch", "tag") or not kinds <= {"put", "write", "create", "delete", "get", "read"}:
         return
-    has_conditions = draft.having("ifabsent") or "create" in kinds
+    has_conditions = builder.having("ifabsent") or "create" in kinds
     named = _named_tags(sample)
-    if sure := [each for each in named if each.stem in _OF_ONE_OBJECT and has_conditions]:
+    if sure := [field for field in named if field.stem in _OF_ONE_OBJECT and has_conditions]:
         choices = _joined(sure, are_named=True)
     else:
-        choices = _joined([each for each in named if _reads_show_tags_of_writes(sample, each)], are_named=False)
-    draft.choose("which field holds the tags", [{"tag": each} for each in choices])
+        choices = _joined([field for field in named if _reads_show_tags_of_writes(sample, field)], are_named=False)
+    builder.choose("which field holds the tags", [{"tag": name} for name in choices])
 
 
 def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
@@ -144,7 +144,7 @@ def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
 
     With a vague field name, half of the read tags must match writes.
     """
-    rows = [*zip(sample.joined(sample.draft.having("key")), map(tag_of, field.answered), sample.kinds, strict=True)]
+    rows = [*zip(sample.joined(sample.builder.having("key")), map(tag_of, field.answered), sample.kinds, strict=True)]
     written_tags = {(key, tag) for key, tag, kind in rows if tag and kind in _CHANGES}
     read_tags = {(key, tag) for key, tag, kind in rows if tag and kind not in _CHANGES}
     if field.stem in _OF_ONE_OBJECT:
@@ -153,43 +153,50 @@ def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
     return 2 * len(read_tags & written_tags) >= len(read_tags) > 0 and not is_constant
 
 
-def guess_tags(glance: FilePreview) -> bool:
+def guess_tags(preview: FilePreview) -> bool:
     """Mirrors `_tags_without_expected_tags`: an `etag` may be checked even without a condition."""
-    return any(stem(field) in _OF_ONE_OBJECT for field in glance.unused)
+    return any(stem(field) in _OF_ONE_OBJECT for field in preview.unused)
 
 
 def _flag_for_a_met_condition(sample: Sample) -> None:
     """`put if_match=t1 applied=false`."""
-    if sample.draft.having("ifabsent", "ifmatch") or not sample.present.isdisjoint(CONDITIONAL):
-        sample.give("swapped", [each for each in sample.free("swapped") if each.answers() <= {False, True}][:1])
+    if sample.builder.having("ifabsent", "ifmatch") or not sample.present.isdisjoint(CONDITIONAL):
+        sample.give("swapped", [field for field in sample.free("swapped") if field.answers() <= {False, True}][:1])
 
 
 def _head_is_a_get(sample: Sample) -> None:
     """`HeadObject etag=t1` is a get that does not return the content."""
-    draft = sample.draft
-    head_requests = [f for f in draft.names if draft.having("tag") and "head" in stems(f)]
+    builder = sample.builder
+    head_requests = [f for f in builder.names if builder.having("tag") and "head" in stems(f)]
     for f in head_requests:
-        draft.names[f] = draft.options.get(("f", f), "get")
+        builder.names[f] = builder.options.get(("f", f), "get")
 
 
 def _only_empty_contents(sample: Sample) -> None:
     """`get body="" etag=t1`. If no other field has the contents of gets, the input field also holds the responses."""
-    draft = sample.draft
+    builder = sample.builder
     inputs = sample.having("input")
-    if not draft.having("tag") or draft.having("output", "value") or draft.invocations or draft.is_given("input"):
+    if (
+        not builder.having("tag")
+        or builder.having("output", "value")
+        or builder.invocations
+        or builder.is_given("input")
+    ):
         return
-    cells = values_at(sample.table.first(draft.having("input"), sample.leaves), sample.rows[1])
+    cells = values_at(sample.table.first(builder.having("input"), sample.leaves), sample.rows[1])
     is_empty = any(cell == "" and kind in READ_OPS for cell, kind in zip(cells, sample.kinds, strict=True))
-    if is_empty and not any(each.answers(READ_OPS) & inputs.inputs(PUTS) for each in sample.free()):
-        draft.give("value", *draft.fields.pop("input"))
+    if is_empty and not any(field.answers(READ_OPS) & inputs.inputs(PUTS) for field in sample.free()):
+        builder.give("value", *builder.fields.pop("input"))
 
 
 def _tagged_reads_and_writes(sample: Sample) -> None:
     """`write etag=t1` and `read etag=t1` are a put and a get of an object, since a register has no tags."""
-    draft = sample.draft
+    builder = sample.builder
     ours = {"read": "get", "write": "put"}
-    if draft.having("tag") and not draft.having("ifmatch"):
-        draft.names |= {f: draft.options.get(("f", f), ours[kind]) for f, kind in draft.names.items() if kind in ours}
+    if builder.having("tag") and not builder.having("ifmatch"):
+        builder.names |= {
+            f: builder.options.get(("f", f), ours[kind]) for f, kind in builder.names.items() if kind in ours
+        }
 
 
 RULES: Final = (
@@ -210,9 +217,9 @@ RULES: Final = (
 
 def _named_tags(sample: Sample) -> list[Field]:
     """Return the fields named like tags, including those nested in a free map such as `headers`."""
-    draft = sample.draft
-    inner = [name for name in draft.free(sample.table.raw) if name.rpartition(".")[0] in draft.free(sample.leaves)]
-    return [each for each in (*sample.free(), *map(sample.field, inner)) if each.stem in TAGS and each.answers()]
+    builder = sample.builder
+    inner = [name for name in builder.free(sample.table.raw) if name.rpartition(".")[0] in builder.free(sample.leaves)]
+    return [field for field in (*sample.free(), *map(sample.field, inner)) if field.stem in TAGS and field.answers()]
 
 
 def _tags_in(cells: set[Any]) -> set[Any]:

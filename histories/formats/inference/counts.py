@@ -17,35 +17,35 @@ _COUNTED: Final = {
 _OF_REDIS: Final = words("sadd hset rpush del hdel")
 
 
-def counts_in_answers(survey: ResponseIndex, f: str) -> None:
+def counts_in_responses(index: ResponseIndex, f: str) -> None:
     """`SADD → 1` may say that the element was new, and `RPUSH → 3` that the queue has three elements."""
-    draft = survey.draft
-    kind = survey.names[f]
-    if kind not in _COUNTED or (survey.is_sum(f) and stems(f)[0] not in _OF_REDIS):
+    builder = index.builder
+    kind = index.names[f]
+    if kind not in _COUNTED or (index.is_sum(f) and stems(f)[0] not in _OF_REDIS):
         return
-    meaning = draft.given_meaning(f, ALL, anywhere=False)
+    meaning = builder.given_meaning(f, ALL, anywhere=False)
     subject = f"what the responses to {f} mean"
     key = ("answers", f"{option_token(f)}:{ALL}")
-    numbers = {each for each in survey.said[f] if isinstance(each, int)}
-    may_count = meaning is None and _may_count(survey, f, numbers)
-    if may_count and not any(draft.given_meaning(f, option_token(number)) for number in numbers):
+    numbers = {response for response in index.said[f] if isinstance(response, int)}
+    may_count = meaning is None and _may_count(index, f, numbers)
+    if may_count and not any(builder.given_meaning(f, option_token(number)) for number in numbers):
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
-        draft.questions[subject] = Ambiguity(subject, choices, only_adds=True)
+        builder.questions[subject] = Ambiguity(subject, choices, only_adds=True)
         meaning = "ok"
     # For a missing key, memcached returns a different word.
-    elif meaning is None and kind == "delete" and survey.said[f] == {"DELETED"}:
+    elif meaning is None and kind == "delete" and index.said[f] == {"DELETED"}:
         deleted_key = ("answers", f"{option_token(f)}:DELETED")
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT, deleted_key: "1"}}
-        draft.questions[subject] = Ambiguity(subject, choices, only_adds=True)
+        builder.questions[subject] = Ambiguity(subject, choices, only_adds=True)
     if meaning in ("ok", COUNT):
-        draft.answers.setdefault(f, {})[ALL] = meaning
+        builder.answers.setdefault(f, {})[ALL] = meaning
         if meaning == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
-            survey.said[f] -= numbers  # none of them reports a failure
+            index.said[f] -= numbers  # none of them reports a failure
 
 
 def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
     kind = responses.names[f]
-    if not numbers or not responses.kinds.isdisjoint(("put-if", "delete-if")) or responses.draft.having("tag"):
+    if not numbers or not responses.kinds.isdisjoint(("put-if", "delete-if")) or responses.builder.having("tag"):
         return False
     if kind == "delete":
         return _may_count_deleted(responses, f, numbers)
@@ -60,7 +60,7 @@ def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
     may_be_text = kind == "append" and not responses.has_lists and responses.are_numbers
     if kind in ("put", "write") or bool in types(numbers) or may_be_text:
         return False
-    lengths = [each for each in numbers if each > 0 and (kind == "append" or each <= len(responses.columns))]
+    lengths = [number for number in numbers if number > 0 and (kind == "append" or number <= len(responses.columns))]
     return 2 * len(lengths) >= len(numbers)
 
 
@@ -70,7 +70,9 @@ def _may_count_deleted(responses: ResponseIndex, f: str, numbers: set[int]) -> b
     if is_plain and (numbers == {0, 1} or [*map(repr, numbers)] == ["False"]):
         return False
     confirmations = {
-        repr(each) for name in responses.named(WRITE_OPS - {"create", "append"}) for each in responses.said[name]
+        repr(response)
+        for name in responses.named(WRITE_OPS - {"create", "append"})
+        for response in responses.said[name]
     }
     are_informative = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
     is_of_redis = stems(f)[0] in _OF_REDIS and types(numbers) == {int}

@@ -83,7 +83,7 @@ class MappingBuilder:
 
         `--f` may list all of a recorder's operations, as long as one of them is in the file.
         """
-        listed = {each for (flag, name), kind in self.options.items() if flag == "f" for each in (name, kind)}
+        listed = {spelling for (flag, name), kind in self.options.items() if flag == "f" for spelling in (name, kind)}
         renames = not listed.isdisjoint((*self.names, *self.names.values()))
         for (flag, name), meaning in self.options.items():
             if flag == "f" and not renames and meaning not in (name, operation(name)):
@@ -182,7 +182,7 @@ class MappingBuilder:
             subject = f"what `{said}` means for {f}" if f else f"what `{said}` means"
 
         key = f"{option_token(f)}:{said}" if f else said
-        choices = {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}
+        choices = {MEANINGS.get(meaning, meaning): {("answers", key): meaning} for meaning in meanings}
         only_relaxes = [*meanings] == ["false", "info"] and not doubt  # An unknown outcome includes a rejection.
         self.questions.setdefault(subject, Ambiguity(subject, choices, doubt, only_relaxes))
         return meanings[0]

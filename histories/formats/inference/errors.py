@@ -43,15 +43,15 @@ class DoubtfulErrors:
     any subset, so a thousand different messages need no more checks than one.
     """
 
-    def __init__(self, draft: MappingBuilder) -> None:
-        self.draft = draft
+    def __init__(self, builder: MappingBuilder) -> None:
+        self.builder = builder
         self.meanings: dict[str, dict[str, Sequence[str]]] = {}
 
     def decide(self, f: str, said: str, meanings: Sequence[str]) -> str:
         """Return the user's meaning for `<other>` if there is one. Otherwise, record the error and return its first
         meaning.
         """
-        if user_meaning := self.draft.given_meaning(f, OTHER):
+        if user_meaning := self.builder.given_meaning(f, OTHER):
             return user_meaning
         self.meanings.setdefault(f, {})[said] = meanings
         return meanings[0]
@@ -65,13 +65,13 @@ class DoubtfulErrors:
         choices = {}
         for index in range(max(map(len, entries.values()), default=0)):
             options = {("answers", key): meanings[min(index, len(meanings) - 1)] for key, meanings in entries.items()}
-            label = " or ".join(dict.fromkeys(MEANINGS.get(each, each) for each in options.values()))
+            label = " or ".join(dict.fromkeys(MEANINGS.get(meaning, meaning) for meaning in options.values()))
             choices[f"{label}, otherwise" if label in choices else label] = options
         if len(choices) > 1:
             # For a read, `fail` and `info` both drop the operation. For an update, `fail` is the stronger claim.
             firsts = ((f, meanings[0]) for f, errors in self.meanings.items() for meanings in errors.values())
-            only_adds = all(first == "info" or self.draft.names.get(f) in READ_OPS - TAKING for f, first in firsts)
-            self.draft.questions[self._subject()] = Ambiguity(self._subject(), choices, only_adds=only_adds)
+            only_adds = all(first == "info" or self.builder.names.get(f) in READ_OPS - TAKING for f, first in firsts)
+            self.builder.questions[self._subject()] = Ambiguity(self._subject(), choices, only_adds=only_adds)
 
     def _subject(self) -> str:
         first, *others = sorted({token for errors in self.meanings.values() for token in errors})

@@ -27,12 +27,12 @@ class Events(Intervals):
 
         `f` holds each row's operation name. Unless `by_word`, the first type that occurs may stand for an invocation.
         """
-        draft = self.draft
-        free = self.draft.free(self.columns)
+        builder = self.builder
+        free = self.builder.free(self.columns)
         clients = self.table.first(self.candidates("client", bool)[:1])
         first_operation = f.index(next(filter(None, f)))
         rows = [row for row in range(first_operation, len(clients)) if clients[row] != NEMESIS]
-        for field in draft.having("type") or dict.fromkeys((*named("type", free), *free)):
+        for field in builder.having("type") or dict.fromkeys((*named("type", free), *free)):
             type_field = _TypeField(self, field, rows, by_word=by_word)
             opening = type_field.opening()
             events = type_field.events(opening, f) if opening else None
@@ -40,21 +40,21 @@ class Events(Intervals):
                 continue
             is_invocation = [type_field.column[row] in opening.words for row in events]
             if Pairing(self, field, events, is_invocation, values_at(f, events), is_sure=opening.is_sure).choose():
-                draft.give("type", *type_field.names)
-                draft.invocations = tuple(map(option_token, opening.words))
+                builder.give("type", *type_field.names)
+                builder.invocations = tuple(map(option_token, opening.words))
                 self._order(events)
                 return True
         return False
 
     def _order(self, rows: Sequence[int]) -> None:
         """Find the index and the time of events. A field that contradicts the order of the lines is never ignored."""
-        draft = self.draft
+        builder = self.builder
         times = cache(lambda field: self.times(field, rows))
-        clients = values_at(self.table.joined(draft.having("id") or draft.having("client")), rows)
+        clients = values_at(self.table.joined(builder.having("id") or builder.having("client")), rows)
         unique_indexes = self.candidates("index", lambda field: len({*times(field)}) == len(rows))
-        draft.give("index", *unique_indexes[:1])
+        builder.give("index", *unique_indexes[:1])
 
-        free = draft.free(self.columns)
+        free = builder.free(self.columns)
         unambiguous = [field for field in free if len(candidate_meanings(field)) == 1]
         calls = [field for field in named("call", unambiguous) if times(field)]
         ends = [field for field in named("return", unambiguous) if times(field)]
@@ -65,7 +65,7 @@ class Events(Intervals):
         others = [field for field in free if field not in best and candidate_meanings(field).keys() <= {"time"}]
         rivals = [field for field in others if _is_alternative_order(clients, times(field))]
         choices = [*best, *rivals] if best else [*rivals, ""]
-        draft.choose("which field is the time", [{"time": field} for field in choices])
+        builder.choose("which field is the time", [{"time": field} for field in choices])
         self.units(rows, clients)
 
 
@@ -92,16 +92,16 @@ class _TypeField:
     """A candidate for the event type field, merged with same-named fields in other maps."""
 
     def __init__(self, search: Intervals, field: str, rows: Sequence[int], *, by_word: bool) -> None:
-        self.draft = search.draft
+        self.builder = search.builder
         self.field = field
         self.rows = rows
         self.by_word = by_word
-        same_named = (each for each in self.draft.free(search.columns) if stem(each) == stem(field))
-        self.names = self.draft.having("type") or [*dict.fromkeys((field, *same_named))]
+        same_named = (name for name in self.builder.free(search.columns) if stem(name) == stem(field))
+        self.names = self.builder.having("type") or [*dict.fromkeys((field, *same_named))]
         self.column = search.table.first(self.names)
-        self.said = dict.fromkeys(each for each in values_at(self.column, rows) if each not in (None, CONNECT_ERROR))
-        self.is_named = self.draft.is_given("type") or "type" in candidate_meanings(field)
-        self.is_sure = self.draft.is_given("type") or (by_word and self.is_named)
+        self.said = dict.fromkeys(value for value in values_at(self.column, rows) if value not in (None, CONNECT_ERROR))
+        self.is_named = self.builder.is_given("type") or "type" in candidate_meanings(field)
+        self.is_sure = self.builder.is_given("type") or (by_word and self.is_named)
 
     def opening(self) -> _Opening | None:
         """The types of invocations; None if the field has no types."""
@@ -134,8 +134,8 @@ def _first_word(types: _TypeField) -> _Opening | None:
 
 def _known_words(types: _TypeField) -> _Opening | None:
     """`event=call`, or the word of `--answers ask=invoke`."""
-    user_tokens = [token for (_, token), meaning in types.draft.options.items() if meaning == "invoke"]
-    words = [each for each in types.said if (option_token(each) in user_tokens if user_tokens else invokes(each))]
+    user_tokens = [token for (_, token), meaning in types.builder.options.items() if meaning == "invoke"]
+    words = [value for value in types.said if (option_token(value) in user_tokens if user_tokens else invokes(value))]
     return _Opening(words, types.is_sure) if words else None
 
 

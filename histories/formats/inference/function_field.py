@@ -13,31 +13,35 @@ from .hints import invokes, types
 from .rules import any_holds
 
 
-def infer_function_field(draft: MappingBuilder, columns: Mapping[str, Sequence[Any]]) -> None:
+def infer_function_field(builder: MappingBuilder, columns: Mapping[str, Sequence[Any]]) -> None:
     """Assign the meaning `f` to the best field, and to related fields in other maps."""
-    candidates = [_Candidate(draft, field, columns[field]) for field in draft.free(columns)]
-    fitting = [each for each in candidates if any_holds(RULES, each) and not any_holds(EXCLUDING_RULES, each)]
-    if model_operations := {*draft.options.get(OWN_MODEL, "").splitlines()}:
-        fitting_model = [each for each in candidates if each.said and each.said <= model_operations]
-        fitting = [each for each in fitting_model if each.rank is not None] or fitting or fitting_model
+    candidates = [_Candidate(builder, field, columns[field]) for field in builder.free(columns)]
+    fitting = [
+        candidate
+        for candidate in candidates
+        if any_holds(RULES, candidate) and not any_holds(EXCLUDING_RULES, candidate)
+    ]
+    if model_operations := {*builder.options.get(OWN_MODEL, "").splitlines()}:
+        fitting_model = [candidate for candidate in candidates if candidate.said and candidate.said <= model_operations]
+        fitting = [candidate for candidate in fitting_model if candidate.rank is not None] or fitting or fitting_model
     for candidate in sorted(fitting, key=_Candidate.doubtfulness):
         field = candidate.field
-        best = next(iter(draft.having("f")), candidate.field)
+        best = next(iter(builder.having("f")), candidate.field)
         is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`
         if is_nested or (stem(field) == stem(best) and candidate.known):  # `request.op` may be `op` in completions
-            draft.give("f", field)
+            builder.give("f", field)
 
 
 class _Candidate:
     """A field and its distinct values. `known_count` is the number of values that are known operation names."""
 
-    def __init__(self, draft: MappingBuilder, field: str, column: Sequence[Any]) -> None:
+    def __init__(self, builder: MappingBuilder, field: str, column: Sequence[Any]) -> None:
         self.field = field
         self.rank = candidate_meanings(field).get("f")
         self.said = {*column[: SAMPLE if self.rank is None else None]} - {None}
         may_be_names = self.rank is not None or len(self.said) <= 20
-        self.texts = [each for each in self.said if isinstance(each, str) and may_be_names]
-        self.known = sum(operation(each) in OPERATIONS or ("f", each) in draft.options for each in self.texts)
+        self.texts = [value for value in self.said if isinstance(value, str) and may_be_names]
+        self.known = sum(operation(text) in OPERATIONS or ("f", text) in builder.options for text in self.texts)
 
     def doubtfulness(self) -> tuple[Any, ...]:
         """Return a sort key that puts the most likely field first."""

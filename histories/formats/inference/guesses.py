@@ -12,17 +12,17 @@ RULES: Final = (
     unknown_fields.guess_named_field_of_jepsen,
     unknown_fields.guess_lacking_field_of_jepsen,
     argument_lists.guess_keys_in_arguments,
-    values.guess_answers_in_inputs,
+    values.guess_responses_in_inputs,
     conditions.guess_tags,
     qualifiers.guess_condition,
     qualifiers.guess_transaction,
     qualifiers.guess_argument_of_jepsen,
     retries.guess_retries,
-    unnamed_values.guess_answers_of_reads,
+    unnamed_values.guess_read_responses,
 )
 
 
-def needs_inference(glance: FilePreview, records: int) -> bool:
+def needs_inference(preview: FilePreview, records: int) -> bool:
     """Return whether any rule calls for full inference. `records` is the number of records in the file."""
-    unused = [field for field in glance.unused if not unknown_fields.is_inert(glance, field, records)]
-    return any_holds(RULES, replace(glance, unused=unused))
+    unused = [field for field in preview.unused if not unknown_fields.is_inert(preview, field, records)]
+    return any_holds(RULES, replace(preview, unused=unused))

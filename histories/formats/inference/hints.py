@@ -40,5 +40,5 @@ def types(values: Iterable[Any]) -> set[type]:
 
 def elements(values: Iterable[Any]) -> set[Any]:
     """Return the values with lists flattened by one level, omitting null and booleans."""
-    flattened = (each for value in values for each in (value if type(value) is tuple else (value,)))
-    return {each for each in flattened if each is not None and type(each) is not bool}
+    flattened = (element for value in values for element in (value if type(value) is tuple else (value,)))
+    return {element for element in flattened if element is not None and type(element) is not bool}

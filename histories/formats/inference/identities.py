@@ -27,7 +27,7 @@ def infer_identities(sample: Sample) -> None:
 
 def _named_client(sample: Sample) -> None:
     """`worker=3`. The client of events is known already, because it pairs them."""
-    if not sample.draft.invocations:
+    if not sample.builder.invocations:
         _choose(sample, "client")
 
 
@@ -42,7 +42,7 @@ def _choose(sample: Sample, meaning: str) -> None:
     """
     fields = [field for field in sample.free(meaning) if not field.is_thing]
     fields = [field for field in fields if not _are_endpoints(sample, field, has_rivals=len(fields) > 1)]
-    if not fields or sample.draft.having(meaning):
+    if not fields or sample.builder.having(meaning):
         return
     best, *rest = sorted(fields, key=_doubtfulness)
     others = [field.name for field in rest if field.inputs()]
@@ -51,7 +51,7 @@ def _choose(sample: Sample, meaning: str) -> None:
     else:
         rivals = [] if best.stem in OFFICIAL else others
         choices = [best.name, *(name for name in rivals if not sample.determines([best.name], name))]
-    sample.draft.choose(f"which field is the {meaning}", [{meaning: field} for field in choices])
+    sample.builder.choose(f"which field is the {meaning}", [{meaning: field} for field in choices])
 
 
 def _doubtfulness(field: Field) -> tuple[bool, bool]:
@@ -61,7 +61,7 @@ def _doubtfulness(field: Field) -> tuple[bool, bool]:
 
 def _urls_in(field: Field, kinds: Collection[str] | None = None) -> set[Url]:
     """The URLs of these operations, if the field holds URLs."""
-    texts = [each for each in field.inputs(kinds) if type(each) is str]
+    texts = [value for value in field.inputs(kinds) if type(value) is str]
     return {*map(parse, texts)} if holds_urls(field.name, field.inputs()) else set()
 
 
@@ -75,15 +75,15 @@ def _are_endpoints(sample: Sample, field: Field, *, has_rivals: bool) -> bool:
 def _key_in_the_name_of_the_operation(sample: Sample) -> None:
     """`url=/kv/a/get`, and no other field for the operation or the key."""
     field = sample.having("f")
-    if not sample.draft.having("key") and _urls_in(field) and len({*objects_in(field.asked, field.asked)}) > 1:
-        sample.draft.give("key", *sample.draft.having("f"))
+    if not sample.builder.having("key") and _urls_in(field) and len({*objects_in(field.asked, field.asked)}) > 1:
+        sample.builder.give("key", *sample.builder.having("f"))
 
 
 def _unexplained_parts_of_urls(sample: Sample) -> None:
     """`PUT /kv/a?cas=7` may have a condition, and `GET /kv/a?version=3` may ask for an old value."""
-    draft = sample.draft
-    keys = [*map(sample.field, draft.having("key"))]
-    if draft.is_given("key"):
+    builder = sample.builder
+    keys = [*map(sample.field, builder.having("key"))]
+    if builder.is_given("key"):
         return
     for field in keys or sample.free("key"):
         urls = _urls_in(field)
@@ -94,52 +94,52 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
         if parts:
             meaning = "key" if keys else "none"
             choices = {"irrelevant": field_option(meaning, field.name)}
-            draft.ask(f"what `{min(parts)}` in `{field.name}` is", choices, _IN_URL)
+            builder.ask(f"what `{min(parts)}` in `{field.name}` is", choices, _IN_URL)
 
 
 def _space_of_keys(sample: Sample) -> None:
     """`table=users key=1` and `table=orders key=1` are two objects."""
-    draft = sample.draft
-    if draft.is_given("key"):
+    builder = sample.builder
+    if builder.is_given("key"):
         return
     for field in sample.free():
         values = field.inputs()
         is_space = field.stem in NUMBERED_SPACES or (field.stem in SPACES and int not in types(values))
         if is_space and 1 < len(values) < len(sample.kinds):
-            things = [each.name for each in sample.free("key") if each.is_thing and sample.free("value")]
-            draft.fields["key"] = (field.name, *(draft.having("key") or things[:1]))
+            things = [other.name for other in sample.free("key") if other.is_thing and sample.free("value")]
+            builder.fields["key"] = (field.name, *(builder.having("key") or things[:1]))
 
 
 def _field_of_a_hash(sample: Sample) -> None:
     """`HSET key=u1 field=a` and `HSET key=u1 field=b` are two objects."""
-    if all(stems(f)[0] in OF_HASHES for f in sample.functions) and not sample.draft.is_for_own_model:
-        sample.give("key", [each for each in sample.free() if each.stem in ("hash", "field")])
+    if all(stems(f)[0] in OF_HASHES for f in sample.functions) and not sample.builder.is_for_own_model:
+        sample.give("key", [field for field in sample.free() if field.stem in ("hash", "field")])
 
 
 def _machine_of_clients(sample: Sample) -> None:
     """`pod=a thread=1` and `pod=b thread=1` are two clients. A `host` may also be the server."""
-    draft = sample.draft
-    if draft.invocations:
+    builder = sample.builder
+    if builder.invocations:
         return
     for field in sample.free():
-        client = draft.having("client")
+        client = builder.having("client")
         if field.stem not in MACHINES | {"host"} or not client or sample.determines(client, field.name):
             continue
         machine_and_client = [field.name, *client]
         overlap_before = overlap(sample.joined(client), sample.invoked, sample.completed)
         overlap_after = overlap(sample.joined(machine_and_client), sample.invoked, sample.completed)
         explains_overlap = overlap_before > 0 and overlap_after == 0
-        if field.stem != "host" or draft.fields.get("node") == () or explains_overlap:
-            draft.choose(f"what `{field.name}` is", [{"client": "+".join(machine_and_client)}])
+        if field.stem != "host" or builder.fields.get("node") == () or explains_overlap:
+            builder.choose(f"what `{field.name}` is", [{"client": "+".join(machine_and_client)}])
         elif "release" in sample.present:  # it matters who holds a lock
-            draft.choose(
-                f"what `{field.name}` is", [{"client": "+".join(each)} for each in (client, machine_and_client)]
+            builder.choose(
+                f"what `{field.name}` is", [{"client": "+".join(names)} for names in (client, machine_and_client)]
             )
 
 
 def _named_server(sample: Sample) -> None:
     """`node=n1` is the server if there is a client field. Otherwise, it may be the client."""
-    if sample.draft.having("client"):
+    if sample.builder.having("client"):
         sample.give("node", sample.free("node")[:1])
 
 

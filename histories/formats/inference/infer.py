@@ -17,9 +17,9 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
     Raises `HistoryError` with advice if no mapping fits the records.
     """
     if isinstance(records, History):
-        draft = MappingBuilder(options, records.reading or FieldMapping())
-        infer_answers(draft, records)
-        return draft.reading()
+        builder = MappingBuilder(options, records.reading or FieldMapping())
+        infer_answers(builder, records)
+        return builder.reading()
     from ..mapping.operations import operations_of  # known formats need none of these modules
     from .fields import infer_fields
     from .layout import infer_layout
@@ -27,9 +27,9 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
     from .rounding import infer_rounding
     from .spellings import infer_spellings
 
-    draft = MappingBuilder(options, FieldMapping(records=len(records.lines)))
+    builder = MappingBuilder(options, FieldMapping(records=len(records.lines)))
     for step in (infer_layout, infer_fields, infer_spellings, infer_rounding, infer_outcomes):
-        step(draft, records)
-    draft.is_jepsen = records.format == "jepsen" and draft.invocations == ("invoke",)
-    infer_answers(draft, operations_of(draft.reading(), records))
-    return draft.reading()
+        step(builder, records)
+    builder.is_jepsen = records.format == "jepsen" and builder.invocations == ("invoke",)
+    infer_answers(builder, operations_of(builder.reading(), records))
+    return builder.reading()

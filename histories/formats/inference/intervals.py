@@ -27,8 +27,8 @@ from .rules import Choices, first
 class Intervals:
     """Searches a table for time fields. This runs before the records are grouped into operations."""
 
-    def __init__(self, draft: MappingBuilder, table: Table) -> None:
-        self.draft = draft
+    def __init__(self, builder: MappingBuilder, table: Table) -> None:
+        self.builder = builder
         self.table = table
         self.columns = {field: table.column(field, table.raw) for field in table.raw if table.types[field] != {dict}}
 
@@ -39,36 +39,36 @@ class Intervals:
 
     def candidates(self, meaning: str, fits: Callable[[str], object]) -> list[str]:
         """Return the field that the user specified, or otherwise the free fields whose names and values fit."""
-        if self.draft.is_given(meaning):
-            return self.draft.having(meaning)[:1]
-        return [field for field in named(meaning, self.draft.free(self.columns)) if fits(field)]
+        if self.builder.is_given(meaning):
+            return self.builder.having(meaning)[:1]
+        return [field for field in named(meaning, self.builder.free(self.columns)) if fits(field)]
 
     def times(self, field: str, rows: Sequence[int]) -> list[Any]:
         """Return a field's times, with numbers unscaled and dates in nanoseconds.
 
         Return [] if it holds other values.
         """
-        values = [None if never_came(each) else each for each in values_at(self.table.column(field), rows)]
+        values = [None if never_came(cell) else cell for cell in values_at(self.table.column(field), rows)]
         try:
-            return [each if type(each) in (int, float, type(None)) else nanoseconds(each, 1) for each in values]
+            return [value if type(value) in (int, float, type(None)) else nanoseconds(value, 1) for value in values]
         except HistoryError:
             return []
 
     def interval(self, rows: Sequence[int], *, by_name: bool) -> bool:
         """Find two times, or a time and a duration, in each record. With `by_name`, the call needs a known name."""
         time_fields = _TimeFields(self, rows, by_name=by_name)
-        if by_name and not time_fields.calls and not self.draft.having("return"):
+        if by_name and not time_fields.calls and not self.builder.having("return"):
             return False
         choices = first(RULES, time_fields) or []
-        self.draft.choose("which fields hold the times", choices)
+        self.builder.choose("which fields hold the times", choices)
         if choices:
             self.units(rows, time_fields.clients)
         return bool(choices)
 
     def _timed(self, fields: Iterable[str], rows: Sequence[int], clients: Sequence[Any]) -> list[tuple[Any, ...]]:
         """The client, the time and the duration of each operation that ended."""
-        cells = zip(clients, *(values_at(self.table.column(each), rows) for each in fields), strict=True)
-        return [each for each in cells if not any(map(never_came, each[1:]))]
+        cells = zip(clients, *(values_at(self.table.column(field), rows) for field in fields), strict=True)
+        return [timing for timing in cells if not any(map(never_came, timing[1:]))]
 
     def is_sequential(self, fields: dict[str, str], rows: Sequence[int], clients: Sequence[Any]) -> bool:
         """Return whether no client has overlapping operations.
@@ -78,17 +78,23 @@ class Intervals:
         (clock, time_field), (_, duration_field) = fields.items()
         timed = self._timed(fields.values(), rows, clients)
         unit = normalize_name(time_field)[1] or unit_of([time for _, time, _ in timed])
-        units = {clock: unit, "duration": normalize_name(duration_field)[1] or unit} | self.draft.units
+        units = {clock: unit, "duration": normalize_name(duration_field)[1] or unit} | self.builder.units
         return not timed or _load(timed, units, clock, tolerance=0, slack=_slack(timed, units, clock)) is not None
 
     def units(self, rows: Sequence[int], clients: Sequence[Any]) -> None:
         """Find the units of the times. Where a duration is added to a time, the verdict depends on them."""
-        draft = self.draft
-        fields = {each: draft.having(each)[0] for each in ("time", "call", "return", "duration") if draft.having(each)}
-        stated = {meaning: draft.units.get(meaning) or normalize_name(field)[1] for meaning, field in fields.items()}
+        builder = self.builder
+        fields = {
+            meaning: builder.having(meaning)[0]
+            for meaning in ("time", "call", "return", "duration")
+            if builder.having(meaning)
+        }
+        stated = {meaning: builder.units.get(meaning) or normalize_name(field)[1] for meaning, field in fields.items()}
         clocks = [meaning for meaning in fields if meaning != "duration"]
-        usual = next(filter(None, map(stated.get, clocks)), "") or self._unit_by_size([fields[each] for each in clocks])
-        draft.units = {meaning: unit or usual for meaning, unit in stated.items()}
+        usual = next(filter(None, map(stated.get, clocks)), "") or self._unit_by_size(
+            [fields[clock] for clock in clocks]
+        )
+        builder.units = {meaning: unit or usual for meaning, unit in stated.items()}
         if "duration" in fields and len(clocks) == 1:
             self._doubt_units(self._timed(fields.values(), rows, clients), clocks[0], stated)
 
@@ -101,20 +107,20 @@ class Intervals:
         """Choose the unit of the time or the duration if it is not stated, and ask about the plausible alternatives."""
         if len(timed) <= 1:
             return
-        draft = self.draft
+        builder = self.builder
         _, time, duration = timed[0]
         ambiguous = clock if stated["duration"] or isinstance(duration, str) else "duration"
-        usual = draft.units[ambiguous]
+        usual = builder.units[ambiguous]
         if stated[ambiguous] or (ambiguous == clock and is_since_1970(time, usual)):
             return
-        loads = {unit: _load(timed, draft.units | {ambiguous: unit}, clock) for unit in (usual, *UNITS)}
+        loads = {unit: _load(timed, builder.units | {ambiguous: unit}, clock) for unit in (usual, *UNITS)}
         possible = {unit: load for unit, load in loads.items() if load is not None}
         facts = _Units(usual, possible, time if ambiguous == clock else None)
         likely = first(UNIT_RULES, facts) or [usual]
         likely += [unit for rule in FURTHER_UNIT_RULES for unit in rule(facts) if unit not in likely]
-        name = draft.having(ambiguous)[0]
-        draft.units[ambiguous] = likely[0]
-        draft.ask(f"the unit of `{name}`", {unit: field_option(ambiguous, name, unit=unit) for unit in likely})
+        name = builder.having(ambiguous)[0]
+        builder.units[ambiguous] = likely[0]
+        builder.ask(f"the unit of `{name}`", {unit: field_option(ambiguous, name, unit=unit) for unit in likely})
 
 
 class _TimeFields:
@@ -122,7 +128,7 @@ class _TimeFields:
 
     def __init__(self, search: Intervals, rows: Sequence[int], *, by_name: bool) -> None:
         self.search = search
-        self.draft = search.draft
+        self.builder = search.builder
         self.rows = rows
         self.by_name = by_name
         self.values = cache(lambda field: values_at(search.table.column(field), rows))
@@ -135,13 +141,13 @@ class _TimeFields:
     @cached_property
     def sure_ends(self) -> list[str]:
         """The end fields that hold times and whose names are unambiguous."""
-        ends = [field for field in self.ends if self.draft.is_given("return") or _has_one_meaning(field)]
+        ends = [field for field in self.ends if self.builder.is_given("return") or _has_one_meaning(field)]
         return [field for field in ends if self.times(field) or any(map(is_time, self.values(field)))]
 
     @cached_property
     def clocks(self) -> list[str]:
         """The fields that hold times and whose names suggest no other meaning."""
-        free = self.draft.free(self.search.columns)
+        free = self.builder.free(self.search.columns)
         clocks = [
             f
             for f in free
@@ -152,11 +158,11 @@ class _TimeFields:
     @cached_property
     def durations(self) -> list[str]:
         """The fields that are named like durations, or else those whose names only give a unit."""
-        fields = named("duration", self.draft.free(self.search.columns))
+        fields = named("duration", self.builder.free(self.search.columns))
         fields = fields or [
             field for field in self.clocks if normalize_name(field)[1] and not candidate_meanings(field)
         ]
-        return self.draft.having("duration") or [field for field in fields if any(map(is_time, self.values(field)))]
+        return self.builder.having("duration") or [field for field in fields if any(map(is_time, self.values(field)))]
 
     def may_be_call(self, field: str) -> bool:
         """Return whether over 90% of the values are times. One suffices in a gapless `call` or `start` column."""
@@ -208,7 +214,7 @@ def _ambiguous_return(fields: _TimeFields) -> Choices:
 
 def _unnamed_clocks(fields: _TimeFields) -> Choices:
     """`a` and `b`: any two clocks that form an interval. If a duration is recorded too, they must agree with it."""
-    if fields.draft.having("duration"):
+    if fields.builder.having("duration"):
         return None
     recorded = named("duration", fields.durations)
     clocks = [field for field in fields.clocks if not (recorded and "time" in candidate_meanings(field))]
@@ -312,7 +318,9 @@ def overlap(clients: Iterable[Any], calls: Iterable[Any], ends: Iterable[Any]) -
     by_client = defaultdict[Any, list[Any]](list)
     for client, call, end in zip(clients, calls, ends, strict=True):
         by_client[client] += [] if None in (client, call, end) else [(call, end)]
-    overlaps = [later[0] < earlier[1] for each in by_client.values() for earlier, later in pairwise(sorted(each))]
+    overlaps = [
+        later[0] < earlier[1] for intervals in by_client.values() for earlier, later in pairwise(sorted(intervals))
+    ]
     return sum(overlaps) / max(len(overlaps), 1)
 
 

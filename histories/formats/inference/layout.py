@@ -19,27 +19,27 @@ _TIMES: Final = frozenset(("time", "call", "return", "duration"))
 _WRITE_TIMES: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
 
 
-def infer_layout(draft: MappingBuilder, table: Table) -> None:
+def infer_layout(builder: MappingBuilder, table: Table) -> None:
     """Infer the fields that `mapping.layout` needs. Raises `HistoryError` if the records are not a history."""
     if table.source.torn and not table.lines:
         raise table.source.torn
-    take_options(draft, table)
-    search = Events(draft, table)
-    infer_function_field(draft, search.columns)
-    f = functions_of(draft.reading(), table)
+    take_options(builder, table)
+    search = Events(builder, table)
+    infer_function_field(builder, search.columns)
+    f = functions_of(builder.reading(), table)
     if not any(f):
         raise search.missing("the operation name", "f=NAME")
     rows = [row for row, name in enumerate(f) if name][:SAMPLE]
-    is_whole = bool(draft.having("call", "return")) or table.format == "paired"
-    are_events = bool(draft.having("type")) and not is_whole
+    is_whole = bool(builder.having("call", "return")) or table.format == "paired"
+    are_events = bool(builder.having("type")) and not is_whole
     for by_name in (True, False):
         if not are_events and search.interval(rows, by_name=by_name):
-            require_readable_times(draft, table)
+            require_readable_times(builder, table)
             return
         if not is_whole and search.events(f, by_word=by_name):
-            require_readable_times(draft, table)
+            require_readable_times(builder, table)
             return
-    if draft.is_given("call") and not draft.having("call", "return", "duration", "type"):
+    if builder.is_given("call") and not builder.having("call", "return", "duration", "type"):
         return  # `--fields call=` selects line order.
     for field in named("call", search.columns)[:1]:
         _blame_times(table, field, rows)
@@ -47,19 +47,19 @@ def infer_layout(draft: MappingBuilder, table: Table) -> None:
     raise NoTimesError(error.reason, error.path)
 
 
-def require_readable_times(draft: MappingBuilder, table: Table) -> None:
+def require_readable_times(builder: MappingBuilder, table: Table) -> None:
     """Raise `HistoryError` if time fields are missing, and a field such as `started_at` has unparsable timestamps.
 
     Only warn for events, which can use line order, and for a single time field, which cannot define intervals.
     """
-    _refuse_days(draft, table)
-    has_times = draft.having("time") if draft.invocations else len(draft.having("call", "return", "duration")) > 1
+    _refuse_days(builder, table)
+    has_times = builder.having("time") if builder.invocations else len(builder.having("call", "return", "duration")) > 1
     if has_times:
         return
 
-    recognized = filter(candidate_meanings, draft.free(table.raw))
+    recognized = filter(candidate_meanings, builder.free(table.raw))
     time_fields = [field for field in recognized if candidate_meanings(field).keys() <= _TIMES]
-    may_be_interval = not draft.invocations and len(time_fields) + len(draft.having(*_TIMES)) > 1
+    may_be_interval = not builder.invocations and len(time_fields) + len(builder.having(*_TIMES)) > 1
     for field in time_fields:
         for row, cell in enumerate(table.column(field)[:SAMPLE]):
             if not re.search(r"\d", str(cell)) or is_time(cell):
@@ -71,17 +71,19 @@ def require_readable_times(draft: MappingBuilder, table: Table) -> None:
             break
 
 
-def _refuse_days(draft: MappingBuilder, table: Table) -> None:
+def _refuse_days(builder: MappingBuilder, table: Table) -> None:
     """Reject spreadsheet dates in days, such as 46085.41667. Read as seconds, all operations would seem to overlap."""
-    clocks = draft.having("call", "return")
-    durations = table.first(draft.having("duration"))[:SAMPLE]
-    if len(clocks) != 1 or draft.is_given("call") or draft.is_given("return") or normalize_name(clocks[0])[1]:
+    clocks = builder.having("call", "return")
+    durations = table.first(builder.having("duration"))[:SAMPLE]
+    if len(clocks) != 1 or builder.is_given("call") or builder.is_given("return") or normalize_name(clocks[0])[1]:
         return
     days = table.column(clocks[0])[:SAMPLE]
-    if len(days) > 2 and all(type(each) is float and 40_000 < each < 60_000 for each in days):
-        unit = UNITS[draft.units.get("duration", "ns")] / UNITS["s"]
-        if max(days) - min(days) < unit * max((each for each in durations if type(each) in (int, float)), default=0):
-            option = f"{'call' if draft.having('call') else 'return'}={clocks[0]}:s"
+    if len(days) > 2 and all(type(day) is float and 40_000 < day < 60_000 for day in days):
+        unit = UNITS[builder.units.get("duration", "ns")] / UNITS["s"]
+        if max(days) - min(days) < unit * max(
+            (duration for duration in durations if type(duration) in (int, float)), default=0
+        ):
+            option = f"{'call' if builder.having('call') else 'return'}={clocks[0]}:s"
             advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass --fields {option} if these are seconds"
             raise table.blame(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
 
@@ -100,25 +102,25 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
         raise table.blame(empty[0], f"`{field}` is empty: record the operation's start time")
 
 
-def take_options(draft: MappingBuilder, table: Table) -> None:
+def take_options(builder: MappingBuilder, table: Table) -> None:
     """Apply the user's `--fields` options. Raises `HistoryError` for a field that no record has."""
-    for (flag, name), text in draft.options.items():
+    for (flag, name), text in builder.options.items():
         if flag == "none":
-            _apply_field_option(draft, table, "none", name)
+            _apply_field_option(builder, table, "none", name)
         elif flag == "fields":
-            _apply_field_option(draft, table, name, text)
+            _apply_field_option(builder, table, name, text)
 
 
-def _apply_field_option(draft: MappingBuilder, table: Table, meaning: str, text: str) -> None:
+def _apply_field_option(builder: MappingBuilder, table: Table, meaning: str, text: str) -> None:
     """Apply one entry, whose `text` is like `start`, `start:ms` or `host+thread`."""
     if ":" in text and text.rpartition(":")[2] in UNITS:
-        text, _, draft.units[meaning] = text.rpartition(":")
-    draft.fields.setdefault(meaning, ())
+        text, _, builder.units[meaning] = text.rpartition(":")
+    builder.fields.setdefault(meaning, ())
 
     field_names = [text] if text in table else filter(None, text.split("+"))
     for field in field_names:
         if field in table:
-            draft.fields[meaning] += (field,)
+            builder.fields[meaning] += (field,)
             continue
         normalized, unit = normalize_name(field)
         matches = [name for name in table.raw if normalize_name(name) == (normalized, "")]
@@ -126,5 +128,5 @@ def _apply_field_option(draft: MappingBuilder, table: Table, meaning: str, text:
             why = f"--fields {meaning}={field}: no record has that field; available fields: {', '.join(table.raw)}"
             raise HistoryError(why, table.source.path)
         if unit:  # `duration=latency_ms` adds a unit to `latency`.
-            draft.units[meaning] = unit
-        draft.fields[meaning] += (matches[0],)
+            builder.units[meaning] = unit
+        builder.fields[meaning] += (matches[0],)

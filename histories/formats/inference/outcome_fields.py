@@ -18,7 +18,7 @@ _HTTP: Final = frozenset((200, 201, 204, 304, 404, 409, 412, 500, 503, 504))
 
 def infer_outcome_fields(sample: Sample) -> None:
     """`status=ok`: assign the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
-    draft = sample.draft
+    builder = sample.builder
     sample.give("swapped", [field for field in sample.free("outcome") if _omits_refusals(sample, field)][:1])
     for meaning in ("found", "swapped", "unknown"):
         _give_flag(sample, meaning)
@@ -26,26 +26,26 @@ def infer_outcome_fields(sample: Sample) -> None:
     type_fields = [field for field in sample.free() if field.stem == "type"]
     for field in dict.fromkeys((*sample.free("outcome"), *type_fields)):
         if _holds_outcomes(sample, field):
-            draft.give("outcome", field.name)
+            builder.give("outcome", field.name)
 
     for field in sample.free("error"):
         whole_name_matches = candidate_meanings(field.name)["error"] < BY_PART
         if whole_name_matches or True not in field.answers():
-            draft.give("error", field.name)
+            builder.give("error", field.name)
 
-    if draft.having("outcome", "error") or sample.has_outcomes():
+    if builder.having("outcome", "error") or sample.has_outcomes():
         return
     for field in sample.free("remark"):
         mentions_failure = {bool(failure_in(text)) for text in sample.table.column(field.name)}
         if mentions_failure == {False, True}:
-            draft.give("remark", field.name)
+            builder.give("remark", field.name)
 
 
 def refusals_in_a_flag(sample: Sample) -> None:
     """`cas ok=false` without an error may mean that the comparison failed, which is a result that can be checked."""
-    draft = sample.draft
+    builder = sample.builder
     flag = sample.having("outcome")
-    if draft.having("swapped") or draft.is_given("swapped") or draft.is_given("outcome"):
+    if builder.having("swapped") or builder.is_given("swapped") or builder.is_given("outcome"):
         return
     rows = zip(sample.kinds, flag.answered, sample.having("error", "unknown", "output").answered, strict=True)
     refused = {kind for kind, flag_value, detail in rows if flag_value is False and detail is None}
@@ -55,7 +55,7 @@ def refusals_in_a_flag(sample: Sample) -> None:
             "a failure": field_option("swapped"),
             "the condition did not hold": field_option("swapped", flag.name),
         }
-        draft.questions[subject] = Ambiguity(subject, choices, only_adds=True)
+        builder.questions[subject] = Ambiguity(subject, choices, only_adds=True)
 
 
 def _omits_refusals(sample: Sample, field: Field) -> bool:
@@ -65,11 +65,11 @@ def _omits_refusals(sample: Sample, field: Field) -> bool:
 
 
 def _give_flag(sample: Sample, meaning: str) -> None:
-    outcome_fields = named("outcome", sample.draft.having(meaning))  # `found=ok` still says whether writes were done
+    outcome_fields = named("outcome", sample.builder.having(meaning))  # `found=ok` still says whether writes were done
     outcome_fields = [field for field in outcome_fields if not _omits_refusals(sample, sample.field(field))]
-    sample.draft.give("outcome", *(field for field in outcome_fields if "output" not in candidate_meanings(field)))
-    flags = [each for each in sample.free(meaning) if each.answers() and each.answers() <= {False, True}]
-    flags = [each for each in flags if meaning != "unknown" or bool in types(each.answers())]
+    sample.builder.give("outcome", *(field for field in outcome_fields if "output" not in candidate_meanings(field)))
+    flags = [field for field in sample.free(meaning) if field.answers() and field.answers() <= {False, True}]
+    flags = [flag for flag in flags if meaning != "unknown" or bool in types(flag.answers())]
     if meaning != "swapped" or "cas" in sample.present:
         sample.give(meaning, flags[:1])
 
@@ -90,8 +90,8 @@ class _Candidate:
         self.said = field.answers()
         self.read = field.answers(READ_OPS)
         self.known = {*map(known_meaning, self.said)}
-        self.others = [each for each in sample.free() if each is not field]
-        self.rivals = [each for each in self.others if each.suggests("output", "value")]
+        self.others = [other for other in sample.free() if other is not field]
+        self.rivals = [other for other in self.others if other.suggests("output", "value")]
         """The other fields that may hold the responses."""
         self.is_everywhere = None not in field.answered and len(self.read) < len(sample.kinds)
 
@@ -116,13 +116,13 @@ STATUS_RULES: Final = (_lists, _vague_name)
 
 def _written_values(candidate: _Candidate) -> bool | None:
     """`read result=done` after `write done` is a value."""
-    inputs = (each.inputs(MUTATING_OPS) for each in candidate.others if each.suggests("input", "value", "new"))
-    return False if any(candidate.said & each - {True} for each in inputs) else None
+    inputs = (other.inputs(MUTATING_OPS) for other in candidate.others if other.suggests("input", "value", "new"))
+    return False if any(candidate.said & written - {True} for written in inputs) else None
 
 
 def _number_one(candidate: _Candidate) -> bool | None:
     """`read result=1` with `write result=true` is a value, although Python's sets treat 1 and True as equal."""
-    return False if any(type(each) is int and each == 1 for each in candidate.read) else None
+    return False if any(type(value) is int and value == 1 for value in candidate.read) else None
 
 
 def _unknown_words(candidate: _Candidate) -> bool | None:
@@ -130,14 +130,14 @@ def _unknown_words(candidate: _Candidate) -> bool | None:
     if None not in candidate.known:
         return None
     are_few = types(candidate.said) == {str} and 0 < len(candidate.read) <= 3
-    return are_few and any(each.answers(READ_OPS) - candidate.read for each in candidate.rivals)
+    return are_few and any(rival.answers(READ_OPS) - candidate.read for rival in candidate.rivals)
 
 
 def _known_words(candidate: _Candidate) -> bool | None:
     """`read result=ok`. If only updates have such statuses, the field may still hold the values of reads."""
-    if types(candidate.said) != {str} or any(each.isdecimal() for each in candidate.said):
+    if types(candidate.said) != {str} or any(text.isdecimal() for text in candidate.said):
         return None
-    has_rival = any(each.suggests("output") or bool in types(each.answers(REFUSABLE)) for each in candidate.rivals)
+    has_rival = any(rival.suggests("output") or bool in types(rival.answers(REFUSABLE)) for rival in candidate.rivals)
     return "ok" in map(known_meaning, candidate.read) or has_rival or (candidate.is_everywhere and bool(candidate.read))
 
 
@@ -149,7 +149,7 @@ def _http_codes(candidate: _Candidate) -> bool | None:
 def _success_of_reads_and_changes(candidate: _Candidate) -> bool | None:
     """`read result=true value=5`, where updates have the field too."""
     is_shared = candidate.read and candidate.field.answers(MUTATING_OPS)
-    if candidate.sample.draft.is_set:  # there, `contains result=true value=5` has its element in `value`
+    if candidate.sample.builder.is_set:  # there, `contains result=true value=5` has its element in `value`
         return None
     return True if is_shared and candidate.rivals and candidate.said & {True, 200} else None
 

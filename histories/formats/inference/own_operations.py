@@ -34,25 +34,25 @@ def infer_own_fields(sample: Sample) -> None:
     account_for_the_rest(sample)
 
 
-def infer_own_answers(draft: MappingBuilder, history: History) -> None:
+def infer_own_answers(builder: MappingBuilder, history: History) -> None:
     """Leave responses unchanged unless the user maps them, and ask about responses such as `timeout`."""
-    draft.name(history.columns.functions)
-    responses = Answers(history, draft.reading())
+    builder.name(history.columns.functions)
+    responses = Answers(history, builder.reading())
     lost: list[tuple[str, str]] = []
-    for f in draft.names:
+    for f in builder.names:
         outputs = responses.distinct(responses.of(f, responses.columns.output))
-        if all(flag != "answers" for flag, _ in draft.options):
+        if all(flag != "answers" for flag, _ in builder.options):
             outputs = {*filter(is_lost, outputs - responses.written)}
         scalars = {option_token(value): value for value in outputs if type(value) is not tuple}
         for token, value in sorted({ALL: None, **scalars}.items()):
-            if user_meaning := draft.given_meaning(f, token):
-                draft.answers.setdefault(f, {})[token] = user_meaning
+            if user_meaning := builder.given_meaning(f, token):
+                builder.answers.setdefault(f, {})[token] = user_meaning
             elif type(value) is str and value not in responses.written and not value.isdecimal() and is_lost(value):
                 lost.append(("answers", f"{option_token(f)}:{token}"))
     if lost:
         subject = f"what `{lost[0][1]}` means"
         choices = {"a response": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
-        draft.questions[subject] = Ambiguity(subject, choices, only_excuses=True)
+        builder.questions[subject] = Ambiguity(subject, choices, only_excuses=True)
 
 
 def _users(sample: Sample, field: Field) -> set[str]:
@@ -64,7 +64,7 @@ def _users(sample: Sample, field: Field) -> set[str]:
 def _named_parts(sample: Sample) -> None:
     """`swap expected=1 new=2` has the input `[1, 2]`, and `pay from=a to=b amount=5` has `["a", "b", 5]`."""
     for meanings in (PARTS["transfer"], PARTS["cas"]):
-        if all(sample.free(each) for each in meanings):
+        if all(sample.free(meaning) for meaning in meanings):
             for meaning in meanings:
                 sample.give(meaning, sample.free(meaning)[:1])
 
@@ -86,42 +86,42 @@ def _outcomes_and_identities(sample: Sample) -> None:
 
 def _thing_as_key(sample: Sample) -> None:
     """`deposit item=a arg=5` already has an input, so an `item` in every record may be the key."""
-    draft = sample.draft
+    builder = sample.builder
     value = sample.having("value")
-    if draft.having("key") or draft.is_given("key") or draft.is_given("value"):
+    if builder.having("key") or builder.is_given("key") or builder.is_given("value"):
         return
     if value.is_thing and value.suggests("key") and None not in value.asked and sample.having("input").inputs():
-        draft.choose(f"what `{value.name}` is", [{"key": value.name, "value": ""}, {"value": value.name}])
+        builder.choose(f"what `{value.name}` is", [{"key": value.name, "value": ""}, {"value": value.name}])
 
 
-def _flag_as_answer(sample: Sample) -> None:
+def _flag_as_response(sample: Sample) -> None:
     """`contains in=3 found=true` has its response in the flag."""
-    draft = sample.draft
+    builder = sample.builder
     flag = sample.having("found")
     operations = _users(sample, flag)
-    if not flag or draft.is_given("found") or operations & _users(sample, sample.having("output")):
+    if not flag or builder.is_given("found") or operations & _users(sample, sample.having("output")):
         return
-    as_output = {"found": "", "output": "+".join((*draft.having("output"), flag.name))}
+    as_output = {"found": "", "output": "+".join((*builder.having("output"), flag.name))}
     may_have_outputs = operations & _users(sample, sample.having("value"))
-    draft.choose(f"what `{flag.name}` is", [as_output, {"found": flag.name}] if may_have_outputs else [as_output])
+    builder.choose(f"what `{flag.name}` is", [as_output, {"found": flag.name}] if may_have_outputs else [as_output])
 
 
-def _outcome_as_answer(sample: Sample) -> None:
+def _outcome_as_response(sample: Sample) -> None:
     """`push success=false` or `push status=full` may be the response, if `push` has no other."""
-    draft = sample.draft
+    builder = sample.builder
     outcome = sample.having("outcome")
     without_output = _users(sample, outcome) - _users(sample, sample.having("output"))
-    if not without_output or draft.is_given("outcome") or draft.is_given("output"):
+    if not without_output or builder.is_given("outcome") or builder.is_given("output"):
         return
-    as_output = {"output": "+".join((*draft.having("output"), outcome.name)), "outcome": ""}
+    as_output = {"output": "+".join((*builder.having("output"), outcome.name)), "outcome": ""}
     is_informative = bool in types(outcome.answers()) or {*map(known_meaning, outcome.answers())} - {"ok", "info"}
-    if is_informative or not draft.having("output"):
-        draft.choose(f"what `{outcome.name}` is", [{"outcome": outcome.name}, as_output])
+    if is_informative or not builder.having("output"):
+        builder.choose(f"what `{outcome.name}` is", [{"outcome": outcome.name}, as_output])
 
 
 def _other_fields(sample: Sample) -> None:
     """`withdraw qty=5` may be an input or an output. So may `ttl` in `lease in=a ttl=30`, if a role is free."""
-    draft = sample.draft
+    builder = sample.builder
     for field in sample.free():
         operations = _users(sample, field)
         is_everywhere = operations == {*sample.functions}
@@ -138,10 +138,12 @@ def _other_fields(sample: Sample) -> None:
         unsupported = None if meanings else _FURTHER
         meanings = ["none", *meanings] if is_everywhere and "output" in meanings else [*meanings, "none"]
         choices = {
-            "irrelevant" if each == "none" else f"the {each}": field_option(each, *draft.having(each), field.name)
-            for each in meanings
+            "irrelevant" if meaning == "none" else f"the {meaning}": field_option(
+                meaning, *builder.having(meaning), field.name
+            )
+            for meaning in meanings
         }
-        draft.ask(f"what `{field.name}` is", choices, unsupported)
+        builder.ask(f"what `{field.name}` is", choices, unsupported)
         sample.give(meanings[0], [field])
 
 
@@ -151,10 +153,10 @@ def _open_meanings(sample: Sample, operations: set[str]) -> Sequence[str]:
         meaning for meaning in ("output", "input") if operations.isdisjoint(_users(sample, sample.having(meaning)))
     ]
     if operations & _users(sample, sample.having("value")):
-        lacking = lacking if len(lacking) == 2 and not sample.draft.invocations else []
+        lacking = lacking if len(lacking) == 2 and not sample.builder.invocations else []
     elif len(lacking) == 2:
         lacking = ["value"]
-    return [meaning for meaning in lacking if not sample.draft.is_given(meaning)]
+    return [meaning for meaning in lacking if not sample.builder.is_given(meaning)]
 
 
 RULES: Final = (
@@ -162,8 +164,8 @@ RULES: Final = (
     _named_values,
     _outcomes_and_identities,
     _thing_as_key,
-    _flag_as_answer,
-    _outcome_as_answer,
+    _flag_as_response,
+    _outcome_as_response,
     _other_fields,
 )
 """All rules apply, in this order. Each takes fields that are still free."""

@@ -20,8 +20,8 @@ class Pairing:
         self, search: Intervals, type_: str, rows: Sequence[int], opens: list[bool], f: Sequence[Any], *, is_sure: bool
     ) -> None:
         self.search = search
-        self.draft = search.draft
-        self.free = search.draft.free(search.columns)
+        self.builder = search.builder
+        self.free = search.builder.free(search.columns)
         self.type = type_
         self.opens = opens
         self.f = f
@@ -32,16 +32,16 @@ class Pairing:
 
     def choose(self) -> bool:
         """Assign the meanings `client` and `id`, and return whether the records are events. Raises `HistoryError`."""
-        draft = self.draft
-        client_field = "+".join(self.draft.having("client"))
-        clients = [] if draft.is_given("client") else first(CLIENT_RULES, self) or []
+        builder = self.builder
+        client_field = "+".join(self.builder.having("client"))
+        clients = [] if builder.is_given("client") else first(CLIENT_RULES, self) or []
         if not self.ids and self.is_sure and not clients and not client_field:
             raise self.search.missing("the client", "client=NAME")
         if not self.ids and not self.is_sure and not (self.pairs(client_field) if client_field else clients):
             return False
-        draft.choose("which field is the client", [{"client": each} for each in clients])
-        if not draft.having("client") or not self.pairs("+".join(draft.having("client"))):
-            draft.give("id", *draft.free(self.ids)[:1])
+        builder.choose("which field is the client", [{"client": field} for field in clients])
+        if not builder.having("client") or not self.pairs("+".join(builder.having("client"))):
+            builder.give("id", *builder.free(self.ids)[:1])
         return True
 
     def pairs(self, field: str) -> bool:
@@ -65,7 +65,7 @@ class Pairing:
     def _named_clients(self) -> list[str]:
         """Return the fields named like clients. If machines share client ids, `machine+client` comes first."""
         fields = sorted(self.search.candidates("client", bool), key=self.is_constant)
-        if fields and not self.draft.is_given("client"):
+        if fields and not self.builder.is_given("client"):
             for machine in self.free:
                 is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(fields[0]))
                 combined = f"{machine}+{fields[0]}"

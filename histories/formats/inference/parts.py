@@ -24,18 +24,18 @@ def parts_after_other_inputs(sample: Sample) -> None:
 
 
 def _infer_parts(sample: Sample, *, is_last: bool) -> None:
-    draft = sample.draft
+    builder = sample.builder
     for kind in sorted(PARTS.keys() & sample.present):
-        if _take_list(sample, kind, is_last=is_last) or all(map(draft.having, PARTS[kind])):
+        if _take_list(sample, kind, is_last=is_last) or all(map(builder.having, PARTS[kind])):
             continue
         candidates = _Candidates(sample, kind)
         for meaning in candidates.lacking():
             fitting = (named(meaning, rule(candidates, meaning)) for rule in NAME_RULES)
-            draft.give(meaning, *next(filter(None, fitting), [])[:1])
+            builder.give(meaning, *next(filter(None, fitting), [])[:1])
         choices = candidates.assignments()
         for narrowed in ORDER_RULES:
             choices = narrowed(candidates, choices)
-        draft.choose(f"which field of a {kind} is which", choices)
+        builder.choose(f"which field of a {kind} is which", choices)
         if not choices and is_last:
             option = ",".join(f"{meaning}=NAME" for meaning in PARTS[kind])
             why = f"the input of {kind} must be the list [{', '.join(PARTS[kind])}], or fields: pass --fields {option}"
@@ -47,13 +47,13 @@ def _take_list(sample: Sample, kind: str, *, is_last: bool) -> bool:
 
     def has_lists(field: str) -> bool:
         cells = values_at(sample.table.raw.get(field) or sample.table.column(field), sample.rows[0])
-        return any(isinstance(each, list | tuple) for each, own in zip(cells, sample.kinds, strict=True) if own == kind)
+        return any(isinstance(cell, list | tuple) for cell, own in zip(cells, sample.kinds, strict=True) if own == kind)
 
-    inputs = sample.draft.having("input", "value")
-    field = next(filter(has_lists, (*inputs, *sample.draft.free(sample.leaves))), None)
+    inputs = sample.builder.having("input", "value")
+    field = next(filter(has_lists, (*inputs, *sample.builder.free(sample.leaves))), None)
     if field is not None and field not in inputs and is_last:
         has_outputs_too = not sample.read() and sample.field(field).answers(READ_OPS)
-        sample.draft.give("value" if has_outputs_too else "input", field)
+        sample.builder.give("value" if has_outputs_too else "input", field)
     return field is not None
 
 
@@ -63,9 +63,9 @@ class _Candidates:
     def __init__(self, sample: Sample, kind: str) -> None:
         self.sample = sample
         self.kind = kind
-        self.inputs = sample.draft.having("input", "value")
+        self.inputs = sample.builder.having("input", "value")
         inner = [name for name in sample.table.raw if name.rpartition(".")[0] in self.inputs]
-        names = (*sample.draft.free(sample.leaves), *inner, *self.inputs)
+        names = (*sample.builder.free(sample.leaves), *inner, *self.inputs)
         values_by_field = {name: sample.field(name).inputs({kind}) for name in names}
         self.said = {name: values for name, values in values_by_field.items() if tuple not in types(values)}
         self.own = [*filter(self._is_own, self.said)]
@@ -79,14 +79,14 @@ class _Candidates:
 
     def lacking(self) -> list[str]:
         """The parts that have no field yet."""
-        return [meaning for meaning in PARTS[self.kind] if not self.sample.draft.having(meaning)]
+        return [meaning for meaning in PARTS[self.kind] if not self.sample.builder.having(meaning)]
 
     def assignments(self) -> Choices:
         """Return all assignments of the missing parts to the first four remaining fields, in file order."""
         lacking = self.lacking()
-        taken = self.sample.draft.having(*PARTS[self.kind])
+        taken = self.sample.builder.having(*PARTS[self.kind])
         rest = [name for name in self.own if name not in taken][:4]
-        return [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
+        return [dict(zip(lacking, fields, strict=True)) for fields in permutations(rest, len(lacking))]
 
 
 def _own_field(candidates: _Candidates, meaning: str) -> list[str]:
@@ -111,7 +111,7 @@ NAME_RULES: Final = (_own_field, _shared_field, _empty_field)
 
 def _amount_is_a_number(candidates: _Candidates, choices: Choices) -> Choices:
     """Of `alice`, `bob` and 5, only 5 can be the amount."""
-    return [each for each in choices if "amount" not in each or types(candidates.said[each["amount"]]) == {int}]
+    return [choice for choice in choices if "amount" not in choice or types(candidates.said[choice["amount"]]) == {int}]
 
 
 def _cas_expects_written_values(candidates: _Candidates, choices: Choices) -> Choices:

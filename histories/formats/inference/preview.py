@@ -54,7 +54,7 @@ class FilePreview:
     def rows_of(self, kinds: Container[str]) -> Sequence[int]:
         """The rows of the operations of these kinds."""
         f, names = self.columns.f, self.columns.values
-        return rows_with(f, {each for each in distinct(f) if operation(str(names[each])) in kinds})
+        return rows_with(f, {number for number in distinct(f) if operation(str(names[number])) in kinds})
 
     def is_read(self, line: bytes) -> bool:
         """Whether the line has the name of a read."""

@@ -25,7 +25,7 @@ _LOCKING: Final = words("acquire release")
 
 def doubt_about(sample: Sample, field: Field) -> UnsupportedChoice | None:
     """Return the unsupported meaning that the field may have, or None if it can safely be ignored."""
-    if "txn" in sample.present or any(map(sample.draft.is_given, field.meanings & {"outcome", "input", "value"})):
+    if "txn" in sample.present or any(map(sample.builder.is_given, field.meanings & {"outcome", "input", "value"})):
         return None
     if _only_writes_have(sample, field):
         return CONDITION
@@ -45,11 +45,11 @@ def is_known(field: Field) -> bool:
 def _only_writes_have(sample: Sample, field: Field) -> bool:
     """Return whether some update has a value in the field, while other operations have none or a placeholder."""
     changes = sample.present & MUTATING_OPS - _LOCKING
-    own = field.inputs(changes) | (set() if sample.draft.invocations else field.answers(changes))
+    own = field.inputs(changes) | (set() if sample.builder.invocations else field.answers(changes))
     others = field.inputs(sample.present - changes)
     if not own - others or field.name == "logged" or _names_requests(field, changes):
         return False
-    if field.stem in _ANNOTATIONS and not any(re.search(_CONDITION_WORDS, str(each)) for each in own):
+    if field.stem in _ANNOTATIONS and not any(re.search(_CONDITION_WORDS, str(value)) for value in own):
         return False
     rows = zip(sample.having("key").of(changes), field.of(changes), strict=True)
     writes = [(key, value) for key, value in rows if value is not None]
@@ -63,19 +63,19 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
 def _names_requests(field: Field, changes: set[str]) -> bool:
     """Return whether the field is a unique id such as `request_id`. A repeated id may mark a deduplicated retry."""
     is_named = field.suggests("id") or field.stem in ("traceid", "spanid", "idempotencykey", "msgid", "messageid")
-    ids = [each for each in field.of(changes) if each is not None]
+    ids = [value for value in field.of(changes) if value is not None]
     return is_named and field.stem != "id" and len({*ids}) == len(ids)
 
 
-def guess_condition(glance: FilePreview) -> bool:
+def guess_condition(preview: FilePreview) -> bool:
     """Mirrors `_only_writes_have`: a write has `revision=4`, and no read has that field."""
-    filled = filter(glance.first_asked, glance.unused if glance.has_single_changes else ())
-    return any(not any(glance.is_read(line) for _, line in glance.asked(field)) for field in filled)
+    filled = filter(preview.first_asked, preview.unused if preview.has_single_changes else ())
+    return any(not any(preview.is_read(line) for _, line in preview.asked(field)) for field in filled)
 
 
-def guess_argument_of_jepsen(glance: FilePreview) -> bool:
-    """Mirrors `doubt_about`: `:guard 4` in invocations of Jepsen may qualify them, even if reads have it too."""
-    return glance.format == "jepsen" and glance.has_single_changes and any(map(glance.first_asked, glance.unknown))
+def guess_argument_of_jepsen(preview: FilePreview) -> bool:
+    """Mirrors `unsupported_meaning`: `:guard 4` in Jepsen invocations may qualify them, even if reads have it too."""
+    return preview.format == "jepsen" and preview.has_single_changes and any(map(preview.first_asked, preview.unknown))
 
 
 def _groups(sample: Sample, field: Field) -> bool:
@@ -92,7 +92,7 @@ class _Runs:
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample = sample
         self.field = field
-        rows = zip(sample.invoked, sample.joined(sample.draft.having("client")), field.asked, strict=True)
+        rows = zip(sample.invoked, sample.joined(sample.builder.having("client")), field.asked, strict=True)
         self.timed = [(client, value) for _, client, value in sorted(rows, key=lambda row: row[0] or 0)]
         self.by_client: defaultdict[Any, list[Any]] = defaultdict(list)
         for client, value in self.timed:
@@ -133,14 +133,14 @@ def _numbers_that_each_client_counts(runs: _Runs) -> bool:
     if not runs.are_short or not runs.are_shared or is_known(field):
         return False
     is_phase = len([*groupby(value for _, value in runs.timed)]) == len({*field.asked})
-    is_of_keys = sample.determines(sample.draft.having("key"), field.name)
+    is_of_keys = sample.determines(sample.builder.having("key"), field.name)
     return not is_phase and not is_of_keys and 2 * sum(size > 1 for size in runs.sizes) >= len(runs.sizes)
 
 
 TRANSACTION_RULES: Final = (_named_like_transactions, _values_of_one_client_each, _numbers_that_each_client_counts)
 
 
-def guess_transaction(glance: FilePreview) -> bool:
-    """Mirrors `_groups`: `trace=a` on two operations, then `trace=b` on two, may be the ids of transactions."""
-    samples = filter(None, map(glance.first_asked, glance.unused if glance.has_single_changes else ()))
+def guess_transaction(preview: FilePreview) -> bool:
+    """Mirrors `_may_identify_transactions`: two operations have `trace=a`, and then two have `trace=b`."""
+    samples = filter(None, map(preview.first_asked, preview.unused if preview.has_single_changes else ()))
     return any(1 < len(values) / len({*values}) <= LONGEST_GROUP for values in samples)

@@ -15,9 +15,9 @@ from .response_index import Answer, ResponseIndex
 from .rules import Meanings, first
 
 
-def meanings_for_read(survey: ResponseIndex, f: str, value: Any) -> Sequence[str]:
+def meanings_for_read(index: ResponseIndex, f: str, value: Any) -> Sequence[str]:
     """Return the possible meanings of a read's response, most likely first."""
-    response = _ReadAnswer(survey, f, value)
+    response = _ReadAnswer(index, f, value)
     if response.kind not in READ_OPS | MUTATING_OPS or response.kind == "generate":
         return first(OPAQUE_RULES, response) or ["value"]
     if type(value) is str:
@@ -33,51 +33,51 @@ class _ReadAnswer(Answer):
 
     @property
     def is_placeholder(self) -> bool:
-        return self.value in self.survey.placeholders
+        return self.value in self.index.placeholders
 
     @property
     def is_decoded(self) -> bool:
         """Whether the operation's responses may be encoded differently from the written values."""
-        return ALL in self.survey.draft.answers.get(self.f, ())
+        return ALL in self.index.builder.answers.get(self.f, ())
 
     @cached_property
     def empty(self) -> str:
         """An object's value before its first update: `[]` for a set, 0 for a counter, and otherwise null."""
-        survey = self.survey
-        if "add" in survey.kinds and survey.has_lists:
+        index = self.index
+        if "add" in index.kinds and index.has_lists:
             return "[]"
-        only_counts = survey.counts and survey.kinds <= COUNTER_OPS | READ_OPS | {"add"}
-        return "0" if only_counts and (survey.kinds & COUNTER_OPS or int in types(survey.read)) else "null"
+        only_counts = index.counts and index.kinds <= COUNTER_OPS | READ_OPS | {"add"}
+        return "0" if only_counts and (index.kinds & COUNTER_OPS or int in types(index.read)) else "null"
 
     @property
     def nothing(self) -> str:
         """The meaning of a "not found" token. A bank always has balances, so there the outcome is unknown."""
-        return "info" if "transfer" in self.survey.kinds else self.empty
+        return "info" if "transfer" in self.index.kinds else self.empty
 
     @cached_property
     def looks_written(self) -> bool:
         """Whether written values have the same kinds of characters, as with `pending` where words are written."""
-        return _shape(self.value) in map(_shape, islice(self.survey.written, 1000))
+        return _shape(self.value) in map(_shape, islice(self.index.written, 1000))
 
     @property
     def is_habit(self) -> bool:
         """Whether this is the only unwritten response, and it recurs. A bug in the system would be rare."""
-        survey = self.survey
-        unwritten = {each for each in self.said - survey.written if type(each) is not tuple}
-        responses = map(survey.values.__getitem__, survey.of(self.f, survey.columns.output))
+        index = self.index
+        unwritten = {value for value in self.said - index.written if type(value) is not tuple}
+        responses = map(index.values.__getitem__, index.of(self.f, index.columns.output))
         return unwritten == {self.value} and countOf(responses, self.value) > 1
 
 
 def _shape(value: Any) -> tuple[bool, ...]:
-    return tuple(re.search(each, str(value)) is not None for each in (r"\d", "[a-z]", "[A-Z]", r"[\W_]"))
+    return tuple(re.search(pattern, str(value)) is not None for pattern in (r"\d", "[a-z]", "[A-Z]", r"[\W_]"))
 
 
-def _error_in_place_of_any_value(response: _ReadAnswer) -> Meanings:
+def _error_instead_of_any_value(response: _ReadAnswer) -> Meanings:
     """`generate → timeout`. An id, or the response to an unknown operation, may be any text except an obvious error."""
     return ["info"] if response.known == "info" and re.match("(?i)err|time", response.value) else None
 
 
-OPAQUE_RULES: Final = (_error_in_place_of_any_value,)
+OPAQUE_RULES: Final = (_error_instead_of_any_value,)
 
 
 def _null_is_empty(response: _ReadAnswer) -> Meanings:
@@ -102,14 +102,14 @@ def _empty_queue(response: _ReadAnswer) -> Meanings:
 
 def _number_for_nothing(response: _ReadAnswer) -> Meanings:
     """`read → -1`, false or 0 may stand for an empty register. Jepsen has nil for that, so its 0 is a value."""
-    survey, value = response.survey, response.value
-    if response.kind not in ("read", "get") or survey.counts or not survey.kinds & MUTATING_OPS:
+    index, value = response.index, response.value
+    if response.kind not in ("read", "get") or index.counts or not index.kinds & MUTATING_OPS:
         return None
     if value is False or value == -1 or (value == 0 and response.is_placeholder):
         if not response.is_habit:
             return ["value", "null"]
         return ["null"] if response.is_placeholder else ["null", "value"]
-    is_unknown_recorder = survey.draft.format == "records" and not survey.draft.is_jepsen
+    is_unknown_recorder = index.builder.format == "records" and not index.builder.is_jepsen
     return ["value", "null"] if value == 0 and is_unknown_recorder else None
 
 
@@ -118,14 +118,14 @@ NON_TEXT_RULES: Final = (_null_is_empty, _query_without_rows, _empty_queue, _num
 
 def _empty_text_is_a_value(response: _ReadAnswer) -> Meanings:
     """`get → ""` is a value in a store of texts, or where another field says whether the key was found."""
-    survey = response.survey
-    has_texts = survey.draft.having("found") or "append" in survey.kinds or survey.kinds <= {"get", "put", "delete"}
+    index = response.index
+    has_texts = index.builder.having("found") or "append" in index.kinds or index.kinds <= {"get", "put", "delete"}
     return ["value"] if response.value == "" and has_texts else None
 
 
 def _empty_text_beside_tags(response: _ReadAnswer) -> Meanings:
     """`get → "" etag=t2` may have found an empty object. The recorder may also have left the content out."""
-    applies = response.value == "" and response.survey.draft.having("tag") and "head" not in stems(response.f)
+    applies = response.value == "" and response.index.builder.having("tag") and "head" not in stems(response.f)
     return ["null", "value"] if applies else None
 
 
@@ -145,7 +145,7 @@ def _word_for_failure(response: _ReadAnswer) -> Meanings:
         return None
     meaning = response.known if response.takes else "info"  # a refused dequeue has taken nothing
     is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
-    is_sure = is_error and not response.looks_written and not response.survey.has_outcomes
+    is_sure = is_error and not response.looks_written and not response.index.has_outcomes
     is_plain = (
         response.known == "fail" or not re.search(FAILURE, " ".join(parts_of(value))) or stems(value)[0] in UNSPECIFIC
     )
@@ -160,13 +160,13 @@ def _word_for_failure(response: _ReadAnswer) -> Meanings:
 
 def _spelled_value(response: _ReadAnswer) -> Meanings:
     """`read → "b'5'"` is a value if it may be an encoding of a written one."""
-    return ["value"] if response.is_decoded and response.survey.decoded(response.value) != response.value else None
+    return ["value"] if response.is_decoded and response.index.decoded(response.value) != response.value else None
 
 
 def _like_written_values(response: _ReadAnswer) -> Meanings:
     """`read → v9`, where `v1` and `v2` were written, is a value. Without a digit, it may mean "not found"."""
-    survey = response.survey
-    is_word = any(response.value in survey.said[each] for each in survey.named(MUTATING_OPS))
+    index = response.index
+    is_word = any(response.value in index.said[f] for f in index.named(MUTATING_OPS))
     if (is_word or not response.looks_written) and not response.value.lstrip("-").isdecimal():
         return None
     return ["value"] if re.search(r"\d", response.value) else ["value", response.nothing]
@@ -176,7 +176,7 @@ def _recurring_word(response: _ReadAnswer) -> Meanings:
     """`read → vacant` most likely means "not found" if it recurs and all other responses were written."""
     if not response.is_habit:
         return None
-    may_be_error = not response.survey.has_outcomes or is_negative(response.value)
+    may_be_error = not response.index.has_outcomes or is_negative(response.value)
     return [response.nothing, "value", "info"] if may_be_error else [response.nothing, "value"]
 
 

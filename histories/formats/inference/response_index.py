@@ -26,14 +26,14 @@ class ResponseIndex(Answers):
         placeholders: The values that the recorder uses to fill unused fields.
     """
 
-    def __init__(self, draft: MappingBuilder, history: History) -> None:
-        super().__init__(history, draft.reading())
-        self.draft = draft
+    def __init__(self, builder: MappingBuilder, history: History) -> None:
+        super().__init__(history, builder.reading())
+        self.builder = builder
         self.initial = history.initial
         self.said = {f: self.distinct(self.of(f, self.columns.output)) for f in self.names if self.names[f] != "txn"}
         self.read = set[Any]().union(*map(self.said.__getitem__, self.named(READ_OPS)))
         self.has_lists = tuple in types(self.read)
-        self.has_outcomes = bool(draft.having("outcome", "type", "error"))
+        self.has_outcomes = bool(builder.having("outcome", "type", "error"))
         read_inputs = set[Any]().union(*map(self.inputs, self.named(READ_OPS)))
         self.placeholders = read_inputs - {None} if len(read_inputs) == 1 else set()
         self.placeholders |= {0 for f in self.named(WRITE_OPS) if types(self.said[f]) == {int} and self.said[f] == {0}}
@@ -65,12 +65,12 @@ class ResponseIndex(Answers):
 
     def rename(self, f: str, *kinds: str) -> None:
         """Assign the first kind to the operation and ask about the others, unless the user has chosen one."""
-        is_user_specified = ("f", f) in self.draft.options
+        is_user_specified = ("f", f) in self.builder.options
         if len(kinds) > 1 or is_user_specified:
-            self.draft.doubted += (f,)
+            self.builder.doubted += (f,)
         if not is_user_specified:
-            self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
-            self.draft.names[f] = kinds[0]
+            self.builder.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
+            self.builder.names[f] = kinds[0]
 
     def decide(
         self,
@@ -82,22 +82,22 @@ class ResponseIndex(Answers):
         doubt: UnsupportedChoice | None = None,
     ) -> str:
         """Record and return a token's meaning: the user's, or the first of `meanings`, asking about the others."""
-        user_meaning = self.draft.given_meaning(f, said, anywhere=anywhere)
-        meaning = user_meaning or self.draft.meaning(said, meanings, f, doubt)
+        user_meaning = self.builder.given_meaning(f, said, anywhere=anywhere)
+        meaning = user_meaning or self.builder.meaning(said, meanings, f, doubt)
         if user_meaning or doubt or meanings != ["value"]:
-            self.draft.answers.setdefault(f, {})[said] = meaning
+            self.builder.answers.setdefault(f, {})[said] = meaning
         return meaning
 
 
 class Answer:
     """One distinct response to operation `f`. `known` is its usual meaning, if it is a known token."""
 
-    def __init__(self, survey: ResponseIndex, f: str, value: Any) -> None:
-        self.survey = survey
+    def __init__(self, index: ResponseIndex, f: str, value: Any) -> None:
+        self.index = index
         self.f = f
         self.value = value
-        self.kind = survey.names[f]
-        self.said = survey.said[f]
+        self.kind = index.names[f]
+        self.said = index.said[f]
         self.known = known_text(value)
 
 

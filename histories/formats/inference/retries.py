@@ -18,18 +18,18 @@ _NAME_PARTS: Final = words("request req rpc cmd command seq seqnum sequence seri
 
 def ask_about_retries(sample: Sample) -> None:
     """`append a seq=2`, twice by one client, may be one request. Under an unknown name, the outcomes must differ."""
-    draft = sample.draft
-    if draft.is_given("retry") or "txn" in sample.present:
+    builder = sample.builder
+    if builder.is_given("retry") or "txn" in sample.present:
         return
     records = _Records(sample)
     free = [field.name for field in sample.free()]
-    named = [name for name in (*free, *draft.having("id")) if _is_named(name)]
+    named = [name for name in (*free, *builder.having("id")) if _is_named(name)]
     unrecognized = [name for name in free if not candidate_meanings(name) and not names_transaction(name)]
     unnamed = [name for name in unrecognized if not is_known(sample.field(name))]
 
     for field in dict.fromkeys((*named, *unnamed)):
         # In a short file, the counters of two clients may agree by chance. So the narrower scope comes first.
-        per_client = tuple(dict.fromkeys((*draft.having("client"), field)))
+        per_client = tuple(dict.fromkeys((*builder.having("client"), field)))
         scope_by_count: dict[int, tuple[str, ...]] = {}
         for scope in dict.fromkeys((per_client, (field,))):
             if retry_count := records.repeats(scope, must_differ=field not in named):
@@ -42,15 +42,15 @@ def ask_about_retries(sample: Sample) -> None:
         choices: dict[str, Options] = {"separate operations": no_retries}
         for _, scope in sorted(scope_by_count.items()):
             choices[f"one request for each {'+'.join(scope)}"] = field_option("retry", *scope)
-        draft.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
-        draft.give("none", *unused)
+        builder.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
+        builder.give("none", *unused)
         return
 
 
-def guess_retries(glance: FilePreview) -> bool:
+def guess_retries(preview: FilePreview) -> bool:
     """Mirrors `ask_about_retries`: two invocations have `request_id=7`."""
-    ids = ([value for value, _ in glance.asked(field)] for field in glance.unused if _is_named(field))
-    return "txn" not in glance.kinds and any(len({*each}) < len(each) for each in ids)
+    ids = ([value for value, _ in preview.asked(field)] for field in preview.unused if _is_named(field))
+    return "txn" not in preview.kinds and any(len({*values}) < len(values) for values in ids)
 
 
 def _is_named(field: str) -> bool:
@@ -109,4 +109,4 @@ class _Records:
         return [(outcome, end is None) for outcome, end in zip(outcomes, self._layout.completed, strict=True)]
 
     def _cells(self, rows: Sequence[int | None], *meanings: str) -> list[Any]:
-        return values_at(self._table.joined(self._sample.draft.having(*meanings)), rows)
+        return values_at(self._table.joined(self._sample.builder.having(*meanings)), rows)

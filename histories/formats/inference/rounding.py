@@ -14,21 +14,21 @@ MEASURED: Final = 50
 """With at least this many operations, times that have a unit are assumed to be measured, not handwritten."""
 
 
-def infer_rounding(draft: MappingBuilder, table: Table) -> None:
+def infer_rounding(builder: MappingBuilder, table: Table) -> None:
     """Assign the meaning `rounded`, and ask if the times may be exact. The client field must already be known."""
-    reading = draft.reading()
-    rounding = None if draft.is_given("rounded") else rounding_of(reading, table, draft.having(*TIMES))
+    mapping = builder.reading()
+    rounding = None if builder.is_given("rounded") else rounding_of(mapping, table, builder.having(*TIMES))
     if rounding is None:
         return
-    layout = layout_of(reading, table)
-    clients = clients_of(reading, table)
+    layout = layout_of(mapping, table)
+    clients = clients_of(mapping, table)
     if _order(clients, layout) == _order(clients, widened(layout, clients, rounding)):
         return
     is_measured = len(clients) >= MEASURED and rounding.slack > 1
-    draft.give("rounded", *rounding.fields)
+    builder.give("rounded", *rounding.fields)
     if not rounding.is_evident and not is_measured:
         choices = {"rounded": field_option("rounded", *rounding.fields), "exact": field_option("rounded")}
-        draft.ask("whether the times are rounded", choices)
+        builder.ask("whether the times are rounded", choices)
 
 
 def _order(clients: list[Any], layout: Layout) -> list[list[int]]:

@@ -18,30 +18,30 @@ from .draft import MappingBuilder
 _VALUES: Final = ("input", "value", "output", "expected", "new")
 
 
-def infer_spellings(draft: MappingBuilder, table: Table) -> None:
+def infer_spellings(builder: MappingBuilder, table: Table) -> None:
     """Decide which spellings of one number, boolean or null are different keys, clients or values.
 
     They differ if updates use both. Otherwise it is ambiguous, because one program may reformat what another wrote.
     """
     if not table.source.spellings:
         return
-    row_kinds = [draft.names.get(f) for f in functions_of(draft.reading(), table)]
-    for field in draft.having("key", "client"):
-        _infer_for_identifiers(draft, table, field, row_kinds)
-    _infer_for_values(draft, table, row_kinds)
+    row_kinds = [builder.names.get(f) for f in functions_of(builder.reading(), table)]
+    for field in builder.having("key", "client"):
+        _infer_for_identifiers(builder, table, field, row_kinds)
+    _infer_for_values(builder, table, row_kinds)
 
 
-def _infer_for_identifiers(draft: MappingBuilder, table: Table, field: str, row_kinds: Sequence[str | None]) -> None:
+def _infer_for_identifiers(builder: MappingBuilder, table: Table, field: str, row_kinds: Sequence[str | None]) -> None:
     in_operations = _texts(table, [field], [bool(kind) for kind in row_kinds]) - {""}
     for value, spellings in _values_with_several_spellings(in_operations):
         in_updates = _texts(table, [field], [kind in MUTATING_OPS for kind in row_kinds])
-        _decide(draft, table, [field], value, spellings, updates_use_all=spellings <= in_updates)
+        _decide(builder, table, [field], value, spellings, updates_use_all=spellings <= in_updates)
 
 
-def _infer_for_values(draft: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> None:
-    fields = draft.having(*_VALUES)
-    written = _texts(table, draft.having("input", "value", "new"), _write_mask(draft, table, row_kinds)) - {""}
-    read = _texts(table, draft.having("output", "value"), [kind in READ_OPS for kind in row_kinds])
+def _infer_for_values(builder: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> None:
+    fields = builder.having(*_VALUES)
+    written = _texts(table, builder.having("input", "value", "new"), _write_mask(builder, table, row_kinds)) - {""}
+    read = _texts(table, builder.having("output", "value"), [kind in READ_OPS for kind in row_kinds])
 
     for value, spellings in _values_with_several_spellings(written | read):
         written_spellings = spellings & written
@@ -50,16 +50,16 @@ def _infer_for_values(draft: MappingBuilder, table: Table, row_kinds: Sequence[s
         if not written_spellings or is_reformatted_integer:
             continue
         texts = written_spellings if value is None else spellings
-        _decide(draft, table, fields, value, texts, updates_use_all=written_spellings == spellings - {""})
+        _decide(builder, table, fields, value, texts, updates_use_all=written_spellings == spellings - {""})
 
 
-def _write_mask(draft: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> list[bool]:
+def _write_mask(builder: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> list[bool]:
     """Return for each row whether it has a written value. A completion's value is a response instead."""
     writes = MUTATING_OPS - COUNTER_OPS - {"delete", "acquire", "release", "transfer"}
-    if not draft.invocations:
+    if not builder.invocations:
         return [kind in writes for kind in row_kinds]
-    rows = zip(row_kinds, table.joined(draft.having("type")), strict=True)
-    return [kind in writes and option_token(event_type) in draft.invocations for kind, event_type in rows]
+    rows = zip(row_kinds, table.joined(builder.having("type")), strict=True)
+    return [kind in writes and option_token(event_type) in builder.invocations for kind, event_type in rows]
 
 
 def _texts(table: Table, fields: Sequence[str], row_mask: Sequence[bool]) -> set[str]:
@@ -77,7 +77,7 @@ def _values_with_several_spellings(texts: Iterable[str]) -> list[tuple[Any, set[
 
 
 def _decide(
-    draft: MappingBuilder, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, updates_use_all: bool
+    builder: MappingBuilder, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, updates_use_all: bool
 ) -> None:
     """Decide whether each non-canonical spelling means the value, or stays a distinct string (meaning `value`)."""
     if updates_use_all and len(texts) > 1 and not isinstance(value, int):  # 1 and 1.0 are equal in most programs.
@@ -90,7 +90,7 @@ def _decide(
     canonical = "" if value is None else option_token(value)
     for text in sorted(texts - {canonical}):
         token = option_token(text)
-        meaning = draft.given_meaning("", token) or draft.meaning(token, meanings)
-        draft.spellings[token] = meaning
+        meaning = builder.given_meaning("", token) or builder.meaning(token, meanings)
+        builder.spellings[token] = meaning
         if meaning == "value":
             table.keep_text(fields, text)

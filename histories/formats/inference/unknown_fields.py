@@ -34,60 +34,60 @@ _LABELS: Final = {"none": "irrelevant", "swapped": "whether a cas swapped"}
 
 def account_for_the_rest(sample: Sample) -> None:
     """`color=red`: give each remaining field a meaning or `none`, starting with the most likely response field."""
-    for field in sorted(sample.free(), key=lambda each: fit_as_answer(sample, each), reverse=True):
+    for field in sorted(sample.free(), key=lambda field: fit_as_answer(sample, field), reverse=True):
         _account(sample, field)
 
 
 def _account(sample: Sample, field: Field) -> None:
     """Find every meaning that the field may still have, and ask if there are several."""
-    draft = sample.draft
+    builder = sample.builder
     candidates = dict.fromkeys(meaning for rule in MEANING_RULES for meaning in rule(sample, field))
-    possible = [meaning for meaning in candidates if not draft.is_given(meaning)]
+    possible = [meaning for meaning in candidates if not builder.is_given(meaning)]
     meanings = first(CERTAINTY_RULES, sample, field, possible) or ["none", *possible]
     choices = {}
     for meaning in meanings:
-        existing = [] if meaning in ("none", "client") else draft.having(meaning)
+        existing = [] if meaning in ("none", "client") else builder.having(meaning)
         choices[_LABELS.get(meaning, f"the {meaning}")] = field_option(meaning, field.name, *existing)
     is_ignored = meanings[0] == "none"
-    if is_ignored and _looks_like_nx(field) and not draft.is_given("ifabsent"):
+    if is_ignored and _looks_like_nx(field) and not builder.is_given("ifabsent"):
         choices["only if absent"] = field_option("ifabsent", field.name)
-    draft.ask(f"what `{field.name}` is", choices, doubt_about(sample, field) if is_ignored else None)
-    is_node = meanings == ["none"] and sample.free("node")[:1] == [field] and not draft.having("node")
+    builder.ask(f"what `{field.name}` is", choices, doubt_about(sample, field) if is_ignored else None)
+    is_node = meanings == ["none"] and sample.free("node")[:1] == [field] and not builder.having("node")
     sample.give("node" if is_node else meanings[0], [field])
 
 
 def _looks_like_nx(field: Field) -> bool:
-    return {str(each).lower() for each in field.inputs()} in ({"nx"}, {"*"})
+    return {str(value).lower() for value in field.inputs()} in ({"nx"}, {"*"})
 
 
-def guess_unknown_field(glance: FilePreview) -> bool:
+def guess_unknown_field(preview: FilePreview) -> bool:
     """Mirrors `_account`: in JSON, a field of unknown name such as `fine` may have any meaning."""
-    return glance.format != "jepsen" and bool(glance.unknown)
+    return preview.format != "jepsen" and bool(preview.unknown)
 
 
-def guess_named_field_of_jepsen(glance: FilePreview) -> bool:
+def guess_named_field_of_jepsen(preview: FilePreview) -> bool:
     """Jepsen's tests add many fields that mean nothing. One with a name such as `:status` or `:table` may count."""
-    return any(candidate_meanings(field) or stem(field) in SPACES | NUMBERED_SPACES for field in glance.unknown)
+    return any(candidate_meanings(field) or stem(field) in SPACES | NUMBERED_SPACES for field in preview.unknown)
 
 
-def guess_lacking_field_of_jepsen(glance: FilePreview) -> bool:
+def guess_lacking_field_of_jepsen(preview: FilePreview) -> bool:
     """Mirrors `_account`: if keys, inputs or outputs are missing, a field such as `:shard` may hold them."""
-    columns = glance.columns
-    has_keys = any(columns.key) or not glance.kinds.isdisjoint(("txn", "transfer"))
-    return bool(glance.unknown) and not (has_keys and any(columns.input) and any(columns.output))
+    columns = preview.columns
+    has_keys = any(columns.key) or not preview.kinds.isdisjoint(("txn", "transfer"))
+    return bool(preview.unknown) and not (has_keys and any(columns.input) and any(columns.output))
 
 
-def is_inert(glance: FilePreview, field: str, records: int) -> bool:
+def is_inert(preview: FilePreview, field: str, records: int) -> bool:
     """Return whether an unknown JSON field is irrelevant, because it is constant or unique to each record."""
     is_unknown = stem(field) not in IGNORABLE_FIELDS and candidate_meanings(field).keys() <= {"id", "index", "remark"}
-    is_complete = any(glance.columns.input) and any(glance.columns.output)
-    if not is_unknown or names_transaction(field) or glance.format == "jepsen" or not is_complete:
+    is_complete = any(preview.columns.input) and any(preview.columns.output)
+    if not is_unknown or names_transaction(field) or preview.format == "jepsen" or not is_complete:
         return False
     entry = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))
-    if (found := entry.search(glance.data)) and glance.data.count(found[0]) == records:
+    if (found := entry.search(preview.data)) and preview.data.count(found[0]) == records:
         return True
-    may_be_id = glance.format == "paired" and "remark" not in candidate_meanings(field)
-    return may_be_id and len({*entry.findall(glance.data)}) == records > 3
+    may_be_id = preview.format == "paired" and "remark" not in candidate_meanings(field)
+    return may_be_id and len({*entry.findall(preview.data)}) == records > 3
 
 
 def _is_harmless(field: Field) -> bool:
@@ -98,9 +98,9 @@ def _has_http_codes(field: Field) -> bool:
     return 200 in field.answers() and all(map(known_meaning, field.answers()))
 
 
-def _may_say_swapped(sample: Sample, field: Field) -> Iterator[str]:
+def _may_be_a_swap_flag(sample: Sample, field: Field) -> Iterator[str]:
     """`cas cas_ok=true`: a boolean that is true for no other operation, regardless of its name."""
-    has_responses = sample.draft.having("swapped") or bool in types(sample.having("output").answers({"cas"}))
+    has_responses = sample.builder.having("swapped") or bool in types(sample.having("output").answers({"cas"}))
     values = field.answers({"cas"})
     is_flag = values <= {False, True} and (True in values or (values and "cas" in parts_of(field.name)))
     if is_flag and not has_responses and not _is_harmless(field) and not any(field.answers(sample.present - TESTING)):
@@ -133,7 +133,7 @@ def _may_be_the_client(sample: Sample, field: Field) -> Iterator[str]:
     """`acquire owner=a`: the operations of one value never overlap. It matters for locks, and for equal times."""
     if not _may_identify(field):
         return
-    has_client = len({*sample.joined(sample.draft.having("client"))}) > 1 or sample.draft.invocations
+    has_client = len({*sample.joined(sample.builder.having("client"))}) > 1 or sample.builder.invocations
     is_needed = "release" in sample.present or not {*sample.invoked}.isdisjoint(sample.completed)
     if is_needed and not has_client and not overlap(field.asked, sample.invoked, sample.completed):
         yield "client"
@@ -141,18 +141,18 @@ def _may_be_the_client(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
     """`write shard=a`, `read shard=a`: values are read in the group in which they were written."""
-    keys = sample.draft.having("key")
+    keys = sample.builder.having("key")
     values = {*field.asked}
     if not _may_identify(field) or field.is_circumstance or {"transfer", "txn"} & sample.present:
         return
-    are_words = all(type(each) is str and len(each) > 1 and known_meaning(each) for each in values)
+    are_words = all(type(value) is str and len(value) > 1 and known_meaning(value) for value in values)
     if are_words or sample.determines(keys, field.name):
         return
     inside, across = _flows(sample, field.asked)
     is_phase = len([*groupby(field.asked)]) == len(values)
     are_numbers = int in types(values)
-    if any(stem(each) in OFFICIAL or len(sample.field(each).inputs()) > 1 for each in keys):
-        is_of_clients = sample.determines(sample.draft.having("client"), field.name)
+    if any(stem(key) in OFFICIAL or len(sample.field(key).inputs()) > 1 for key in keys):
+        is_of_clients = sample.determines(sample.builder.having("client"), field.name)
         is_clear = inside > 1 or (inside and not are_numbers and not is_of_clients)
         fits = is_clear and not across and not is_phase
     else:
@@ -161,19 +161,19 @@ def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
         yield "key"
 
 
-def _may_fill_answers(sample: Sample, field: Field) -> Iterator[str]:
+def _may_fill_responses(sample: Sample, field: Field) -> Iterator[str]:
     """`read cached=5`, where other reads have their response in `value`."""
     if fills_answers(sample, field):
         yield "output"
 
 
 MEANING_RULES: Final = (
-    _may_say_swapped,
+    _may_be_a_swap_flag,
     _may_hold_values,
     _may_hold_outcomes,
     _may_be_the_client,
     _may_be_the_key,
-    _may_fill_answers,
+    _may_fill_responses,
 )
 """Each rule adds meanings that the field may have."""
 
@@ -186,27 +186,27 @@ def _surely_outcome(sample: Sample, field: Field, possible: list[str]) -> list[s
 def _surely_key(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
     """`doc=a`: the name suggests a key, no value crosses its groups, and the client does not determine it."""
     is_named = head(field.name) in MAYBE_KEYS or field.stem.endswith("key")
-    if "key" not in possible or "output" in possible or not is_named or sample.draft.having("key"):
+    if "key" not in possible or "output" in possible or not is_named or sample.builder.having("key"):
         return None
-    is_of_clients = sample.determines(sample.draft.having("client"), field.name)
+    is_of_clients = sample.determines(sample.builder.having("client"), field.name)
     if is_of_clients:
         return None
     _, across_groups = _flows(sample, field.asked)
     return None if across_groups else ["key"]
 
 
-def _needed_for_answers(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
+def _needed_for_responses(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
     """`read saw=5`, where reads have no other response. It is unambiguous if no other field fits nearly as well."""
     if possible[:1] != ["output"] or not lacks_answers(sample, field) or not field.answers(READ_OPS):
         return None
     fit = fit_as_answer(sample, field)
-    has_rival = any(fit_as_answer(sample, each) >= fit - 1 for each in sample.free() if each.name != field.name)
+    has_rival = any(fit_as_answer(sample, other) >= fit - 1 for other in sample.free() if other.name != field.name)
     if fit > 1 and not has_rival:
-        return [each for each in possible if each in ("output", "value")]
+        return [meaning for meaning in possible if meaning in ("output", "value")]
     return [*possible, "none"]
 
 
-CERTAINTY_RULES: Final = (_surely_outcome, _surely_key, _needed_for_answers)
+CERTAINTY_RULES: Final = (_surely_outcome, _surely_key, _needed_for_responses)
 """Each rule narrows the possible meanings. If none applies, the field is ignored, and the meanings are offered."""
 
 

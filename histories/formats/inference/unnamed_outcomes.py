@@ -15,7 +15,7 @@ _FAILURES: Final = frozenset(("fail", "info"))
 def as_outcome(sample: Sample, field: Field) -> Iterator[str]:
     """Yield whichever of the meanings `error` and `outcome` the field may have."""
     candidate = _Candidate(sample, field)
-    if not candidate.type or sample.draft.fields.get("outcome") == () or any_holds(EXCLUDING_RULES, candidate):
+    if not candidate.type or sample.builder.fields.get("outcome") == () or any_holds(EXCLUDING_RULES, candidate):
         return
     if any_holds(ERROR_RULES, candidate):
         yield "error"
@@ -27,10 +27,10 @@ def is_surely_outcome(sample: Sample, field: Field) -> bool:
     """Return whether the field has known failure tokens, and a success token that is known or evident from reads."""
     tokens = field.answers()
     success_tokens = sample.beside_answers(field)
-    if any(str(each).lower() in ("no", "false", "running", "pending", "open", "crash") for each in tokens):
+    if any(str(token).lower() in ("no", "false", "running", "pending", "open", "crash") for token in tokens):
         return False
-    known = {each: known_meaning(each) for each in tokens if type(each) is str and len(each) > 1}
-    failures = {each for each, meaning in known.items() if meaning in _FAILURES}
+    known = {token: known_meaning(token) for token in tokens if type(token) is str and len(token) > 1}
+    failures = {token for token, meaning in known.items() if meaning in _FAILURES}
     has_success = "ok" in known.values() or (len(success_tokens) == 1 and success_tokens <= known.keys() - failures)
     return bool(failures) and has_success and known.keys() == tokens and tokens.isdisjoint(sample.written())
 
@@ -61,7 +61,7 @@ def _named_for_something_else(candidate: _Candidate) -> bool:
 def _known_at_the_invocation(candidate: _Candidate) -> bool:
     """`invoke fast=true`, `invoke fast=false`: a field that already varies in invocations is not an outcome."""
     field = candidate.field
-    return bool(candidate.sample.draft.invocations) and None not in field.asked and len(field.inputs()) > 1
+    return bool(candidate.sample.builder.invocations) and None not in field.asked and len(field.inputs()) > 1
 
 
 def _constant(candidate: _Candidate) -> bool:
@@ -86,14 +86,14 @@ EXCLUDING_RULES: Final = (
 )
 
 
-def _empty_beside_answers(candidate: _Candidate) -> bool:
+def _empty_on_success(candidate: _Candidate) -> bool:
     """`oops=disk` on one write, and null, 0 or false on all successful reads."""
     is_measure = candidate.type is int and len(candidate.said) > 3 and candidate.field.inputs()
     can_be_empty = bool(candidate.said & {None, 0}) or candidate.type is bool
     return can_be_empty and not any(candidate.good) and not is_measure
 
 
-ERROR_RULES: Final = (_empty_beside_answers,)
+ERROR_RULES: Final = (_empty_on_success,)
 
 
 def _codes(candidate: _Candidate) -> bool:
@@ -110,13 +110,13 @@ def _few_words(candidate: _Candidate) -> bool:
     if (None in success_tokens and not candidate.is_flag) or (None in tokens and not candidate.known):
         return False
     are_known = bool(candidate.known) and _FAILURES.isdisjoint(map(known_meaning, success_tokens))
-    are_names = len(success_tokens) > 1 or all(re.search(r"\d|^.$", str(each)) for each in candidate.words)
+    are_names = len(success_tokens) > 1 or all(re.search(r"\d|^.$", str(token)) for token in candidate.words)
     return are_known or not are_names
 
 
-def _truths(candidate: _Candidate) -> bool:
+def _booleans(candidate: _Candidate) -> bool:
     """`fine=false` on one write, and true on all successful reads."""
     return candidate.type is bool and False not in candidate.good
 
 
-OUTCOME_RULES: Final = (_codes, _few_words, _truths)
+OUTCOME_RULES: Final = (_codes, _few_words, _booleans)

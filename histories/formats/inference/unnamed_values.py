@@ -15,7 +15,7 @@ _PLAIN_WRITES: Final = WRITE_OPS - {"add"}
 
 def as_value(sample: Sample, field: Field) -> Iterator[str]:
     """Yield whichever of the meanings `output`, `input` and `value` the field may have."""
-    is_in_invocations = sample.draft.invocations and field.inputs(READ_OPS) >= field.answers(READ_OPS) != set()
+    is_in_invocations = sample.builder.invocations and field.inputs(READ_OPS) >= field.answers(READ_OPS) != set()
     if not sample.is_late(field) and (is_in_invocations or field.suggests("remark") or field.is_circumstance):
         return
     candidate = _Candidate(sample, field)
@@ -36,7 +36,7 @@ def fit_as_answer(sample: Sample, field: Field) -> int:
         return 2 if tuple in types(values) else 0
     is_counter = bool(sample.present & (COUNTER_OPS | {"add"}))
     written = {*map(str, sample.written())}
-    fitting = sum(each.isdecimal() if is_counter else each in written for each in map(str, values))
+    fitting = sum(text.isdecimal() if is_counter else text in written for text in map(str, values))
     is_rich = fitting > 2 and not is_counter
     is_late = sample.is_late(field)
     is_own = is_late and field.is_only_of(READ_OPS | COUNTER_OPS, answered=True)
@@ -56,14 +56,14 @@ def lacks_answers(sample: Sample, field: Field) -> bool:
 
 def fills_answers(sample: Sample, field: Field) -> bool:
     """Return whether the field occurs only on reads that have no response in another field."""
-    cells = (each.of(READ_OPS, answered=True) for each in (field, sample.having("output", "value")))
+    cells = (source.of(READ_OPS, answered=True) for source in (field, sample.having("output", "value")))
     other_responses = {response for own, response in zip(*cells, strict=True) if own is not None}
     return other_responses == {None} and not field.answers(sample.present - READ_OPS) and not sample.present <= READ_OPS
 
 
-def guess_answers_of_reads(glance: FilePreview) -> bool:
-    """Mirrors `fills_answers`: only reads have `cached`, so it may hold responses, although its name is known."""
-    return glance.format == "paired" and any(all(map(glance.is_read, glance.lines_with(f))) for f in glance.unused)
+def guess_read_responses(preview: FilePreview) -> bool:
+    """Mirrors `fills_responses`: only reads have `cached`, so it may hold responses, although its name is known."""
+    return preview.format == "paired" and any(all(map(preview.is_read, preview.lines_with(f))) for f in preview.unused)
 
 
 class _Candidate:
@@ -100,7 +100,7 @@ def _shows_written_values(candidate: _Candidate) -> bool:
     return bool(candidate.nothing_is_read and read & written) and (candidate.is_late or read <= written)
 
 
-def _anything_for_reads_without_answers(candidate: _Candidate) -> bool:
+def _anything_for_reads_without_responses(candidate: _Candidate) -> bool:
     """`read saw=9`, where reads have no other response. They may have returned a value that was never written."""
     sample, field = candidate.sample, candidate.field
     if not (candidate.is_varied and candidate.read and lacks_answers(sample, field)):
@@ -119,7 +119,7 @@ def _mostly_written_values(candidate: _Candidate) -> bool:
     return candidate.is_varied and fit_as_answer(candidate.sample, candidate.field) > 0
 
 
-def _answers_of_silent_operations(candidate: _Candidate) -> bool:
+def _responses_of_silent_operations(candidate: _Candidate) -> bool:
     """`cas won=true`, in a field that occurs only on operations without another response."""
     are_booleans = bool in types(candidate.field.answers(candidate.silent - READ_OPS))
     return bool(candidate.of_silent) and (candidate.is_late or are_booleans)
@@ -127,10 +127,10 @@ def _answers_of_silent_operations(candidate: _Candidate) -> bool:
 
 OUTPUT_RULES: Final = (
     _shows_written_values,
-    _anything_for_reads_without_answers,
+    _anything_for_reads_without_responses,
     _sums_of_a_counter,
     _mostly_written_values,
-    _answers_of_silent_operations,
+    _responses_of_silent_operations,
 )
 
 
@@ -140,17 +140,17 @@ def _amounts(candidate: _Candidate) -> bool:
     return are_integers and not candidate.sample.having("input").inputs(COUNTER_OPS)
 
 
-def _values_that_reads_answer(candidate: _Candidate) -> bool:
+def _values_that_reads_return(candidate: _Candidate) -> bool:
     """`write blob=7` before `read → 7`, where no read returns a known input."""
     return candidate.nothing_is_read and bool(candidate.field.inputs(WRITE_OPS) & elements(candidate.sample.read()))
 
 
-INPUT_RULES: Final = (_amounts, _values_that_reads_answer)
+INPUT_RULES: Final = (_amounts, _values_that_reads_return)
 
 
 def _amounts_and_sums(candidate: _Candidate) -> bool:
     """`inc n=5`, `read n=5`: one field holds both a counter's inputs and its responses."""
-    return _amounts(candidate) and _anything_for_reads_without_answers(candidate)
+    return _amounts(candidate) and _anything_for_reads_without_responses(candidate)
 
 
 VALUE_RULES: Final = (_amounts_and_sums,)

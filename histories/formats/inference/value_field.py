@@ -11,10 +11,10 @@ from .sample import Sample
 
 def infer_value_field(sample: Sample) -> None:
     """`write value=OK`: decide whether the field holds the responses to updates, or also keys."""
-    if not sample.draft.having("value") or sample.draft.invocations or sample.draft.is_given("value"):
+    if not sample.builder.having("value") or sample.builder.invocations or sample.builder.is_given("value"):
         return
     field = _ValueField(sample)
-    sample.draft.choose(f"what `{field.name}` is", first(RULES, field) or [])
+    sample.builder.choose(f"what `{field.name}` is", first(RULES, field) or [])
 
 
 class _ValueField:
@@ -27,7 +27,7 @@ class _ValueField:
         self.name, self.said = self.values.name, self.values.inputs(MUTATING_OPS)
         self.writes_have_inputs = all(self.inputs.inputs({kind}) for kind in sample.present & WRITE_OPS)
         self.as_it_is = {"value": self.name}
-        self.as_answer = {"output": "+".join((*sample.draft.having("output"), self.name)), "value": ""}
+        self.as_answer = {"output": "+".join((*sample.builder.having("output"), self.name)), "value": ""}
 
     def holds_answers(self) -> Choices:
         """Map the field as the output. If reads return its values and not the values of `inputs`, offer both."""
@@ -57,7 +57,7 @@ def _texts_where_no_input_is_needed(field: _ValueField) -> Choices:
         return None
     has_flags = "acquire" in present and int not in types(values.inputs({"release"}))  # else numbers name locks
     texts = field.said - {0, 1} if has_flags else field.said
-    are_words = all(type(each) is str and not each.lstrip("-").isdecimal() for each in texts)
+    are_words = all(type(text) is str and not text.lstrip("-").isdecimal() for text in texts)
     return field.holds_answers() if are_words and field.may_confirm() else None
 
 
@@ -66,7 +66,7 @@ def _inputs_have_their_own_field(field: _ValueField) -> Choices:
     sample = field.sample
     has_parts = PARTS.keys().isdisjoint(sample.present) or field.inputs.inputs(PARTS)
     has_all_inputs = field.inputs and field.writes_have_inputs and has_parts
-    return field.holds_answers() if has_all_inputs and not sample.draft.having("output") else None
+    return field.holds_answers() if has_all_inputs and not sample.builder.having("output") else None
 
 
 def _amounts_or_sums(field: _ValueField) -> Choices:
@@ -80,9 +80,9 @@ def _amounts_or_sums(field: _ValueField) -> Choices:
 def _pairs_of_key_and_value(field: _ValueField) -> Choices:
     """`read value=["x", 5]`, where no field is the key, may be a key with its value."""
     sample, name = field.sample, field.name
-    if field.inputs or sample.draft.having("key") or name not in sample.table.raw:
+    if field.inputs or sample.builder.having("key") or name not in sample.table.raw:
         return None
-    are_pairs = all(type(each) is tuple and len(each) == 2 for each in field.values.inputs())
+    are_pairs = all(type(pair) is tuple and len(pair) == 2 for pair in field.values.inputs())
     are_keyed = are_pairs and any(type(key) is str or value is None for key, value in field.values.inputs(READ_OPS))
     return [field.as_it_is, {"key": f"{name}.0", "value": f"{name}.1"}] if are_keyed else None
 

@@ -18,7 +18,7 @@ def fencing_token(sample: Sample) -> None:
 
 def versions(sample: Sample) -> None:
     """`put request.version=3` and `get response.version=4`, as the model `versioned` has them."""
-    if sample.free("versionfound") and any(each.inputs({"put"}) for each in sample.free("version")):
+    if sample.free("versionfound") and any(field.inputs({"put"}) for field in sample.free("version")):
         for meaning in ("version", "versionfound"):
             sample.give(meaning, sample.free(meaning)[:1])
 
@@ -26,14 +26,14 @@ def versions(sample: Sample) -> None:
 def named_values(sample: Sample) -> None:
     """`arg=5`, `value=5` and `result=5`. Several fields have one meaning if they never disagree."""
     for meaning in ("output", "value", "input"):
-        fields = [each for each in sample.free(meaning) if not each.is_thing or None in each.asked]
-        fields = [each for each in fields if meaning != "input" or _is_input(sample, each)]
+        fields = [field for field in sample.free(meaning) if not field.is_thing or None in field.asked]
+        fields = [field for field in fields if meaning != "input" or _is_input(sample, field)]
         if not fields:
             continue
         agreeing = _agreeing(sample, fields, answered=meaning != "input")
-        rivals = [] if fields[0].stem in OFFICIAL else [each.name for each in fields if each.name not in agreeing]
-        choices = ["+".join((*sample.draft.having(meaning), each)) for each in ("+".join(agreeing), *rivals)]
-        sample.draft.choose(f"which field is the {meaning}", [{meaning: each} for each in choices])
+        rivals = [] if fields[0].stem in OFFICIAL else [field.name for field in fields if field.name not in agreeing]
+        choices = ["+".join((*sample.builder.having(meaning), name)) for name in ("+".join(agreeing), *rivals)]
+        sample.builder.choose(f"which field is the {meaning}", [{meaning: choice} for choice in choices])
 
 
 def _agreeing(sample: Sample, fields: list[Field], *, answered: bool) -> list[str]:
@@ -51,59 +51,59 @@ def _is_input(sample: Sample, field: Field) -> bool:
     simple = sample.present - PARTS.keys()
     is_everywhere = None not in field.asked and tuple not in types(field.asked)
     are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.of(READ_OPS))
-    is_counter = is_everywhere and (are_ids or sample.having("output", "value") or sample.draft.invocations)
+    is_counter = is_everywhere and (are_ids or sample.having("output", "value") or sample.builder.invocations)
     is_counter = is_counter and {*field.of(READ_OPS)} != {0} and field.stem in ("req", "request", "step", "by")
     is_other = field.stem == "step" and simple.isdisjoint(COUNTER_OPS | {"add"})
     is_other |= field.inputs() == {()}
     return not is_counter and not is_other and bool(field.inputs(simple) or not field.suggests("new", "amount"))
 
 
-def answers_in_inputs(sample: Sample) -> None:
+def responses_in_inputs(sample: Sample) -> None:
     """`read arg=5`: a field named like an input also holds the responses, if no other field does."""
-    draft = sample.draft
+    builder = sample.builder
     inputs = sample.having("input")
-    if sample.read() or draft.having("output") or draft.is_given("output"):
+    if sample.read() or builder.having("output") or builder.is_given("output"):
         return
-    swaps = {each for each in inputs.answers({"cas"}) if type(each) is bool}
-    grants = {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
-    read_values = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if draft.invocations else set())
+    swaps = {value for value in inputs.answers({"cas"}) if type(value) is bool}
+    grants = {value for value in inputs.answers({"acquire"}) if known_meaning(value) or is_taken(value)}
+    read_values = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if builder.invocations else set())
     responses = read_values | grants | swaps
     are_argument_lists = tuple in types(responses) and inputs.stem in LISTS
     if not responses or _is_placeholder(sample, inputs, responses) or are_argument_lists:
         return
     kinds = READ_OPS | ({"acquire", "cas"} if swaps else {"acquire"})
-    response_fields = [each for each in draft.having("input") if sample.field(each).answers(kinds)]
-    draft.fields["input"] = tuple(each for each in draft.having("input") if each not in response_fields)
-    draft.give("output" if draft.having("input") else "value", *response_fields)
+    response_fields = [name for name in builder.having("input") if sample.field(name).answers(kinds)]
+    builder.fields["input"] = tuple(name for name in builder.having("input") if name not in response_fields)
+    builder.give("output" if builder.having("input") else "value", *response_fields)
 
 
 def _is_placeholder(sample: Sample, inputs: Field, responses: set[Any]) -> bool:
     """Return whether all reads have the same unwritten string as input, and a free field has better responses."""
     is_one_word = types(responses) == {str} and len(responses) == 1 and not responses & inputs.inputs(WRITE_OPS)
-    others = (each.answers(READ_OPS) for each in sample.free())
-    return is_one_word and any(each > responses or tuple in types(each) for each in others)
+    others = (field.answers(READ_OPS) for field in sample.free())
+    return is_one_word and any(values > responses or tuple in types(values) for values in others)
 
 
-def guess_answers_in_inputs(glance: FilePreview) -> bool:
-    """Mirrors `answers_in_inputs`: in `read in=5`, 5 may be the response. A bank's reads may list accounts."""
-    if glance.format != "paired" or not glance.read_inputs:
+def guess_responses_in_inputs(preview: FilePreview) -> bool:
+    """Mirrors `responses_in_inputs`: in `read in=5`, 5 may be the response. A bank's reads may list accounts."""
+    if preview.format != "paired" or not preview.read_inputs:
         return False
-    are_accounts = "transfer" in glance.kinds and all(len(each) == 1 for each in glance.read_inputs.values())
-    return not (are_accounts and any(glance.columns.output[row] for row in glance.rows_of(glance.read_inputs)))
+    are_accounts = "transfer" in preview.kinds and all(len(inputs) == 1 for inputs in preview.read_inputs.values())
+    return not (are_accounts and any(preview.columns.output[row] for row in preview.rows_of(preview.read_inputs)))
 
 
-def answers_of_cas(sample: Sample) -> None:
+def cas_responses(sample: Sample) -> None:
     """`cas old=1 new=2 value=true`: `value` holds the response, since it holds neither input of the cas."""
-    draft = sample.draft
+    builder = sample.builder
     held = sample.having("expected").inputs() | sample.having("new").inputs() | sample.having("value").inputs(WRITE_OPS)
     lacks_responses = sample.having("new") and not sample.having("output", "swapped").answers({"cas"})
-    if draft.invocations:
+    if builder.invocations:
         return
-    for name in draft.having("value"):
-        values = set() if name in draft.having("expected", "new") else sample.field(name).answers({"cas"})
+    for name in builder.having("value"):
+        values = set() if name in builder.having("expected", "new") else sample.field(name).answers({"cas"})
         are_words = lacks_responses and len(values) <= FEW and types(values) == {str} and values.isdisjoint(held)
         if values and (values <= {False, True} or are_words):
-            draft.give("swapped", name)
+            builder.give("swapped", name)
 
 
 def unnamed_inputs(sample: Sample) -> None:
@@ -111,7 +111,7 @@ def unnamed_inputs(sample: Sample) -> None:
     lacking = {kind for kind in WRITE_OPS & sample.present if not sample.having("input", "value").inputs({kind})}
     if not lacking:
         return
-    fields = [*sample.free(), *map(sample.field, sample.draft.having("new"))]
+    fields = [*sample.free(), *map(sample.field, sample.builder.having("new"))]
     signs_by_field = {field: _signs_of_input(sample, field, lacking) for field in fields}
 
     choices = []
@@ -120,8 +120,8 @@ def unnamed_inputs(sample: Sample) -> None:
             continue
         has_responses_too = not sample.read() and (field.answers(READ_OPS) or field.answers({"cas"}) & {0, 1})
         meaning = "value" if has_responses_too else "input"
-        choices.append({meaning: "+".join((*sample.draft.having(meaning), field.name))})
-    sample.draft.choose("which field holds the written values", choices)
+        choices.append({meaning: "+".join((*sample.builder.having(meaning), field.name))})
+    sample.builder.choose("which field holds the written values", choices)
 
 
 def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
@@ -134,7 +134,7 @@ def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
         return set()
     response_fields = [sample.having("output", "value")] if read else sample.free()
     responses = [{*map(str, elements(f.answers(READ_OPS)))} for f in response_fields if not f.is_circumstance]
-    are_read = any(each and 2 * len(each - {*map(str, cells)}) <= len(each) for each in responses)
+    are_read = any(texts and 2 * len(texts - {*map(str, cells)}) <= len(texts) for texts in responses)
     is_named = field.suggests("id", "index") or head(field.name) != field.stem
     signs = {
         "filled": True,

@@ -13,10 +13,10 @@ from .response_index import TESTING, Answer, ResponseIndex, known_text
 from .rules import Meanings, first
 
 
-def meanings_for_change(survey: ResponseIndex, f: str, value: Any) -> Sequence[str]:
+def meanings_for_change(index: ResponseIndex, f: str, value: Any) -> Sequence[str]:
     """Return the possible meanings of an update's response, most likely first."""
-    response = _ChangeAnswer(survey, f, value)
-    if value in (None, ()) or response.known == "null" or (type(value) is str and value in survey.placeholders):
+    response = _ChangeAnswer(index, f, value)
+    if value in (None, ()) or response.known == "null" or (type(value) is str and value in index.placeholders):
         return first(SILENCE_RULES, response) or ["value" if value is None else "null"]
     if type(value) is bool:
         return first(TRUTH_RULES, response) or ["ok" if value else "info"]
@@ -36,17 +36,17 @@ class _ChangeAnswer(Answer):
     @cached_property
     def others(self) -> list[Any]:
         """Up to 50 other non-blank responses to the same operation."""
-        return [*islice((each for each in self.said if not is_blank(each) and each != self.value), 50)]
+        return [*islice((value for value in self.said if not is_blank(value) and value != self.value), 50)]
 
     @property
     def others_confirm(self) -> bool:
         """Whether another response to the operation means success."""
-        return any(each is True or known_text(each) == "ok" for each in self.others)
+        return any(other is True or known_text(other) == "ok" for other in self.others)
 
     @cached_property
     def numbers(self) -> set[int]:
         """The integers that the operation returns."""
-        return {each for each in self.said if type(each) is int}
+        return {value for value in self.said if type(value) is int}
 
 
 def _nil_refuses_a_condition(response: _ChangeAnswer) -> Meanings:
@@ -56,15 +56,15 @@ def _nil_refuses_a_condition(response: _ChangeAnswer) -> Meanings:
 
 def _nil_for_every_condition(response: _ChangeAnswer) -> Meanings:
     """`SETNX → nil` as the only response may be a rejection, if plain writes return `OK` or nothing shows success."""
-    survey = response.survey
+    index = response.index
     if response.kind not in CONDITIONAL or response.others:
         return None
     null_meaning = "value" if response.value is None else "null"
-    write_responses = (each for f in survey.named({"put", "write"}) for each in survey.said[f])
-    if any(each is True or known_text(each) == "ok" for each in write_responses):
+    write_responses = (result for f in index.named({"put", "write"}) for result in index.said[f])
+    if any(result is True or known_text(result) == "ok" for result in write_responses):
         return ["false", null_meaning]
-    expects_response = survey.draft.having("ifabsent") and survey.draft.having("output") and not survey.has_outcomes
-    is_seen = not survey.read.isdisjoint(survey.inputs(response.f))
+    expects_response = index.builder.having("ifabsent") and index.builder.having("output") and not index.has_outcomes
+    is_seen = not index.read.isdisjoint(index.inputs(response.f))
     return [null_meaning, "false"] if expects_response and response.kind == "create" and not is_seen else None
 
 
@@ -72,9 +72,9 @@ def _silent_cas(response: _ChangeAnswer) -> Meanings:
     """`cas → null` swapped if its outcome is ok and no other cas returns true. Otherwise it is ambiguous."""
     if response.kind != "cas":
         return None
-    if response.survey.draft.having("swapped") and response.said == {None, True}:  # the recorder leaves out false
+    if response.index.builder.having("swapped") and response.said == {None, True}:  # the recorder leaves out false
         return ["info", "false"]
-    return ["ok"] if response.survey.has_outcomes and not response.others_confirm else ["info", "ok", "false"]
+    return ["ok"] if response.index.has_outcomes and not response.others_confirm else ["info", "ok", "false"]
 
 
 def _acquire_without_a_grant(response: _ChangeAnswer) -> Meanings:
@@ -83,13 +83,13 @@ def _acquire_without_a_grant(response: _ChangeAnswer) -> Meanings:
         return None
     if response.others_confirm or int in types(response.others):
         return ["fail"]
-    has_tokens = any(type(each) is str and not known_text(each) and not is_taken(each) for each in response.others)
+    has_tokens = any(type(other) is str and not known_text(other) and not is_taken(other) for other in response.others)
     return ["fail", "ok"] if has_tokens else None
 
 
 def _unconfirmed_write(response: _ChangeAnswer) -> Meanings:
     """`write → null` is indeterminate, where others return `OK` and no field has outcomes."""
-    applies = response.kind in ("write", "put") and response.others_confirm and not response.survey.has_outcomes
+    applies = response.kind in ("write", "put") and response.others_confirm and not response.index.has_outcomes
     return ["info"] if applies else None
 
 
@@ -104,7 +104,7 @@ SILENCE_RULES: Final = (
 
 def _put_with_a_version(response: _ChangeAnswer) -> Meanings:
     """`put [value, version] → false`. The `versioned` model checks this response."""
-    return ["value"] if response.kind == "put" and tuple in types(response.survey.written) else None
+    return ["value"] if response.kind == "put" and tuple in types(response.index.written) else None
 
 
 def _delete_of_nothing(response: _ChangeAnswer) -> Meanings:
@@ -122,28 +122,28 @@ TRUTH_RULES: Final = (_put_with_a_version, _delete_of_nothing, _false_refuses)
 
 def _sum_of_a_counter(response: _ChangeAnswer) -> Meanings:
     """`inc → 1` is the new total. If all return 0, that may be Go's zero value for a missing response."""
-    survey = response.survey
-    if not survey.is_sum(response.f) or response.kind == "fetch-add":
+    index = response.index
+    if not index.is_sum(response.f) or response.kind == "fetch-add":
         return None
-    are_all_zero = all(survey.said[each] <= {0, None} for each in filter(survey.is_sum, survey.said))
+    are_all_zero = all(index.said[f] <= {0, None} for f in filter(index.is_sum, index.said))
     return ["value", "null"] if are_all_zero else ["value"]
 
 
 def _error_number(response: _ChangeAnswer) -> Meanings:
     """`acquire → 16`, where others return 0, is EBUSY or a lock token."""
-    return ["fail", "value"] if response.value and response.survey.has_codes(response.f) else None
+    return ["fail", "value"] if response.value and response.index.has_codes(response.f) else None
 
 
 def _first_version(response: _ChangeAnswer) -> Meanings:
     """`create → 1` is the first version if other writes return 2 or false. With `put-if [1, …]`, it may be."""
-    survey = response.survey
-    if response.value != 1 or response.kind not in ("create", "put-if") or survey.draft.having("tag", "ifmatch"):
+    index = response.index
+    if response.value != 1 or response.kind not in ("create", "put-if") or index.builder.having("tag", "ifmatch"):
         return None
-    write_responses = [each for f in survey.named(("put", "create", "put-if")) for each in survey.said[f]]
-    counts_up = response.kind == "create" and any(type(each) is int and each > 1 for each in write_responses)
-    if counts_up or any(each is False for each in write_responses):
+    write_responses = [result for f in index.named(("put", "create", "put-if")) for result in index.said[f]]
+    counts_up = response.kind == "create" and any(type(result) is int and result > 1 for result in write_responses)
+    if counts_up or any(result is False for result in write_responses):
         return ["value"]
-    expected = _expected_tags(survey)
+    expected = _expected_tags(index)
     may_be_version = int in types(expected) if response.kind == "create" else 0 in expected
     return ["true", "value"] if may_be_version and response.numbers <= {0, 1} else None
 
@@ -151,14 +151,14 @@ def _first_version(response: _ChangeAnswer) -> Meanings:
 def _version_zero(response: _ChangeAnswer) -> Meanings:
     """`put → 0` and `put → 1`, beside `put-if [1, …]`, are more likely versions than a failure and a success."""
     applies = response.kind == "put" and (response.value, response.numbers) == (0, {0, 1})
-    return ["value", "info"] if applies and int in types(_expected_tags(response.survey)) else None
+    return ["value", "info"] if applies and int in types(_expected_tags(response.index)) else None
 
 
-def _expected_tags(survey: ResponseIndex) -> set[Any]:
+def _expected_tags(index: ResponseIndex) -> set[Any]:
     """Return the tags in the inputs of conditional updates."""
-    pairs = (each for f in survey.named({"put-if"}) for each in survey.inputs(f))
-    tags = {each[0] for each in pairs if type(each) is tuple and each}
-    return tags.union(*map(survey.inputs, survey.named({"delete-if"})))
+    pairs = (argument for f in index.named({"put-if"}) for argument in index.inputs(f))
+    tags = {pair[0] for pair in pairs if type(pair) is tuple and pair}
+    return tags.union(*map(index.inputs, index.named({"delete-if"})))
 
 
 def _zero_alone(response: _ChangeAnswer) -> Meanings:
@@ -181,7 +181,7 @@ def _lower_of_two_codes(response: _ChangeAnswer) -> Meanings:
 
 def _zero_for_success_or_refusal(response: _ChangeAnswer) -> Meanings:
     """`release → 0`, and never another number, is success as in C, or false."""
-    applies = response.numbers == {0} and response.kind in REFUSABLE and not response.survey.has_outcomes
+    applies = response.numbers == {0} and response.kind in REFUSABLE and not response.index.has_outcomes
     return ["ok", "fail"] if applies else None
 
 
@@ -227,42 +227,42 @@ def _lock_is_taken(response: _ChangeAnswer) -> Meanings:
     """`acquire → busy` failed. `locked` means success if no other response does."""
     if response.kind != "acquire" or not is_taken(response.value):
         return None
-    has_grants = any(each in (None, True) or known_text(each) == "ok" for each in response.said)
+    has_grants = any(other in (None, True) or known_text(other) == "ok" for other in response.said)
     return ["ok" if response.value.lower() == "locked" and not has_grants else "fail"]
 
 
 def _text_after_append(response: _ChangeAnswer) -> Meanings:
     """`append b → ab` returns the whole string."""
-    value, written = response.value, response.survey.written
+    value, written = response.value, response.index.written
     return ["value"] if response.kind == "append" and any(value[at:] in written for at in range(len(value))) else None
 
 
 def _new_tag(response: _ChangeAnswer) -> Meanings:
     """`put → abc`, in a file with `put-if [abc, content]`, returns the new tag."""
-    survey = response.survey
-    returns_tags = "put-if" in survey.kinds and not survey.draft.having("ifmatch")
+    index = response.index
+    returns_tags = "put-if" in index.kinds and not index.builder.having("ifmatch")
     return ["value"] if returns_tags and not is_negative(response.value) else None
 
 
 def _value_or_id(response: _ChangeAnswer) -> Meanings:
     """`write → rev7`. A written value, or one word with a digit, says nothing about the outcome."""
     value = response.value
-    return ["value"] if value in response.survey.written or (re.search(r"\d", value) and " " not in value) else None
+    return ["value"] if value in response.index.written or (re.search(r"\d", value) and " " not in value) else None
 
 
 def _only_word_of_plain_changes(response: _ChangeAnswer) -> Meanings:
     """`write → roger`, for every write that did not fail. A recorder has some word for success."""
-    survey, value = response.survey, response.value
+    index, value = response.index, response.value
 
     def has_no_other(f: str) -> bool:
-        return {each for each in survey.said[f] if known_text(each) not in ("fail", "info")} == {value}
+        return {result for result in index.said[f] if known_text(result) not in ("fail", "info")} == {value}
 
-    operations = [*filter(has_no_other, survey.named(MUTATING_OPS - REFUSABLE | {"release"}))]
+    operations = [*filter(has_no_other, index.named(MUTATING_OPS - REFUSABLE | {"release"}))]
     has_echoes = any(
-        ECHO in survey.draft.answers.get(f, ()) for f in operations
+        ECHO in index.builder.answers.get(f, ()) for f in operations
     )  # then the echo is the word for success
-    recurs = sum(len(survey.rows(f)) for f in operations) > 1
-    return ["ok"] if recurs and not has_echoes and value not in survey.read and not is_negative(value) else None
+    recurs = sum(len(index.rows(f)) for f in operations) > 1
+    return ["ok"] if recurs and not has_echoes and value not in index.read and not is_negative(value) else None
 
 
 TEXT_RULES: Final = (

@@ -32,11 +32,11 @@ def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: boo
     """Return the history under the fixed mapping, or a `Table` if it needs inference. Raises `HistoryError`."""
     source = Source(path, data)
     maps = [*in_time(_maps(source))]
-    client_maps = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
+    client_maps = [fields for _, fields in maps if fields.get(":process") not in (f":{NEMESIS}", NEMESIS)]
     unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(client_maps)) if name not in _USED]
     if is_constant and all(map(_is_op, client_maps)):
         try:
-            table = Table(source, (record_of(each) for source.number, each in maps), "jepsen")
+            table = Table(source, (record_of(fields) for source.number, fields in maps), "jepsen")
             history = history_of(table, unused, for_own_model=for_own_model)
             mapping_suffices = not unused if for_own_model else is_complete(history, data)
             if mapping_suffices:
@@ -44,7 +44,7 @@ def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: boo
         except HistoryError as error:
             if not unused:
                 raise (error if error.path else source.blame(error.reason)) from None
-    return Table(source, (_with_names(each) for source.number, each in maps), "jepsen")
+    return Table(source, (_with_names(fields) for source.number, fields in maps), "jepsen")
 
 
 def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
@@ -86,7 +86,7 @@ def write(history: History) -> bytes:
     invoked: dict[int, Invocation] = {}
     maps = ({"index": index, **_fields(event, invoked)} for index, event in enumerate(history.events()))
     try:
-        return "".join(f"{{{', '.join(map(_entry, each, each.values()))}}}\n" for each in maps).encode()
+        return "".join(f"{{{', '.join(map(_entry, fields, fields.values()))}}}\n" for fields in maps).encode()
     except UnicodeEncodeError:
         raise HistoryError("a string contains an unpaired Unicode surrogate: replace it") from None
     except ValueError:
@@ -111,7 +111,7 @@ def _fields(event: Event, invoked: dict[int, Invocation]) -> dict[str, Any]:
         f = f"{event.what}-{event.fault}" if event.fault else event.what
         fields = {"type": "info", "process": NEMESIS, "f": f, "value": event.detail}
         optional = asdict(event)
-    return fields | {"time": event.time} | {name: each for name, each in optional.items() if each not in (None, ())}
+    return fields | {"time": event.time} | {name: value for name, value in optional.items() if value not in (None, ())}
 
 
 def _completed(invocation: Invocation, event: Completion) -> dict[str, Any]:

@@ -40,7 +40,7 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
                 raise HistoryError("an operation must have the form `process :type :f value`")
             elif line.strip():
                 skipped_lines.append(source.number)
-    except HistoryError as error:  # `_op` gets no line number, so that it can be cached.
+    except HistoryError as error:  # `_parse_record` gets no line number, so that it can be cached.
         raise source.blame(error.reason) from None
     with suppress(HistoryError):
         if (match := LINE.search(last)) and match[5]:

@@ -111,7 +111,7 @@ def _with_keys(columns: Columns) -> Columns:
 
     keyed = recoded(columns, "key", key, "input")
     if not all(keyed.key):
-        keys = {each for (each,) in combinations(keyed, "key")}
+        keys = {value for (value,) in combinations(keyed, "key")}
         keyed = recoded(keyed, "key", lambda own, v: key(v) if own is None and key(v) in keys else own, "key", "output")
     keyed = recoded(keyed, "output", lambda own, v: v[1] if _is_pair(v) and key(v) == own else v, "key", "output")
     return recoded(keyed, "input", lambda value: value[1] if _is_pair(value) else value)
@@ -187,7 +187,7 @@ def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str
 
 def _transfer(value: Any) -> Any:
     """Source, target and amount, if the value is a map of these."""
-    names = [_is_couple(each) and each[0] for each in value] if isinstance(value, tuple) else []
+    names = [_is_couple(entry) and entry[0] for entry in value] if isinstance(value, tuple) else []
     return (value[1][1], value[2][1], value[0][1]) if names == ["amount", "from", "to"] else value
 
 
@@ -200,7 +200,7 @@ def _on_every_key(history: History) -> History:
         raise HistoryError(f"{why}: remove them, or record their keys")
     numbers = count(len(history))
     processes = count(1 + max(history.columns.process))
-    copies = {each.index: [(next(numbers), next(processes), key) for key in keys] for each in keyless}
+    copies = {op.index: [(next(numbers), next(processes), key) for key in keys] for op in keyless}
 
     events: list[Event] = []
     for event in history.events():

@@ -12,16 +12,16 @@ if TYPE_CHECKING:
     from ..rows.table import Table
 
 
-def apply(reading: FieldMapping, records: "Table | History") -> History:
+def apply(mapping: FieldMapping, records: "Table | History") -> History:
     """Build the history from the records. Raises `HistoryError` for a record that does not fit the mapping."""
     if isinstance(records, History):
-        history = with_meanings(reading, with_whole_sessions(records, reading.names))
-        return with_telling_deletes(reading, history).with_reading(reading)
+        history = with_meanings(mapping, with_whole_sessions(records, mapping.names))
+        return with_telling_deletes(mapping, history).with_reading(mapping)
     from .operations import operations_of, tagged, without_retries  # known formats do not need it
 
-    history = with_meanings(reading, with_whole_sessions(operations_of(reading, records), reading.names))
-    has_tags = reading.fields.get("tag") or reading.fields.get("ifmatch")
-    history = tagged(reading, records, history) if has_tags else history
-    if reading.fields.get("retry"):
-        history = with_whole_sessions(without_retries(reading, records, history), reading.names)
-    return with_telling_deletes(reading, history).with_reading(reading)
+    history = with_meanings(mapping, with_whole_sessions(operations_of(mapping, records), mapping.names))
+    has_tags = mapping.fields.get("tag") or mapping.fields.get("ifmatch")
+    history = tagged(mapping, records, history) if has_tags else history
+    if mapping.fields.get("retry"):
+        history = with_whole_sessions(without_retries(mapping, records, history), mapping.names)
+    return with_telling_deletes(mapping, history).with_reading(mapping)

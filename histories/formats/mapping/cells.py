@@ -24,13 +24,13 @@ _ANSWERING_APART: Final = OPERATIONS.keys() - READ_OPS - {"txn"} | {"remove"}
 class Cells:
     """The values with each meaning, one for each operation."""
 
-    def __init__(self, reading: FieldMapping, table: Table, layout: Layout | None = None) -> None:
-        self.reading = reading
+    def __init__(self, mapping: FieldMapping, table: Table, layout: Layout | None = None) -> None:
+        self.reading = mapping
         self.table = table
-        self.layout = layout or widened_layout(reading, table)
-        self.f: list[str] = values_at(functions_of(reading, table), self.layout.asked)
-        self.kinds = [reading.names.get(f, f) for f in self.f]
-        self._used = {*chain.from_iterable(reading.fields.values())}
+        self.layout = layout or widened_layout(mapping, table)
+        self.f: list[str] = values_at(functions_of(mapping, table), self.layout.asked)
+        self.kinds = [mapping.names.get(f, f) for f in self.f]
+        self._used = {*chain.from_iterable(mapping.fields.values())}
         self.renamed = dict(self._conditional_names()) if self.fields("ifabsent", "ifmatch", "expected") else {}
         """Operation index -> new name (such as `put-if`), for the operations that have a condition field."""
         for row, name in self.renamed.items():
@@ -135,7 +135,7 @@ class Cells:
         inputs = self._where_used(self.asked("input"), self.asked("value"))
         for meanings in (PARTS["cas"], PARTS["transfer"]):
             *firsts, last = parts = [*map(self.asked, meanings)]
-            users = {f for column in firsts for f, each in zip(self.f, column, strict=True) if each is not None}
+            users = {f for column in firsts for f, value in zip(self.f, column, strict=True) if value is not None}
             inputs = self._where_used(inputs, last)  # `deposit amount=5` has only the last part
             rows = zip(self.f, zip(*parts, strict=True), inputs, strict=True)
             inputs = [joined if f in users else single for f, joined, single in rows]
@@ -190,7 +190,7 @@ class Cells:
             ]
         if types:
             yield "type", types
-        yield from (("outcome", each) for each in self._outcome_columns())
+        yield from (("outcome", column) for column in self._outcome_columns())
         if self.fields("error") and not are_final:
             yield "error", self.error_words()
         for field in self.fields("remark"):
@@ -216,7 +216,7 @@ class Cells:
         """Return the tag that each operation would confirm with a "not modified" response, or None if it is unknown."""
         if not self.fields("tag"):
             return [None] * len(self.kinds)
-        conditions = (None if each == "*" or "," in str(each) else each for each in self.asked("ifabsent"))
+        conditions = (None if tag == "*" or "," in str(tag) else tag for tag in self.asked("ifabsent"))
         both = zip(map(tag_of, self.answered("tag")), map(tag_of, conditions), strict=True)
         return [condition if returned is None else returned for returned, condition in both]
 

@@ -12,15 +12,15 @@ from ...operation import Operation
 _OF_OBJECTS = frozenset(("read", "get", "write", "put", "delete", "create", "put-if", "delete-if"))
 
 
-def with_telling_deletes(reading: FieldMapping, history: History) -> History:
+def with_telling_deletes(mapping: FieldMapping, history: History) -> History:
     """Rewrite the deletes for which some response token has the meaning `false`."""
-    names, meanings = reading.names, reading.answers
+    names, meanings = mapping.names, mapping.answers
     reporting_absence = {f for f, kind in names.items() if kind == "delete" and "false" in meanings.get(f, {}).values()}
     if not reporting_absence:
         return history
     kinds = {*names.values()}
     read = next((f for f, kind in names.items() if kind in ("read", "get")), "read" if "write" in kinds else "get")
-    has_tags = bool(reading.fields.get("tag")) or not kinds.isdisjoint(("put-if", "delete-if"))
+    has_tags = bool(mapping.fields.get("tag")) or not kinds.isdisjoint(("put-if", "delete-if"))
     reporting_presence = {f for f in reporting_absence if meanings[f].get(ALL) == "true" and kinds <= _OF_OBJECTS}
 
     def reworded(op: Operation) -> Operation:

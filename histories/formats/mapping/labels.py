@@ -15,17 +15,17 @@ _IN_NANOSECONDS: Final = ("jepsen", "elle", "etcd")
 
 
 def labels_of(
-    reading: FieldMapping, table: Table, layout: Layout, processes: Iterable[int], rows: Sequence[int]
+    mapping: FieldMapping, table: Table, layout: Layout, processes: Iterable[int], rows: Sequence[int]
 ) -> Labels:
     """Build the labels. `processes` and `rows` give each operation's process and the table row of its invocation."""
-    named = table.joined(reading.fields.get("client", ()))
+    named = table.joined(mapping.fields.get("client", ()))
     clients = dict(zip(processes, map(named.__getitem__, rows), strict=True))
     renamed = tuple(
         (process, _name(client)) for process, client in sorted(clients.items()) if client not in (None, process)
     )
-    meaning = next((each for each in ("time", "call", "return") if reading.fields.get(each)), "time")
-    first = next((each for each in table.first(reading.fields.get(meaning, ())) if each is not None), None)
-    unit = UNITS[reading.units.get(meaning, "ns")]
+    meaning = next((name for name in ("time", "call", "return") if mapping.fields.get(name)), "time")
+    first = next((time for time in table.first(mapping.fields.get(meaning, ())) if time is not None), None)
+    unit = UNITS[mapping.units.get(meaning, "ns")]
     zone = zone_of(first) if layout.has_times else None
     times: Times = "numbers"
     if not layout.has_times:

@@ -47,16 +47,16 @@ class Layout(Struct):
     """If False, event positions are used as times."""
 
 
-def layout_of(reading: FieldMapping, table: Table) -> Layout:
+def layout_of(mapping: FieldMapping, table: Table) -> Layout:
     """Return the table's layout under this mapping, cached. Raises `HistoryError`."""
-    meanings = ("f", "type", "client", "id", "time", "index") if reading.invocations else ("f", "call", "return")
-    key = [*map(reading.fields.get, (*meanings, "duration")), reading.units, reading.invocations]
-    return table.kept(key, lambda: _layout(reading, table))
+    meanings = ("f", "type", "client", "id", "time", "index") if mapping.invocations else ("f", "call", "return")
+    key = [*map(mapping.fields.get, (*meanings, "duration")), mapping.units, mapping.invocations]
+    return table.kept(key, lambda: _layout(mapping, table))
 
 
-def functions_of(reading: FieldMapping, table: Table) -> list[Any]:
+def functions_of(mapping: FieldMapping, table: Table) -> list[Any]:
     """The recorded name of the operation in each record, or None. Elle leaves it out for transactions."""
-    fields = reading.fields.get("f", ())
+    fields = mapping.fields.get("f", ())
     column = table.first(fields, fields)
     names = {f: f or None if isinstance(f, str | None) else option_token(f) for f in {*column}}
     if None in names and "value" in table:
@@ -65,19 +65,19 @@ def functions_of(reading: FieldMapping, table: Table) -> list[Any]:
     return [*map(names.__getitem__, column)]
 
 
-def _layout(reading: FieldMapping, table: Table) -> Layout:
-    layout = (_of_events if reading.invocations else _of_operations)(reading, table)
+def _layout(mapping: FieldMapping, table: Table) -> Layout:
+    layout = (_of_events if mapping.invocations else _of_operations)(mapping, table)
     for row, call, end in zip(layout.asked, layout.invoked, layout.completed, strict=True):
         if end is not None and end < call:
             raise table.blame(row, f"the operation ended at {end}, before it began at {call}")
     return layout
 
 
-def _times(reading: FieldMapping, table: Table, meaning: str, rows: Sequence[int]) -> list[Any]:
+def _times(mapping: FieldMapping, table: Table, meaning: str, rows: Sequence[int]) -> list[Any]:
     """The times with this meaning in nanoseconds; None where there is none."""
-    unit = UNITS[reading.units.get(meaning, "ns")]
+    unit = UNITS[mapping.units.get(meaning, "ns")]
     convert = span if meaning == "duration" else nanoseconds
-    times = values_at(table.first(reading.fields.get(meaning, ())), rows)
+    times = values_at(table.first(mapping.fields.get(meaning, ())), rows)
     limit = (2**63 - 1) // unit
     may_lack = meaning in ("return", "duration")
     try:
@@ -91,13 +91,13 @@ def _times(reading: FieldMapping, table: Table, meaning: str, rows: Sequence[int
     return times
 
 
-def _of_operations(reading: FieldMapping, table: Table) -> Layout:
+def _of_operations(mapping: FieldMapping, table: Table) -> Layout:
     if table.source.torn:  # Other operations may have observed the effect of the truncated one.
         raise table.source.torn
-    f = functions_of(reading, table)
+    f = functions_of(mapping, table)
     rows = [row for row, name in enumerate(f) if name]
-    has_times = any(map(reading.fields.get, ("call", "return", "duration")))
-    calls, ends, durations = (_times(reading, table, meaning, rows) for meaning in ("call", "return", "duration"))
+    has_times = any(map(mapping.fields.get, ("call", "return", "duration")))
+    calls, ends, durations = (_times(mapping, table, meaning, rows) for meaning in ("call", "return", "duration"))
     if not has_times:  # The operations are sequential, in line order.
         calls = [*range(0, 2 * len(rows), 2)]
         ends = [*range(1, 2 * len(rows), 2)]
@@ -106,7 +106,7 @@ def _of_operations(reading: FieldMapping, table: Table) -> Layout:
             if end is None or duration is None:
                 raise table.blame(row, "the operation has no start time")
             call = calls[index] = end - duration
-        elif duration is not None and not reading.fields.get("return"):
+        elif duration is not None and not mapping.fields.get("return"):
             end = ends[index] = min(call + duration, 2**63 - 1)
         if end == 0 < call:
             ends[index] = None
@@ -114,21 +114,21 @@ def _of_operations(reading: FieldMapping, table: Table) -> Layout:
     return Layout(rows, [*rows], [], calls, ends, warnings=left_out(skipped_lines), has_times=has_times)
 
 
-def _of_events(reading: FieldMapping, table: Table) -> Layout:
+def _of_events(mapping: FieldMapping, table: Table) -> Layout:
     """Sort and pair the events. If any event has no time, positions are used as times.
 
     An event's *owner* is the value that pairs it: its operation id, or otherwise its client.
     """
-    fields = reading.fields
-    f = functions_of(reading, table)
+    fields = mapping.fields
+    f = functions_of(mapping, table)
     types = table.first(fields["type"])
     owners = table.joined(fields.get("id") or fields.get("client", ()))
     tokens = {type_: option_token(type_) for type_ in {*types}}
-    kind_by_type = {type_: "invoke" if token in reading.invocations else token for type_, token in tokens.items()}
+    kind_by_type = {type_: "invoke" if token in mapping.invocations else token for type_, token in tokens.items()}
     kinds = [*map(kind_by_type.get, types)]
-    rows, faults, skipped_lines = _classify_rows(reading, table, owners, kinds, f)
+    rows, faults, skipped_lines = _classify_rows(mapping, table, owners, kinds, f)
 
-    times: Any = dict(zip(rows + faults, _times(reading, table, "time", rows + faults), strict=True))
+    times: Any = dict(zip(rows + faults, _times(mapping, table, "time", rows + faults), strict=True))
     rows, sorted_by = _sorted(table, rows, times, table.first(fields.get("index", ())), owners, kinds)
     has_times = None not in times.values()
     if not has_times:
@@ -150,10 +150,10 @@ def _of_events(reading: FieldMapping, table: Table) -> Layout:
 
 
 def _classify_rows(
-    reading: FieldMapping, table: Table, owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]
+    mapping: FieldMapping, table: Table, owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]
 ) -> tuple[list[int], list[int], list[int]]:
     """Return the rows of operation events, the rows of nemesis events, and the line numbers of ignored records."""
-    fields = reading.fields
+    fields = mapping.fields
     clients = table.joined(fields.get("client", ()))
     invoked = {name for name, kind in zip(f, kinds, strict=True) if kind == "invoke"}
     rows = []
@@ -209,7 +209,7 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, owners: Any, k
         before = last.get(owners[row], row)
         last[owners[row]] = row
         if time[before] > time[row]:
-            why = ", and ".join(f"at {time[each]} ns on line {table.lines[each]}" for each in (before, row))
+            why = ", and ".join(f"at {time[event]} ns on line {table.lines[event]}" for event in (before, row))
             advice = "sort the lines, and pass --fields time= to use line order"
             raise table.blame(row, f"process {owners[row]} was {why}: {advice}")
     return sorted(rows, key=time.__getitem__), "time"

@@ -25,42 +25,42 @@ from .tags import with_tags
 from .urls import holds_urls, objects_in
 
 
-def operations_of(reading: FieldMapping, table: Table) -> History:
+def operations_of(mapping: FieldMapping, table: Table) -> History:
     """Build the table's history, with responses as they were recorded. Raises `HistoryError`."""
-    history, _ = _kept(reading, table)
+    history, _ = _kept(mapping, table)
     return history
 
 
-def tagged(reading: FieldMapping, table: Table, history: History) -> History:
+def tagged(mapping: FieldMapping, table: Table, history: History) -> History:
     """Add the objects' tags to the table's history. Raises `HistoryError`."""
-    _, indices = _kept(reading, table)
-    return with_tags(history, Cells(reading, table), indices)
+    _, indices = _kept(mapping, table)
+    return with_tags(history, Cells(mapping, table), indices)
 
 
-def without_retries(reading: FieldMapping, table: Table, history: History) -> History:
+def without_retries(mapping: FieldMapping, table: Table, history: History) -> History:
     """Merge the attempts of each request into one operation. Raises `HistoryError`."""
-    _, indices = _kept(reading, table)
-    rows = values_at(layout_of(reading, table).asked, indices)
+    _, indices = _kept(mapping, table)
+    rows = values_at(layout_of(mapping, table).asked, indices)
     if len(rows) != len(history):
         raise HistoryError("retries cannot be merged while some operations lack a key: record it", table.source.path)
-    return with_merged_retries(reading, table, history, rows)
+    return with_merged_retries(mapping, table, history, rows)
 
 
 def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]) -> History:
     """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that came from a separate field."""
-    reading = cells.reading
+    mapping = cells.reading
     are_events = cells.table.format == "events"
-    if reading.is_for_own_model:
-        may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
+    if mapping.is_for_own_model:
+        may_have_keys = mapping.invocations and cells.fields("value") and not are_events and "key" not in mapping.fields
         return with_own_keys(history) if may_have_keys else history
-    if reading.invocations and cells.fields("value", "stated"):
-        return understood(history, stated, are_events or bool(cells.fields("key")), reading.names)
+    if mapping.invocations and cells.fields("value", "stated"):
+        return understood(history, stated, are_events or bool(cells.fields("key")), mapping.names)
     return history
 
 
-def malformed_comparison(reading: FieldMapping, history: History) -> tuple[str, Value] | None:
+def malformed_comparison(mapping: FieldMapping, history: History) -> tuple[str, Value] | None:
     """The name and the input of the first compare-and-set whose input is not [expected, new]."""
-    comparing = {f for f in history.columns.functions if reading.names.get(f, f) in COMPARING}
+    comparing = {f for f in history.columns.functions if mapping.names.get(f, f) in COMPARING}
     if comparing:
         for f, value in combinations(history.columns, "f", "input"):
             if f in comparing and (type(value) is not tuple or len(value) != 2):
@@ -68,15 +68,15 @@ def malformed_comparison(reading: FieldMapping, history: History) -> tuple[str, 
     return None
 
 
-def _kept(reading: FieldMapping, table: Table) -> tuple[History, list[int]]:
-    reads = [f for f, ours in reading.names.items() if ours in READ_OPS]
-    key = reading.fields, reading.units, reading.invocations, reading.outcomes, reading.conditions, reads
-    return table.kept(key, lambda: _history(Cells(reading, table)))
+def _kept(mapping: FieldMapping, table: Table) -> tuple[History, list[int]]:
+    reads = [f for f, ours in mapping.names.items() if ours in READ_OPS]
+    key = mapping.fields, mapping.units, mapping.invocations, mapping.outcomes, mapping.conditions, reads
+    return table.kept(key, lambda: _history(Cells(mapping, table)))
 
 
 def _history(cells: Cells) -> tuple[History, list[int]]:
     """Return the history, and each operation's index in `cells`."""
-    reading = cells.reading
+    mapping = cells.reading
     table = cells.table
     layout = cells.layout
     clients = _clients(cells)
@@ -88,20 +88,20 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
     are_events = table.format == "events"
     idle = values_at(clients, unconnected)
-    is_own = reading.is_for_own_model
+    is_own = mapping.is_for_own_model
     columns, splits = in_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
     warnings = [*table.source.warnings, *layout.warnings, *splits.warnings(), *connect_errors(len(unconnected))]
     initial = _initial(cells, fields["key"])
     history = History.from_columns(columns, faults_in(cells), warnings, coarse=coarse, initial=initial)
-    stated = [each is not None for each in values_at(cells.answered("stated", "output"), indices)]
+    stated = [output is not None for output in values_at(cells.answered("stated", "output"), indices)]
     history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
-    labels = labels_of(reading, table, layout, columns.process, values_at(layout.asked, indices))
+    labels = labels_of(mapping, table, layout, columns.process, values_at(layout.asked, indices))
     return history.with_labels(labels).with_source(process_splits=splits), indices
 
 
 def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:
-    """A list for each field of the operations, as `in_columns` takes them."""
+    """A list for each field of the operations, as `build_columns` takes them."""
     table, layout = cells.table, cells.layout
     outcomes, outputs = _results(cells)
     last = max(filter(None, (*layout.invoked, *layout.completed)), default=0) if None in layout.completed else 0
@@ -117,7 +117,9 @@ def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Se
         # Without a recorded end, a failure ends at once, and a success at the end of the history.
         "completed": [{"fail": call, "ok": last}.get(outcome) if end is None else end for call, end, outcome in ends],
         "node": [None if node is None else text_of(node) for node in cells.asked("node")],
-        "error": [None if each in (None, "OK", "ok") or is_blank(each) else text_of(each) for each in cells.errors()],
+        "error": [
+            None if error in (None, "OK", "ok") or is_blank(error) else text_of(error) for error in cells.errors()
+        ],
         "line": values_at(table.lines, layout.asked),
         "last line": values_at(table.lines, layout.answered),
     }
@@ -126,7 +128,10 @@ def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Se
 def _clients(cells: Cells) -> list[int | str]:
     """The client of each record."""
     named = cells.table.joined(cells.fields("client") or cells.fields("id"))
-    return [each if type(each) is int and abs(each) < 2**63 else _client(each, row) for row, each in enumerate(named)]
+    return [
+        client if type(client) is int and abs(client) < 2**63 else _client(client, row)
+        for row, client in enumerate(named)
+    ]
 
 
 def _keys(cells: Cells) -> list[Value]:
@@ -151,7 +156,7 @@ def _require_pairs(cells: Cells, history: History) -> None:
     """Raise `HistoryError` for a compare-and-set whose input is not [expected, new]."""
     if malformed := malformed_comparison(cells.reading, history):
         f, value = malformed
-        time = next(each.invoked for each in history if (each.f, each.input) == malformed)
+        time = next(op.invoked for op in history if (op.f, op.input) == malformed)
         row = cells.layout.asked[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
         advice = "it must be the list [expected, new], or pass --fields expected=NAME,new=NAME"
         raise cells.table.blame(row, f"the input of {f} is {value!r}: {advice}")
@@ -171,7 +176,9 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     """Return each operation's outcome, and set the `outputs` that it implies, such as null for `absent`."""
     outcomes = cells.meant_endings()
     # A recorder may omit the end time after an exception, but "not found" is still a definite result.
-    missing = {row for row, each in enumerate(outcomes) if each == "absent" and cells.kinds[row] in ("read", "get")}
+    missing = {
+        row for row, outcome in enumerate(outcomes) if outcome == "absent" and cells.kinds[row] in ("read", "get")
+    }
     if "unchanged" in outcomes:
         for row, tag in enumerate(cells.unchanged_tags()):
             if outcomes[row] == "unchanged":  # the tag joins the output later
@@ -205,7 +212,7 @@ def _initial(cells: Cells, keys: Sequence[Value]) -> Value:
     `{"x": 5, "y": 5}` becomes 5, which is faster to check, only if no other key is used: unlisted keys start empty.
     """
     recorded = (
-        each for field in cells.fields("initial") for each in cells.table.raw.get(field, ()) if each is not None
+        cell for field in cells.fields("initial") for cell in cells.table.raw.get(field, ()) if cell is not None
     )
     value = next(recorded, None)
     if not isinstance(value, dict) or not value:

@@ -27,9 +27,9 @@ _OF_OBJECTS = CONDITIONAL | {"get", "put", "delete"}
 class Answers:
     """Cached views of a history's inputs and responses by operation name. A *cell* is an index into `values`."""
 
-    def __init__(self, history: History, reading: FieldMapping) -> None:
+    def __init__(self, history: History, mapping: FieldMapping) -> None:
         self.columns = history.columns
-        self.names = reading.names
+        self.names = mapping.names
         self.values: Any = self.columns.values
         self.functions = {number: str(self.values[number]) for number in sorted(distinct(self.columns.f))}
         self._inputs: dict[str, Set[Any]] = {}
@@ -62,7 +62,7 @@ class Answers:
         values: set[Any] = set()
         for f, kind in self.names.items():
             if kind in COMPARING:
-                values.update(each[-1] for each in self.inputs(f) if type(each) is tuple and each)
+                values.update(pair[-1] for pair in self.inputs(f) if type(pair) is tuple and pair)
             elif kind not in READ_OPS | COUNTER_OPS | {"delete", "delete-if", "acquire", "release", "txn", "transfer"}:
                 values |= self.inputs(f)
         values.discard(None)
@@ -97,7 +97,7 @@ class Answers:
         prefixes = {text[:3] for text in texts} - {""}
         for numbers in (written[:1000], written):  # Usually, the first writes explain all prefixes.
             pieces = {text[:3] for number in numbers if type(text := values[number]) is str}
-            if not any(pieces.isdisjoint((each, each[:1], each[:2])) for each in prefixes):
+            if not any(pieces.isdisjoint((prefix, prefix[:1], prefix[:2])) for prefix in prefixes):
                 return True
         return False
 
@@ -108,7 +108,7 @@ class Answers:
             return False
         read_types = {*map(type, map(self.values.__getitem__, self.of("get", self.columns.output)))}
         update_outputs = (map(self.values.__getitem__, self.of(f, self.columns.output)) for f in names.keys() - {"get"})
-        texts = "\n".join([each for each in chain.from_iterable(update_outputs) if type(each) is str])
+        texts = "\n".join([output for output in chain.from_iterable(update_outputs) if type(output) is str])
         has_words = any(sign in texts for sign in " :(") or re.search(r"\n[^0-9\n]*+\n", f"\n{texts}\n")
         return read_types <= {tuple, type(None)} and not has_words
 
@@ -143,18 +143,18 @@ class Answers:
         return tuple(map(self.decoded, answer)) if type(answer) is tuple else answer
 
 
-def with_meanings(reading: FieldMapping, history: History) -> History:
+def with_meanings(mapping: FieldMapping, history: History) -> History:
     """Return the history with its inputs, outputs and outcomes rewritten according to `FieldMapping.answers`."""
     history = _with_one_key(history)
-    changes = {f: tokens for f, tokens in reading.answers.items() if {*tokens.values()} - {"value"}}
+    changes = {f: tokens for f, tokens in mapping.answers.items() if {*tokens.values()} - {"value"}}
     if not changes:
         return history
 
-    rewriter = _Rewriter(history, reading)
+    rewriter = _Rewriter(history, mapping)
     for f, token_meanings in changes.items():
         rewriter.rewrite_responses(f, token_meanings)
         rewriter.rewrite_null_inputs(f, token_meanings)
-    if reading.is_for_own_model:  # A custom model may need each operation's client.
+    if mapping.is_for_own_model:  # A custom model may need each operation's client.
         history = history.with_labels(replace(history.labels, clients=tuple(rewriter.clients.items())))
     return history.with_columns(rewriter.new)
 
@@ -162,9 +162,9 @@ def with_meanings(reading: FieldMapping, history: History) -> History:
 class _Rewriter:
     """Reads the `old` columns, and edits the `new` copy. `clients` maps renumbered processes to their clients."""
 
-    def __init__(self, history: History, reading: FieldMapping) -> None:
-        self.responses = Answers(history, reading)
-        self.kinds = reading.names
+    def __init__(self, history: History, mapping: FieldMapping) -> None:
+        self.responses = Answers(history, mapping)
+        self.kinds = mapping.names
         self.clients = dict(history.labels.clients)
         old = self.old = history.columns
         self.values: list[Any] = [*old.values]

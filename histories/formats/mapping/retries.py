@@ -23,35 +23,35 @@ from .layout import layout_of
 _FIELDS: Final = ("f", "key", "input", "output", "outcome", "invoked", "completed", "node", "error")
 
 
-def with_merged_retries(reading: FieldMapping, table: Table, history: History, rows: Sequence[int]) -> History:
+def with_merged_retries(mapping: FieldMapping, table: Table, history: History, rows: Sequence[int]) -> History:
     """Return the history with one operation per request. `rows` has the table row of each invocation.
 
     Raises `HistoryError` if different updates share a request id.
     """
     clients = dict(history.labels.clients)
-    ids = request_ids(table, reading.fields["retry"])
+    ids = request_ids(table, mapping.fields["retry"])
     requests: list[list[Operation]] = []
     by_id: dict[Hashable, list[Operation]] = {}
     for operation, row in zip(history, rows, strict=True):
         identity = ids[row]
-        if identity is not None and reading.names.get(operation.f) in ONLY_READING:
+        if identity is not None and mapping.names.get(operation.f) in ONLY_READING:
             # Reads need no deduplication, so recorders often give them the last write's id, or a placeholder.
             identity = identity, clients.get(operation.process, operation.process), _request(operation)
-            if any(each.outcome == "ok" and each.precedes(operation) for each in by_id.get(identity, ())):
+            if any(earlier.outcome == "ok" and earlier.precedes(operation) for earlier in by_id.get(identity, ())):
                 del by_id[identity]
         attempts = [] if identity is None else by_id.setdefault(identity, [])
         if not attempts:
             requests.append(attempts)
         elif _request(attempts[0]) != _request(operation):
             why = f"another request, on line {table.lines[rows[attempts[0].index]]}, has the same id"
-            fields = "+".join(dict.fromkeys((*reading.fields.get("client", ()), *reading.fields["retry"])))
+            fields = "+".join(dict.fromkeys((*mapping.fields.get("client", ()), *mapping.fields["retry"])))
             raise table.blame(row, f"{why}: name all fields that identify a request, as in --fields retry={fields}")
         attempts.append(operation)
     for attempt in _with_other_responses(requests):
         why = f"the attempt on line {table.lines[rows[attempt.index]]} got a different response than an earlier one"
         history = history.with_source(unjudged=f"{why}, so its request may have been applied twice")
         break
-    return _rebuilt(reading, table, history, [*map(_merged, requests)], rows)
+    return _rebuilt(mapping, table, history, [*map(_merged, requests)], rows)
 
 
 def request_ids(table: Table, fields: Sequence[str]) -> list[Hashable]:
@@ -79,23 +79,23 @@ def _merged(attempts: Sequence[Operation]) -> Operation:
 
 
 def _rebuilt(
-    reading: FieldMapping, table: Table, history: History, merged: Sequence[Operation], rows: Sequence[int]
+    mapping: FieldMapping, table: Table, history: History, merged: Sequence[Operation], rows: Sequence[int]
 ) -> History:
     """Number the processes again, because a client whose retry succeeds continues its session."""
     clients = dict(history.labels.clients)
-    rows = [rows[each.index] for each in merged]
-    fields: dict[str, Sequence[Any]] = {name: [getattr(each, name) for each in merged] for name in _FIELDS}
-    fields["process"] = [clients.get(each.process, each.process) for each in merged]
+    rows = [rows[op.index] for op in merged]
+    fields: dict[str, Sequence[Any]] = {name: [getattr(op, name) for op in merged] for name in _FIELDS}
+    fields["process"] = [clients.get(op.process, op.process) for op in merged]
     fields["line"] = fields["last line"] = [table.lines[row] for row in rows]
     events = []
-    for number, each in enumerate(merged):
-        events.append((each.call, number))
-        if each.completed is not None:  # A timeout has no position in the event order.
-            events.append((each.call if each.return_ is None else each.return_, ~number))
-    order = [event for _, event in sorted(events, key=lambda each: each[0])]
-    columns, splits = in_columns(table.source.path, fields, order, for_own_model=reading.is_for_own_model)
+    for number, op in enumerate(merged):
+        events.append((op.call, number))
+        if op.completed is not None:  # A timeout has no position in the event order.
+            events.append((op.call if op.return_ is None else op.return_, ~number))
+    order = [event for _, event in sorted(events, key=lambda entry: entry[0])]
+    columns, splits = in_columns(table.source.path, fields, order, for_own_model=mapping.is_for_own_model)
     obsolete = history.source.process_splits.warnings()
     warnings = [warning for warning in history.warnings if warning not in obsolete]
     warnings += [f"retries were merged with their first attempts: {len(history) - len(merged):,}", *splits.warnings()]
-    labels = labels_of(reading, table, layout_of(reading, table), columns.process, rows)
+    labels = labels_of(mapping, table, layout_of(mapping, table), columns.process, rows)
     return history.with_columns(columns).with_warnings(warnings).with_labels(labels).with_source(process_splits=splits)

@@ -52,20 +52,20 @@ class Rounding(Struct, frozen=True):
     is_evident: bool
 
 
-def rounding_of(reading: FieldMapping, table: Table, fields: Sequence[str]) -> Rounding | None:
+def rounding_of(mapping: FieldMapping, table: Table, fields: Sequence[str]) -> Rounding | None:
     """The rounding of the times in these fields; None if it cannot change the order of events."""
-    layout = layout_of(reading, table)
-    used = [meaning for meaning in TIMES if reading.fields.get(meaning)][:2]
-    if reading.invocations or len(used) < 2:
+    layout = layout_of(mapping, table)
+    used = [meaning for meaning in TIMES if mapping.fields.get(meaning)][:2]
+    if mapping.invocations or len(used) < 2:
         return None
     is_instant = any(call == end for call, end in zip(layout.invoked, layout.completed, strict=True))
-    is_crowded = _is_crowded(clients_of(reading, table), layout)
-    cells = {meaning: _sample(table, reading.fields[meaning], layout.asked) for meaning in used}
-    return rounding_of_samples(reading, cells, fields, is_instant=is_instant, is_crowded=is_crowded)
+    is_crowded = _is_crowded(clients_of(mapping, table), layout)
+    cells = {meaning: _sample(table, mapping.fields[meaning], layout.asked) for meaning in used}
+    return rounding_of_samples(mapping, cells, fields, is_instant=is_instant, is_crowded=is_crowded)
 
 
 def rounding_of_samples(
-    reading: FieldMapping,
+    mapping: FieldMapping,
     cells: Mapping[str, Sequence[Any]],
     fields: Sequence[str],
     *,
@@ -74,15 +74,15 @@ def rounding_of_samples(
 ) -> Rounding | None:
     """Like `rounding_of`, but from sample `cells` of two of the `TIMES`."""
     used = [*cells]
-    is_wall_clock = any(is_since_1970(time, reading.units.get(used[0], "ns")) for time in cells[used[0]][:1])
+    is_wall_clock = any(is_since_1970(time, mapping.units.get(used[0], "ns")) for time in cells[used[0]][:1])
     resolutions = {}
     for meaning in used:
         # Trailing zeros indicate rounding in 1767607200010000000, but 1000, 2000 and 3000 may just be handwritten.
         is_coarse = is_instant if meaning == "duration" else is_crowded
         usual_zeros = MILLISECOND if is_wall_clock else 1
         zeros = SECOND if is_coarse else usual_zeros
-        step = resolution(cells[meaning], UNITS[reading.units.get(meaning, "ns")], zeros)
-        resolutions[meaning] = step if reading.fields[meaning][0] in fields else 0
+        step = resolution(cells[meaning], UNITS[mapping.units.get(meaning, "ns")], zeros)
+        resolutions[meaning] = step if mapping.fields[meaning][0] in fields else 0
     if "duration" in used:
         moved = "return" if "call" in used else "call"
         rounded = used
@@ -91,22 +91,22 @@ def rounding_of_samples(
         factor = 10 if is_wall_clock and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
         rounded = [moved] if resolutions[moved] >= factor * max(min(resolutions.values()), 1) else []
     slack = sum(resolutions[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
-    names = tuple(reading.fields[meaning][0] for meaning in rounded if resolutions[meaning])
+    names = tuple(mapping.fields[meaning][0] for meaning in rounded if resolutions[meaning])
     return Rounding(names, moved, slack, is_instant or is_crowded) if slack > 0 else None
 
 
-def widened_layout(reading: FieldMapping, table: Table) -> Layout:
+def widened_layout(mapping: FieldMapping, table: Table) -> Layout:
     """Return the layout, widened for the mapping's `rounded` fields. Raises `HistoryError`."""
-    layout = layout_of(reading, table)
-    fields = reading.fields.get("rounded")
+    layout = layout_of(mapping, table)
+    fields = mapping.fields.get("rounded")
     if not fields:
         return layout
 
     def compute() -> Layout:
-        rounding = rounding_of(reading, table, fields)
-        return layout if rounding is None else widened(layout, clients_of(reading, table), rounding)
+        rounding = rounding_of(mapping, table, fields)
+        return layout if rounding is None else widened(layout, clients_of(mapping, table), rounding)
 
-    return table.kept(["rounded", *map(reading.fields.get, ("rounded", "client", "f", *TIMES)), reading.units], compute)
+    return table.kept(["rounded", *map(mapping.fields.get, ("rounded", "client", "f", *TIMES)), mapping.units], compute)
 
 
 def widened(layout: Layout, clients: Sequence[Any], rounding: Rounding) -> Layout:
@@ -117,9 +117,9 @@ def widened(layout: Layout, clients: Sequence[Any], rounding: Rounding) -> Layou
     return replace(layout, invoked=_mirrored(calls))
 
 
-def clients_of(reading: FieldMapping, table: Table) -> list[Any]:
+def clients_of(mapping: FieldMapping, table: Table) -> list[Any]:
     """The client of each operation, or None."""
-    return values_at(table.joined(reading.fields.get("client", ())), layout_of(reading, table).asked)
+    return values_at(table.joined(mapping.fields.get("client", ())), layout_of(mapping, table).asked)
 
 
 def spread_over(rows: Sequence[int]) -> Sequence[int]:
@@ -164,4 +164,4 @@ def _is_crowded(clients: Sequence[Any], layout: Layout) -> bool:
 def _sample(table: Table, fields: Sequence[str], rows: Sequence[int]) -> list[Any]:
     """Some of the times in these rows, from the whole file."""
     cells = values_at(table.first(fields), spread_over(rows))
-    return [each for each in cells if not never_came(each)]
+    return [time for time in cells if not never_came(time)]

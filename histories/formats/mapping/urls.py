@@ -28,12 +28,12 @@ def holds_urls(field: str, cells: Iterable[Any]) -> bool:
     if stem(field).endswith(("url", "uri")):
         return True
     is_path = stem(field).endswith(("path", "resource"))
-    return is_path and any(type(each) is str and re.match(r"(?:/|\w+://).*\?\w", each) for each in cells)
+    return is_path and any(type(cell) is str and re.match(r"(?:/|\w+://).*\?\w", cell) for cell in cells)
 
 
 def parse(text: str) -> Url:
     path, _, query = re.sub(r"^\w+://[^/?]*", "", text).partition("?")
-    parameters = [(each.partition("=")[0], each) for each in query.split("&") if each]
+    parameters = [(parameter.partition("=")[0], parameter) for parameter in query.split("&") if parameter]
     naming = sorted(whole for name, whole in parameters if _names_object(name))
     others = [name for name, _ in parameters if not _names_object(name)]
     return Url(path.removesuffix("/"), tuple(naming), tuple(others))
@@ -52,4 +52,4 @@ def objects_in(cells: Sequence[Any], functions: Sequence[str]) -> list[Any]:
         if len(endings) == len(dict(endings)):
             urls = {text: url._replace(path=url.path.rpartition("/")[0]) for text, url in urls.items()}
     names = {text: f"{url.path}?{'&'.join(url.naming)}" if url.naming else url.path for text, url in urls.items()}
-    return [names.get(each, each) for each in cells]
+    return [names.get(cell, cell) for cell in cells]

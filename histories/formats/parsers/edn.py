@@ -157,7 +157,7 @@ class _Reader:
                 raise self.fault(error, token.start(), is_cut_off=is_last and closing != "") from None
 
     def fault(self, why: object, place: int, *, is_cut_off: bool = False) -> HistoryError:
-        line, begun = (self.line + self.text.count("\n", 0, each) for each in (place, self.begin))
+        line, begun = (self.line + self.text.count("\n", 0, position) for position in (place, self.begin))
         if not is_cut_off:
             return HistoryError(f"not EDN: {why}", self.path, line)
         where = f", in the form that begins on line {begun}" if begun < line else ""

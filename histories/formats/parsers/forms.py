@@ -74,7 +74,7 @@ def key_of(value: Value) -> Value:
 
 def are_steps(value: Any) -> bool:
     """Whether the value is a list of lists, as the steps of a transaction are. Their recorders may leave out `f`."""
-    return isinstance(value, list | tuple) and bool(value) and all(isinstance(each, list | tuple) for each in value)
+    return isinstance(value, list | tuple) and bool(value) and all(isinstance(step, list | tuple) for step in value)
 
 
 def _sorted(values: Iterable[Value]) -> tuple[Value, ...]:

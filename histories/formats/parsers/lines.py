@@ -84,7 +84,7 @@ class Source:
 
 def left_out(lines: list[int]) -> list[str]:
     """The warning that these lines hold no operations, if there are any."""
-    return [f"lines that are not operations were ignored: {len(lines)}, the first is {each}" for each in lines[:1]]
+    return [f"lines that are not operations were ignored: {len(lines)}, the first is {first}" for first in lines[:1]]
 
 
 def connect_errors(count: int) -> list[str]:

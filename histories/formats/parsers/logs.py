@@ -56,7 +56,7 @@ def notation_of(text: str) -> re.Pattern[str] | None:
     first, *_ = lines = re.sub(r"\{\s+", "{", text).split("\n")
     for line in lines[:LOOKED_AT]:
         if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _FEWEST:
-            is_table = line != first and any(first.count(each) == line.count(each) > 1 for each in "\t;|")
+            is_table = line != first and any(first.count(sign) == line.count(sign) > 1 for sign in "\t;|")
             return None if is_table or _is_header(first, line) else LOGGED
     begin = printed.BEGIN.search(text)
     return PRINTED if begin and not header_of(text[: begin.start()].rpartition("\n")[0]) else None
@@ -126,7 +126,7 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
             objects.append(parsed)
     end = text.find("\n", at) + 1 or len(text)
     plain_text += text[at:end].rstrip("\n")
-    plain_text = " ".join(each[0] for each in _PAIR.finditer(plain_text)) if is_list else plain_text
+    plain_text = " ".join(match[0] for match in _PAIR.finditer(plain_text)) if is_list else plain_text
     return _assembled(objects, plain_text, is_object=bool(_OBJECT.search(text, start, end))), end
 
 

@@ -71,7 +71,7 @@ class Records(Source):
         if is_yaml(text):
             return _of_yaml(self, text)
         with suppress(NotYamlError):
-            if may_be_flow(text) and (numbered := [(each, self.number) for each in _of_yaml(self, text)]):
+            if may_be_flow(text) and (numbered := [(record, self.number) for record in _of_yaml(self, text)]):
                 return (record for record, self.number in numbered)
         notation = logs.notation_of(text)
         return logs.records(self, text, notation) if notation else rows(self, text)
@@ -94,9 +94,9 @@ def are_operations(records: Sequence[Record]) -> bool:
         fields = [*fields_of(without_variants(record))]
         texts = [value for _, value in fields if isinstance(value, str)]
         is_named = any("f" in candidate_meanings(name) and isinstance(value, str | int) for name, value in fields)
-        is_known = any(operation(each) in OPERATIONS for each in texts if len(each) < 30)
-        times = {each for name, value in fields if is_time(value) for each in candidate_meanings(name)}
-        begins = "call" in times or any(normalize_name(each)[0] in INVOKE for each in texts if len(each) < 30)
+        is_known = any(operation(text) in OPERATIONS for text in texts if len(text) < 30)
+        times = {meaning for name, value in fields if is_time(value) for meaning in candidate_meanings(name)}
+        begins = "call" in times or any(normalize_name(text)[0] in INVOKE for text in texts if len(text) < 30)
         is_timed = begins or "time" in times or sum(is_time(value) for _, value in fields) > 2
         if (begins and is_named) or (is_known and is_timed):
             return True
@@ -112,7 +112,7 @@ def fields_of(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
 
 def _are(kind: type, value: Any) -> bool:
     """Return whether the value is a non-empty list of instances of `kind`."""
-    return isinstance(value, list) and bool(value) and all(isinstance(each, kind) for each in value)
+    return isinstance(value, list) and bool(value) and all(isinstance(item, kind) for item in value)
 
 
 def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
@@ -217,7 +217,7 @@ def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
         elif header and isinstance(item, list):
             yield dict(zip(header, item, strict=False))
         elif _are(dict, item):
-            yield from ({"client": index, **each} for each in item)
+            yield from ({"client": index, **record} for record in item)
         else:
             raise source.blame(f"{shorten(json.dumps(item))} is not an object with fields")
         index += 1
@@ -231,19 +231,19 @@ def _lists(document: Any, name: str = "", depth: int = 4) -> Iterator[tuple[str,
         yield name, document
     elif isinstance(document, dict) and depth:
         records = [*document.values()]
-        if len(records) > 1 and _are(dict, records) and all(are_operations([each]) for each in records[:2]):
+        if len(records) > 1 and _are(dict, records) and all(are_operations([record]) for record in records[:2]):
             yield name, records
         else:
-            yield from (each for inner, value in document.items() for each in _lists(value, inner, depth - 1))
+            yield from (entry for inner, value in document.items() for entry in _lists(value, inner, depth - 1))
 
 
 def _turned(document: Record) -> list[Record]:
     """Return the rows of a table in pandas' `split` or `columns` orientation, or [] for any other document."""
-    names, cells = ([each for each in document.values() if _are(kind, each)] for kind in (str, list))
+    names, cells = ([value for value in document.values() if _are(kind, value)] for kind in (str, list))
     if len(names) == len(cells) == 1 and all(len(row) == len(names[0]) for row in cells[0]):
         return [dict(zip(names[0], row, strict=True)) for row in cells[0]]
-    columns = [dict(enumerate(each)) if isinstance(each, list) else each for each in document.values()]
-    if len(columns) < 3 or not _are(dict, columns) or any(each.keys() != columns[0].keys() for each in columns):
+    columns = [dict(enumerate(value)) if isinstance(value, list) else value for value in document.values()]
+    if len(columns) < 3 or not _are(dict, columns) or any(column.keys() != columns[0].keys() for column in columns):
         return []
     return [{name: column[row] for name, column in zip(document, columns, strict=True)} for row in columns[0]]
 
@@ -263,8 +263,8 @@ def _of_yaml(source: Source, text: str) -> Iterator[Record]:
             lists = [[document]]
         elif is_map:
             yield from _beside(document)
-            lists = [each for _, each in _lists(document)]
-            lists = [each for each in lists if are_operations(each)] or lists
+            lists = [records for _, records in _lists(document)]
+            lists = [records for records in lists if are_operations(records)] or lists
         elif document is None:
             continue
         else:

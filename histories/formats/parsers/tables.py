@@ -42,11 +42,11 @@ def header_of(text: str) -> tuple[str, int] | None:
     beginning = [*islice(_lines(text), 20)]
     lines = {number: line for number, line in enumerate(beginning) if line.strip() and not _COMMENT.match(line)}
     bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
-    for delimiter in sorted(",\t;|", key=lambda each: _frequency(each, bare), reverse=True):
+    for delimiter in sorted(",\t;|", key=lambda candidate: _frequency(candidate, bare), reverse=True):
         for number, line in lines.items():
             cells = [cell.strip() for cell in line.split(delimiter) if cell.strip()]
             if len(cells) >= _LEAST:
-                counts = [each.count(delimiter) for each in beginning]
+                counts = [text_line.count(delimiter) for text_line in beginning]
                 return delimiter, counts.index(counts[number]) if any(map(str.isdecimal, cells)) else number
     names = {normalize_name(cell)[0] for cell in next(iter(lines.values()), "").split()}
     is_header = len(names) >= _LEAST and all(names & words(NAMES[meaning]) for meaning in ("f", "client"))
@@ -127,7 +127,7 @@ class _Cells(dict[str, Any]):
 
 
 def _is_comment(row: list[str], width: int) -> bool:
-    return 0 < len(row) < width and row[0].startswith("#") and not any(each.strip()[:1].isdecimal() for each in row[1:])
+    return 0 < len(row) < width and row[0].startswith("#") and not any(cell.strip()[:1].isdecimal() for cell in row[1:])
 
 
 def _has_record(source: Source, row: list[str], width: int, delimiter: str) -> bool:
@@ -164,7 +164,7 @@ def cell_of(text: str, delimiter: str = ",") -> Any:
     """Parse a cell. A table cannot distinguish "5" from 5, so digit strings in lists and maps become numbers too."""
     value = value_of(text, delimiter)
     if type(value) is dict:
-        return {name: _typed(each) for name, each in value.items()}
+        return {name: _typed(item) for name, item in value.items()}
     return [*map(_typed, value)] if type(value) is list else value
 
 
@@ -180,10 +180,10 @@ def nested(row: Record) -> Record:
         if outer and value is None:
             continue
         parent = record
-        for each in outer:
-            if parent.get(each) is None:
-                parent[each] = {}
-            if not isinstance(parent := parent[each], dict):
+        for part in outer:
+            if parent.get(part) is None:
+                parent[part] = {}
+            if not isinstance(parent := parent[part], dict):
                 return row
         if value is not None or last not in parent:
             parent[last] = value

@@ -79,7 +79,7 @@ def _call(text: str, record: Record) -> Any:
         value for name, value in record.items() if candidate_meanings(str(name)).keys() & {"input", "value"}
     ]
     is_other = (
-        operation(f) in WRITE_OPS and len(args) == 1 and any(each not in (None, *args) for each in recorded_values)
+        operation(f) in WRITE_OPS and len(args) == 1 and any(value not in (None, *args) for value in recorded_values)
     )
     is_name = recorded_values and "".join(text.split()).isalpha() and (is_other or operation(text) in OPERATIONS)
     return text if is_name else {"op": f, "args": [*map(value_of, args)]}
@@ -116,7 +116,7 @@ def _without_type(value: Any) -> Any:
             return seconds * 10**9 + nanos
         case [(b, nanos), (a, seconds)] if type(seconds) is type(nanos) is int and _CLOCK.fullmatch(f"{a} {b}"):
             return seconds * 10**9 + nanos
-        case [("type", "Buffer"), ("data", list(data))] if all(type(each) is int and 0 <= each < 256 for each in data):
+        case [("type", "Buffer"), ("data", list(data))] if all(type(byte) is int and 0 <= byte < 256 for byte in data):
             return bytes(data).decode(errors="replace")
         case [("$date", held)]:
             date = _without_type(held)

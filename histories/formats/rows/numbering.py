@@ -29,8 +29,8 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
 
     `convert` is called once per distinct combination of arguments.
     """
-    row_groups, first = kinds(*(getattr(columns, each) for each in sources or [name]))
-    new = [*map(convert, *(_values(columns, each, first) for each in sources or [name]))]
+    row_groups, first = kinds(*(getattr(columns, source) for source in sources or [name]))
+    new = [*map(convert, *(_values(columns, source, first) for source in sources or [name]))]
     numbers = take_rows(getattr(columns, name), first)
     values = [*columns.values]
     changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]

@@ -39,7 +39,7 @@ class Table:
                 column = self.raw[field] = [record.get(name) for record in records]
                 self.types[field] = {*map(type, column)} - {type(None)}
                 if dict in self.types[field]:
-                    self._spread(f"{field}.", [each if type(each) is dict else {} for each in column])
+                    self._spread(f"{field}.", [cell if type(cell) is dict else {} for cell in column])
 
     def __contains__(self, field: str) -> bool:
         outer, _, index = field.rpartition(".")
@@ -50,14 +50,14 @@ class Table:
         require_time(len(self.lines))
         if field not in self.raw:
             outer, _, index = field.rpartition(".")
-            lists = (each if type(each) is tuple else (each,) for each in self.column(outer))
-            return [each[int(index)] if int(index) < len(each) else None for each in lists]
+            lists = (cell if type(cell) is tuple else (cell,) for cell in self.column(outer))
+            return [items[int(index)] if int(index) < len(items) else None for items in lists]
         column = self.raw[field]
         if self.types[field] <= (SCALARS | {tuple} if self.format.startswith("jepsen") else SCALARS):  # values already
             return column
-        if inner := {each[len(field) + 1 :].partition(".")[0] for each in used if each.startswith(f"{field}.")}:
-            parts = (type(each) is dict and (not each or inner & {str(value_of(n)) for n in each}) for each in column)
-            return [None if is_part else value_of(each) for each, is_part in zip(column, parts, strict=True)]
+        if inner := {name[len(field) + 1 :].partition(".")[0] for name in used if name.startswith(f"{field}.")}:
+            parts = (type(cell) is dict and (not cell or inner & {str(value_of(n)) for n in cell}) for cell in column)
+            return [None if is_part else value_of(cell) for cell, is_part in zip(column, parts, strict=True)]
         return self.kept(field, lambda: [*map(value_of, column)])
 
     def first(self, fields: Sequence[str], used: Collection[str] = ()) -> list[Any]:
@@ -65,14 +65,16 @@ class Table:
         values = self.column(fields[0], used) if fields else [None] * len(self.lines)
         for field in fields[1:]:
             both = zip(values, self.column(field, used), strict=True)
-            values = [other if other is not None and is_blank(each) else each for each, other in both]
+            values = [other if other is not None and is_blank(value) else value for value, other in both]
         return values
 
     def joined(self, fields: Sequence[str]) -> list[Any]:
         """For each record, the values of all the fields: a tuple if there are several."""
         if len(fields) <= 1:
             return self.first(fields)
-        rows = (tuple(each for each in row if each is not None) for row in zip(*map(self.column, fields), strict=True))
+        rows = (
+            tuple(value for value in row if value is not None) for row in zip(*map(self.column, fields), strict=True)
+        )
         return [row if len(row) > 1 else next(iter(row), None) for row in rows]
 
     def spelled(self, field: str) -> list[str]:

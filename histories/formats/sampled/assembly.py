@@ -28,20 +28,20 @@ from .templates import filled, templates_of
 from .timeline import Timeline, positions
 
 
-def assembled(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection) -> History:
+def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection) -> History:
     """The history with its responses as they were recorded. Raises NeedsGeneralReaderError."""
     scan = excerpt.scan
     shapes = selection.shapes
-    cells = Cells(reading, excerpt)
+    cells = Cells(mapping, excerpt)
     require(CONNECT_ERROR not in excerpt.first(cells.fields("type")), "clients that never connected")
-    templates = templates_of(reading, excerpt, timeline, selection)
+    templates = templates_of(mapping, excerpt, timeline, selection)
     outcomes = take_rows(array("B", map(OUTCOMES.index, templates["outcome"])), shapes)
     completed = _end_times(timeline, outcomes)
     clients, names = _clients(scan, timeline, cells.fields("client"))
     lines = timeline.at_invocation(scan.lines)
-    keeps_process = take_rows(_keeps_process(reading, templates["f"], templates["outcome"]), shapes)
+    keeps_process = take_rows(_keeps_process(mapping, templates["f"], templates["outcome"]), shapes)
 
-    is_in_line_order = reading.invocations and not timeline.unsorted_rows
+    is_in_line_order = mapping.invocations and not timeline.unsorted_rows
     calls, returns = _line_order(scan, timeline) if is_in_line_order else (timeline.invoked, completed)
     ordered = _reader.order_operations(clients, calls, returns, lines, outcomes, keeps_process)
     if ordered is None:
@@ -67,15 +67,15 @@ def assembled(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     history = History.from_columns(_normalized(columns, cells), faults_in(cells), warnings, coarse=bool(coarse))
     stated = take_rows(array("B", templates["stated"]), take_rows(shapes, call_order))
     history = with_value_conventions(cells, history, stated).with_source(process_splits=named_splits)
-    require(malformed_comparison(reading, history) is None, "a malformed compare-and-set")
-    labels = labels_of(reading, excerpt, cells.layout, (), ())
+    require(malformed_comparison(mapping, history) is None, "a malformed compare-and-set")
+    labels = labels_of(mapping, excerpt, cells.layout, (), ())
     return history.with_labels(replace(labels, clients=_client_labels(names, array("q", continued))))
 
 
 def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
     """Without a recorded end, a failure ends at once, and a success at the end of the history."""
     endless = rows_with(compared(timeline.completed, timeline.invoked), {LESS})
-    failed, succeeded = (among(endless, outcomes, {OUTCOMES.index(each)}) for each in ("fail", "ok"))
+    failed, succeeded = (among(endless, outcomes, {OUTCOMES.index(outcome)}) for outcome in ("fail", "ok"))
     completed = timeline.completed[:] if failed or succeeded else timeline.completed
     scatter(completed, failed, take_rows(timeline.invoked, failed))
     if succeeded:
@@ -88,8 +88,8 @@ def _line_order(scan: Scan, timeline: Timeline) -> "tuple[array[int], array[int]
     return timeline.at_invocation(rows), timeline.at_completion(rows, NO_TIME)
 
 
-def _keeps_process(reading: FieldMapping, functions: Sequence[str], outcomes: Sequence[str]) -> "array[int]":
-    are_locks = [is_of_lock(f) and not reading.is_for_own_model for f in functions]
+def _keeps_process(mapping: FieldMapping, functions: Sequence[str], outcomes: Sequence[str]) -> "array[int]":
+    are_locks = [is_of_lock(f) and not mapping.is_for_own_model for f in functions]
     return array("B", [is_lock or outcome != "info" for is_lock, outcome in zip(are_locks, outcomes, strict=True)])
 
 
@@ -99,12 +99,12 @@ def _clients(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[ar
     columns = [timeline.at_invocation(scan.column(field)) for field in fields]
     combination, first = kinds(*columns)
     parts = [scan.values(take_rows(column, first)) for column in columns]
-    are_usual = (type(each) is str or (type(each) is int and 0 <= each < 2**61) for part in parts for each in part)
+    are_usual = (type(value) is str or (type(value) is int and 0 <= value < 2**61) for part in parts for value in part)
     require(all(are_usual), "a client that is neither a name nor a natural number")
     clients: list[Any] = parts[0] if len(parts) == 1 else [*map(text_of, zip(*parts, strict=True))]
-    first_free = 1 + max((each for each in clients if type(each) is int), default=-1)
-    numbers = dict(zip(dict.fromkeys(each for each in clients if type(each) is str), count(first_free)))
-    column = take_rows(array("q", [numbers.get(each, each) for each in clients]), combination)
+    first_free = 1 + max((client for client in clients if type(client) is int), default=-1)
+    numbers = dict(zip(dict.fromkeys(client for client in clients if type(client) is str), count(first_free)))
+    column = take_rows(array("q", [numbers.get(client, client) for client in clients]), combination)
     return column, {number: name for name, number in numbers.items()}
 
 

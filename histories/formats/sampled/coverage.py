@@ -31,47 +31,47 @@ _SUPPORTED_MEANINGS: Final = {*_VALUES} | words(
 )
 
 
-def require_supported(reading: FieldMapping, excerpt: Excerpt) -> None:
+def require_supported(mapping: FieldMapping, excerpt: Excerpt) -> None:
     """Durations, tags, conditions, retries and list elements such as `args.0` need the general reader."""
-    for meaning, fields in reading.fields.items():
+    for meaning, fields in mapping.fields.items():
         require(not fields or meaning in _SUPPORTED_MEANINGS, f"a field with the meaning {meaning}")
         require(excerpt.raw.keys() >= {*fields}, "a list of arguments")
-    names = {*excerpt.first(reading.fields["f"])}
+    names = {*excerpt.first(mapping.fields["f"])}
     require(not any(" " in str(name) for name in names), "an operation name that may contain arguments")
 
 
-def require_same_layout(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, places: Sequence[int]) -> None:
+def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, places: Sequence[int]) -> None:
     """Both readers must pair and time the sampled operations alike."""
-    layout = layout_of(reading, excerpt)
+    layout = layout_of(mapping, excerpt)
     require(len(layout.asked) == len(places), "other operations in the sample")
-    require(layout.has_times or not (layout.faults or reading.fields.get("time")), "faults without times")
+    require(layout.has_times or not (layout.faults or mapping.fields.get("time")), "faults without times")
     for index, first, last, invoked in zip(places, layout.asked, layout.answered, layout.invoked, strict=True):
         rows = excerpt.rows[first], excerpt.rows[first if last is None else last]
         require(rows == (timeline.invocations[index], timeline.completions[index]), "other pairs in the sample")
         require(invoked == timeline.invoked[index] or not layout.has_times, "other times in the sample")
 
 
-def require_exact_times(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline) -> None:
+def require_exact_times(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline) -> None:
     """Mirrors `infer_rounding`: starts and ends must have similar resolutions."""
-    if reading.invocations or "rounded" in reading.fields:
+    if mapping.invocations or "rounded" in mapping.fields:
         return
     source = excerpt.scan.excerpt(excerpt.source.path, spread_over(timeline.invocations))
     table = Table(source, source.as_written())
-    fields = {meaning: reading.fields[meaning][0] for meaning in TIMES[:2]}
+    fields = {meaning: mapping.fields[meaning][0] for meaning in TIMES[:2]}
     require(table.raw.keys() >= {*fields.values()}, "hardly any operation ends")
-    times = {meaning: [each for each in table.raw[field] if not never_came(each)] for meaning, field in fields.items()}
+    times = {meaning: [time for time in table.raw[field] if not never_came(time)] for meaning, field in fields.items()}
     for is_crowded in (False, True):
-        rounding = rounding_of_samples(reading, times, [*fields.values()], is_instant=False, is_crowded=is_crowded)
+        rounding = rounding_of_samples(mapping, times, [*fields.values()], is_instant=False, is_crowded=is_crowded)
         require(rounding is None, "rounded times")
 
 
-def require_one_spelling(reading: FieldMapping, scan: Scan) -> None:
+def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:
     """Mirrors `infer_spellings`: a table must not have both `1.5` and `1.50`. The sample has the special values."""
-    require(not reading.spellings, "several spellings of one value")
+    require(not mapping.spellings, "several spellings of one value")
     if not scan.delimiter:
         return
     for meanings in (("key",), ("client",), _VALUES):
-        fields = [field for meaning in meanings for field in reading.fields.get(meaning, ())]
+        fields = [field for meaning in meanings for field in mapping.fields.get(meaning, ())]
         cells = sum((scan.cells[field] for field in fields if field in scan.cells), array("i"))
         irregular = array("i", distinct(among(cells, scan.types, {CellType.IRREGULAR})))
         if _numbers(scan, irregular):
@@ -92,7 +92,7 @@ def messages_that_matter(cells: Cells, places: Sequence[int]) -> Iterator[tuple[
 
 
 def require_decided_statuses(cells: Cells, options: Options) -> None:
-    """Mirrors `Evidence`: a status may mean success because a read returned a written value, anywhere in the file."""
+    """Mirrors `OutcomeEvidence`: a status may mean success because any read in the file returned a written value."""
     endings = [*cells.endings()]
     if not endings:
         return
@@ -104,9 +104,9 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
     reads_text = [kind in READ_OPS and type(output) is str and not is_blank(output) for kind, output in responses]
     writes = [kind in WRITE_OPS for kind in cells.kinds]
     remarks = [
-        ("remark", cells.in_completions(each))
-        for each in evidence.message_fields
-        if "remark" in candidate_meanings(each)
+        ("remark", cells.in_completions(field))
+        for field in evidence.message_fields
+        if "remark" in candidate_meanings(field)
     ]
     for meaning, column in (*endings, *remarks):
         proven = {*compress(column, evidence.proven)}

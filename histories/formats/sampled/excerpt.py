@@ -23,8 +23,8 @@ class Excerpt(Table):
         self.records: list[Record] = [record for _, record in numbered]
         require(len(numbered) == len(rows) and not source.warnings, "a row that is no record")
         require([*source.rewritten(self.records)] == self.records, "a variant, or a record inside another")
-        with_messages = {tuple(each): each for each in reversed(self.records) if _has_message(each)}
-        require(all(are_operations([each]) for each in with_messages.values()), "a text may hold a record")
+        with_messages = {tuple(record): record for record in reversed(self.records) if _has_message(record)}
+        require(all(are_operations([record]) for record in with_messages.values()), "a text may hold a record")
         super().__init__(source, self.records, format)
         leaves = {field for field, types in self.types.items() if types != {dict}}
         require(leaves <= scan.cells.keys(), "a renamed column")

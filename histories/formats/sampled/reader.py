@@ -40,10 +40,10 @@ def try_reading(path: str, data: bytes, format: str, options: Options) -> Histor
 
 def read(path: str, data: bytes, format: str, options: Options) -> History:
     """Return the history. Raises NeedsGeneralReaderError, or one of `NOT_PLAIN`."""
-    draft, history = _as_recorded(path, data, format, options)
+    builder, history = _as_recorded(path, data, format, options)
     require_time(len(history))
-    infer_answers(draft, history)
-    return apply(draft.reading(), history)
+    infer_answers(builder, history)
+    return apply(builder.reading(), history)
 
 
 def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple[MappingBuilder, History]:
@@ -55,28 +55,28 @@ def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple
     selection = Selection(scan, timeline, guess)
     excerpt = Excerpt(path, format, scan, selection.rows(), timeline)
 
-    draft = MappingBuilder(options, FieldMapping(records=len(scan)))
-    infer_layout(draft, excerpt)
-    layout = draft.reading()
+    builder = MappingBuilder(options, FieldMapping(records=len(scan)))
+    infer_layout(builder, excerpt)
+    layout = builder.reading()
     require((layout.fields, layout.invocations) == (guess.fields, guess.invocations), "the layout changes")
     require(layout.units == guess.units, "the time unit changes")
     indices = sorted(selection.places)
     coverage.require_same_layout(layout, excerpt, timeline, indices)
 
-    infer_fields(draft, excerpt)
-    coverage.require_supported(draft.reading(), excerpt)
-    infer_spellings(draft, excerpt)
-    coverage.require_one_spelling(draft.reading(), scan)
-    coverage.require_exact_times(draft.reading(), excerpt, timeline)
+    infer_fields(builder, excerpt)
+    coverage.require_supported(builder.reading(), excerpt)
+    infer_spellings(builder, excerpt)
+    coverage.require_one_spelling(builder.reading(), scan)
+    coverage.require_exact_times(builder.reading(), excerpt, timeline)
 
-    selection.distinguish(draft.having("outcome", "error"))
+    selection.distinguish(builder.having("outcome", "error"))
     excerpt = excerpt.with_rows(selection.rows())
-    for field, examples in coverage.messages_that_matter(Cells(draft.reading(), excerpt), sorted(selection.places)):
+    for field, examples in coverage.messages_that_matter(Cells(builder.reading(), excerpt), sorted(selection.places)):
         selection.add_values(field, examples)
     excerpt = excerpt.with_rows(selection.rows())
-    coverage.require_decided_statuses(Cells(draft.reading(), excerpt), options)
-    infer_outcomes(draft, excerpt)
-    return draft, assembled(draft.reading(), excerpt, timeline, selection)
+    coverage.require_decided_statuses(Cells(builder.reading(), excerpt), options)
+    infer_outcomes(builder, excerpt)
+    return builder, assembled(builder.reading(), excerpt, timeline, selection)
 
 
 def _delimiter_of(data: bytes) -> str:
@@ -92,14 +92,18 @@ def _delimiter_of(data: bytes) -> str:
 
 def _guess_layout(path: str, format: str, head: Scan, options: Options) -> FieldMapping:
     excerpt = Excerpt(path, format, head, range(len(head)), None)
-    draft = MappingBuilder(options, FieldMapping())
+    builder = MappingBuilder(options, FieldMapping())
     require(not is_request(excerpt.records[0]), "an etcd report")
-    infer_layout(draft, excerpt)
-    coverage.require_supported(draft.reading(), excerpt)
-    return draft.reading()
+    infer_layout(builder, excerpt)
+    coverage.require_supported(builder.reading(), excerpt)
+    return builder.reading()
 
 
-def _timestamp_units(reading: FieldMapping) -> dict[str, int]:
+def _timestamp_units(mapping: FieldMapping) -> dict[str, int]:
     """The nanoseconds per unit of each timestamp field. An index is scanned like a timestamp."""
-    meanings = ("time", "index") if reading.invocations else ("call", "return")
-    return {field: UNITS[reading.units.get(each, "ns")] for each in meanings for field in reading.fields.get(each, ())}
+    meanings = ("time", "index") if mapping.invocations else ("call", "return")
+    return {
+        field: UNITS[mapping.units.get(meaning, "ns")]
+        for meaning in meanings
+        for field in mapping.fields.get(meaning, ())
+    }

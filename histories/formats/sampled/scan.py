@@ -107,7 +107,7 @@ class Scan:
         header = self.data[: offsets[0]]
         is_json_array = not self.delimiter and b"[" in header
         if is_json_array:
-            return Records(path, b"[%s]" % b",".join(each.rstrip(b", \t\r\n") for each in records))
+            return Records(path, b"[%s]" % b",".join(record.rstrip(b", \t\r\n") for record in records))
         return Records(path, header + b"".join(records))
 
     def column(self, field: str) -> "array[int]":

@@ -34,19 +34,19 @@ class Selection:
         literal_fields: The fields whose values are equal within each shape.
     """
 
-    def __init__(self, scan: Scan, timeline: Timeline, reading: FieldMapping) -> None:
+    def __init__(self, scan: Scan, timeline: Timeline, mapping: FieldMapping) -> None:
         self._scan = scan
         self._timeline = timeline
         self._all_places = row_numbers(len(timeline.invoked))
-        self.literal_fields = {*reading.fields["f"], *reading.fields.get("type", ())}
+        self.literal_fields = {*mapping.fields["f"], *mapping.fields.get("type", ())}
         of_records = self._record_shapes()
         columns = [timeline.at_invocation(of_records)]
-        if reading.invocations:
+        if mapping.invocations:
             columns.append(take_rows(of_records, timeline.completions))
         self.shapes, self.examples = kinds(*columns)
         self.places = {*self.examples}
         self._add_rows(self._layout_rows())
-        self._add_first_of_each_name(reading)
+        self._add_first_of_each_name(mapping)
         for field in scan.cells.keys() - scan.times.keys() - self.literal_fields:
             self._add_rare_values(field)
 
@@ -102,9 +102,9 @@ class Selection:
         for column in (self._timeline.invocations, self._timeline.completions):
             self.places.update(rows_with(column, {*rows}))
 
-    def _add_first_of_each_name(self, reading: FieldMapping) -> None:
+    def _add_first_of_each_name(self, mapping: FieldMapping) -> None:
         """Mirrors `Sample`."""
-        names, first = kinds(*(self._timeline.at_invocation(self._scan.cells[field]) for field in reading.fields["f"]))
+        names, first = kinds(*(self._timeline.at_invocation(self._scan.cells[field]) for field in mapping.fields["f"]))
         indices, ends = grouped(names, len(first))
         for begin, end in zip((0, *ends), ends, strict=False):
             self.places.update(indices[begin : min(end, begin + FIRST_OF_KIND)])

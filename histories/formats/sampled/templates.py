@@ -46,7 +46,7 @@ class _CompletionPlaceholder(_Placeholder):
 
 
 def templates_of(
-    reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection
+    mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection
 ) -> dict[str, Sequence[Any]]:
     """Return each operation field's template for each shape. `stated` marks outputs from a separate field."""
     record_in = dict(zip(excerpt.rows, excerpt.records, strict=True))
@@ -60,14 +60,14 @@ def templates_of(
         records.append(_with_placeholders(record_in[first], _Placeholder, selection.literal_fields))
         if last != first:
             records.append(_with_placeholders(record_in[last], _CompletionPlaceholder, selection.literal_fields))
-        layout.answered.append(None if reading.invocations and last == first else len(records) - 1)
+        layout.answered.append(None if mapping.invocations and last == first else len(records) - 1)
         layout.invoked.append(timeline.invoked[index])
         layout.completed.append(None if end == NO_TIME else end)
     table = Table(excerpt.source, records, excerpt.format)
-    used = (field for meaning, fields in reading.fields.items() if meaning != "none" for field in fields)
+    used = (field for meaning, fields in mapping.fields.items() if meaning != "none" for field in fields)
     require(all(field in table for field in used), "a field that no operation has")
-    cells = Cells(reading, table, layout)
-    return operation_fields(cells, ()) | {"stated": [each is not None for each in cells.answered("output")]}
+    cells = Cells(mapping, table, layout)
+    return operation_fields(cells, ()) | {"stated": [output is not None for output in cells.answered("output")]}
 
 
 def filled(
@@ -101,7 +101,7 @@ class _Filler:
         self._numbers: dict[Any, int] = {None: ABSENT}
 
     def column(self, templates: Sequence[Any]) -> "array[int]":
-        constants = [None if [*_placeholders_in(each)] else to_value(each) for each in templates]
+        constants = [None if [*_placeholders_in(template)] else to_value(template) for template in templates]
         column = take_rows(numbered(constants, self.values, self._numbers), self._shapes)
         shapes_by_template = defaultdict(set)
         for shape, template in enumerate(templates):
@@ -117,7 +117,7 @@ class _Filler:
             is_completion = isinstance(template, _CompletionPlaceholder)
             rows = self._timeline.completions if is_completion else self._timeline.invocations
             return take_rows(self._scan.column(template), take_rows(rows, indices))
-        combination, first = kinds(*(self._cells(each, indices) for each in _placeholders_in(template)))
+        combination, first = kinds(*(self._cells(placeholder, indices) for placeholder in _placeholders_in(template)))
         tuples = [*self._instances(template, take_rows(indices, first))]
         return take_rows(numbered(tuples, self.values, self._numbers), combination)
 

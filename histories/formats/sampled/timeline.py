@@ -38,14 +38,14 @@ class Timeline(Struct, frozen=True):
         return cells
 
 
-def timeline_of(scan: Scan, reading: FieldMapping, format: str) -> Timeline:
+def timeline_of(scan: Scan, mapping: FieldMapping, format: str) -> Timeline:
     """The operations of the file. Raises NeedsGeneralReaderError."""
-    names = _first_filled(scan, reading.fields["f"])
+    names = _first_filled(scan, mapping.fields["f"])
     has_name = _flags(scan, names, lambda name: name not in (None, ""))
-    if reading.invocations:
-        timeline = _of_events(scan, reading, format, names, has_name)
+    if mapping.invocations:
+        timeline = _of_events(scan, mapping, format, names, has_name)
     else:
-        timeline = _of_operations(scan, reading, has_name)
+        timeline = _of_operations(scan, mapping, has_name)
     early_ends = take_rows(timeline.completed, rows_with(compared(timeline.completed, timeline.invoked), {LESS}))
     require(early_ends.count(NO_TIME) == len(early_ends), "an operation ends before it begins")
     return timeline
@@ -56,9 +56,9 @@ def positions(count: int) -> "array[int]":
     return array("q", range(count))
 
 
-def _of_operations(scan: Scan, reading: FieldMapping, has_name: "array[int]") -> Timeline:
-    calls = reading.fields.get("call", ())
-    ends = reading.fields.get("return", ())
+def _of_operations(scan: Scan, mapping: FieldMapping, has_name: "array[int]") -> Timeline:
+    calls = mapping.fields.get("call", ())
+    ends = mapping.fields.get("return", ())
     require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
     rows = rows_with(has_name, {True})
     invoked = take_rows(scan.times[calls[0]], rows)
@@ -68,12 +68,12 @@ def _of_operations(scan: Scan, reading: FieldMapping, has_name: "array[int]") ->
     return Timeline(rows, rows, invoked, completed, array("i"), rows_with(has_name, {False}))
 
 
-def _of_events(scan: Scan, reading: FieldMapping, format: str, names: "array[int]", has_name: "array[int]") -> Timeline:
-    fields = reading.fields
+def _of_events(scan: Scan, mapping: FieldMapping, format: str, names: "array[int]", has_name: "array[int]") -> Timeline:
+    fields = mapping.fields
     types = _first_filled(scan, fields["type"])
-    is_event = _event_flags(scan, reading, types, has_name)
+    is_event = _event_flags(scan, mapping, types, has_name)
     rows = rows_with(is_event, {True})
-    invokes = take_rows(_flags(scan, types, lambda value: option_token(value) in reading.invocations), rows)
+    invokes = take_rows(_flags(scan, types, lambda value: option_token(value) in mapping.invocations), rows)
     times = _event_times(scan, fields.get("time", ()), rows)
     order = _indices(scan, fields["index"], rows) if fields.get("index") else times
     pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), invokes, order)
@@ -103,12 +103,12 @@ def _of_events(scan: Scan, reading: FieldMapping, format: str, names: "array[int
     return timeline
 
 
-def _event_flags(scan: Scan, reading: FieldMapping, types: "array[int]", has_name: "array[int]") -> "array[int]":
+def _event_flags(scan: Scan, mapping: FieldMapping, types: "array[int]", has_name: "array[int]") -> "array[int]":
     """For each record, whether it belongs to an operation."""
-    require(reading.fields.get("client"), "events without clients")
+    require(mapping.fields.get("client"), "events without clients")
     is_event = _flags(scan, types, lambda value: value not in (None, CONNECT_ERROR))
     require(not among(rows_with(is_event, {False}), has_name, {True}), "an event without a type")
-    clients = scan.column(reading.fields["client"][0])
+    clients = scan.column(mapping.fields["client"][0])
     scatter(is_event, rows_with(_flags(scan, clients, lambda client: client == NEMESIS), {True}), False)
     return is_event
 

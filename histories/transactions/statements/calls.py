@@ -24,11 +24,11 @@ _Call = tuple[int, int | None, int | None, int | None]
 """A statement's request and response record indices (equal if one record has both), and its start and end times."""
 
 
-def statements_of(log: Log, draft: MappingBuilder) -> tuple[list[Statement], Labels]:
+def statements_of(log: Log, builder: MappingBuilder) -> tuple[list[Statement], Labels]:
     """Return the statements in time order, and the labels for their timestamps. Raises HistoryError."""
-    f, client, txn = (first_field(draft, meaning) for meaning in ("f", "client", "txn"))
-    kind_named = cache(lambda text: kind_of(text, draft.options))
-    calls, labels = _calls(log, draft)
+    f, client, txn = (first_field(builder, meaning) for meaning in ("f", "client", "txn"))
+    kind_named = cache(lambda text: kind_of(text, builder.options))
+    calls, labels = _calls(log, builder)
     statements = []
     for begin, end, call, return_ in calls:
         request = log.records[begin]
@@ -46,14 +46,14 @@ def statements_of(log: Log, draft: MappingBuilder) -> tuple[list[Statement], Lab
             response = None
         statements.append(Statement(log.lines[begin], text, kind, session, name, call, return_, request, response))
     # A start time that is computed from a duration is less precise, so sort by the end time then.
-    is_stamped_at_end = draft.having("return") and not draft.having("call")
-    statements.sort(key=lambda each: (each.return_ if is_stamped_at_end else each.call) or 0)
+    is_stamped_at_end = builder.having("return") and not builder.having("call")
+    statements.sort(key=lambda statement: (statement.return_ if is_stamped_at_end else statement.call) or 0)
     return statements, labels
 
 
-def first_field(draft: MappingBuilder, meaning: str) -> Any:
+def first_field(builder: MappingBuilder, meaning: str) -> Any:
     """Return the first field with this meaning, or None, which is safe to pass to `record.get`."""
-    return next(iter(draft.having(meaning)), None)
+    return next(iter(builder.having(meaning)), None)
 
 
 def _why_unknown(text: object, record: Record) -> str:
@@ -67,16 +67,16 @@ def _why_unknown(text: object, record: Record) -> str:
     return f"unknown statement {str(text)[:40]!r}: use --f to map it to {known}"
 
 
-def _calls(log: Log, draft: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
-    if not draft.invocations and not draft.having("call", "return"):
+def _calls(log: Log, builder: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
+    if not builder.invocations and not builder.having("call", "return"):
         return ((index, index, None, None) for index in range(len(log.records))), Labels("none")
-    f = first_field(draft, "f")
-    if not draft.invocations:
+    f = first_field(builder, "f")
+    if not builder.invocations:
         for record, line in zip(log.records, log.lines, strict=True):
             if not record.get(f):  # the general reader would leave it out
                 raise HistoryError(_why_unknown(None, record), log.path, line)
-    infer_rounding(draft, log.table)
-    reading = draft.reading()
-    layout = widened_layout(reading, log.table)
+    infer_rounding(builder, log.table)
+    mapping = builder.reading()
+    layout = widened_layout(mapping, log.table)
     calls = zip(layout.asked, layout.answered, layout.invoked, layout.completed, strict=True)
-    return calls, labels_of(reading, log.table, layout, (), ())
+    return calls, labels_of(mapping, log.table, layout, (), ())

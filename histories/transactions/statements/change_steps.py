@@ -35,11 +35,11 @@ _UNKNOWN_ROWS: Final = "the rows that this statement changed are unknown: record
 class Changes:
     """Builds the steps for the inserts, updates and deletes of one table."""
 
-    def __init__(self, reads: Reads, draft: MappingBuilder) -> None:
+    def __init__(self, reads: Reads, builder: MappingBuilder) -> None:
         self.reads = reads
         self.table = reads.table
         self.possible = reads.possible
-        self.draft = draft
+        self.builder = builder
 
     def steps(self, execution: Execution) -> list[Any]:
         """The steps of a change. Raises HistoryError if the log does not show what it did."""
@@ -102,8 +102,8 @@ class Changes:
         named = re.search(_CONSTRAINT, error)
         if named:
             may_be_key = any(
-                re.search(rf"(?i)(?<![a-z])(?:pk|{re.escape(each)})(?![a-z])", named[1].removesuffix("_key"))
-                for each in table.key
+                re.search(rf"(?i)(?<![a-z])(?:pk|{re.escape(column)})(?![a-z])", named[1].removesuffix("_key"))
+                for column in table.key
             )
         else:
             may_be_key = not table.has_second_key
@@ -112,7 +112,7 @@ class Changes:
 
     def _no_change(self, execution: Execution) -> list[Any]:
         """Return the reads of a change with a row count of 0. In MariaDB, matching rows may have had the new values."""
-        if not self._may_be_unchanged(execution) or COUNTS_UNCHANGED.ask(self.draft):
+        if not self._may_be_unchanged(execution) or COUNTS_UNCHANGED.ask(self.builder):
             return self.reads.steps(execution, ())
         cells = [(name, value) for name, value in execution.assigned().items() if name in self.table.observed]
         tests = [{name: f"value <> {literal_of(value)}"} for name, value in cells if value is not None]
@@ -146,18 +146,18 @@ class Changes:
             writes = [(WRITE, table.register(key, name), cells[name]) for key, _ in matched for name in names]
             return self.reads.steps(execution, matched) + writes
         updates = [_RowUpdate(execution, key, returned) for key, returned in matched]
-        writes = [step for each in updates for step in each.writes()]
-        needed = [register for each in updates for register in each.needed]
+        writes = [step for update in updates for step in update.writes()]
+        needed = [register for update in updates for register in update.needed]
         if execution.statement.is_uncounted and writes:
             return [*((READ, register, OLD) for register in needed), *writes]
         execution.statement.is_uncounted = False
         if not writes and execution.answer.count is None and not execution.rows:
             return []  # It reveals nothing, and the changed columns are never observed.
-        opaque = next((each.opaque for each in updates if each.opaque), "")
-        reads = self.reads.steps(execution, [(each.key, each.old) for each in updates], opaque=opaque)
+        opaque = next((update.opaque for update in updates if update.opaque), "")
+        reads = self.reads.steps(execution, [(update.key, update.old) for update in updates], opaque=opaque)
         if needed:
             implied = {(EXISTS, register, None) for register in needed}
-            reads = [*((READ, each, OLD) for each in needed), *(step for step in reads if step not in implied)]
+            reads = [*((READ, register, OLD) for register in needed), *(step for step in reads if step not in implied)]
         return [*reads, *writes]
 
 

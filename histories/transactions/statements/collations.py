@@ -16,7 +16,7 @@ _INEXACT: Final = re.compile(r"(?i)\bcitext\b|collat(?:e|ion\w*)\b(?!\W*(?:to\W+
 
 def has_collation(statements: Sequence[Statement]) -> bool:
     """Return whether the setup names a collation under which different strings may be equal."""
-    return any(_INEXACT.search(each.text) for each in statements if each.kind in (SETTING, RESET))
+    return any(_INEXACT.search(statement.text) for statement in statements if statement.kind in (SETTING, RESET))
 
 
 def require_exact_comparisons(executions: Sequence[Execution], blame: ErrorLocation, *, is_collated: bool) -> None:
@@ -55,5 +55,5 @@ def _written_texts(executions: Sequence[Execution], location: ErrorLocation) -> 
 
 def _folded(text: str) -> str:
     if not text.isascii():
-        text = "".join(each for each in unicodedata.normalize("NFKD", text) if not unicodedata.combining(each))
+        text = "".join(char for char in unicodedata.normalize("NFKD", text) if not unicodedata.combining(char))
     return text.casefold().rstrip(" ")

@@ -26,8 +26,10 @@ def one_type(values: Collection[Value], kind: str | None = None) -> Callable[[Va
 
     SQL treats '1' and 1.0 as equal to 1, and some drivers return every value as a string.
     """
-    types = {type(each) for each in values if each != NULL}
-    if str in types and (kind == NUMBER or any(type(each) is str and each.startswith("Decimal('") for each in values)):
+    types = {type(value) for value in values if value != NULL}
+    if str in types and (
+        kind == NUMBER or any(type(value) is str and value.startswith("Decimal('") for value in values)
+    ):
         return as_decimal
     types |= {bool} if kind == TRUTH and str in types else set()
     if len(types) <= 1 and float not in types:
@@ -51,9 +53,9 @@ def as_decimal(value: Value) -> Value:
 
 def require_digits(column: str, values: Collection[Value]) -> None:
     """Raise HistoryError if two different decimals become equal as floats."""
-    texts = {*map(str, values)} if any(type(each) is str and len(each) > 15 for each in values) else ()
-    exact = {Decimal(found[1]) for each in texts if (found := re.fullmatch(_DECIMAL, each))}
-    if len({as_number(f"{each:f}") for each in exact}) < len(exact):
+    texts = {*map(str, values)} if any(type(value) is str and len(value) > 15 for value in values) else ()
+    exact = {Decimal(found[1]) for text in texts if (found := re.fullmatch(_DECIMAL, text))}
+    if len({as_number(f"{number:f}") for number in exact}) < len(exact):
         raise HistoryError(f"numbers in the column {column} differ only after 15 digits: use fewer, or integers")
 
 
@@ -63,21 +65,23 @@ def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Va
     In SQLite, '10' < 9 in a text column, and a boolean column can hold 2 or the string 'true'.
     """
     if kind == TRUTH:
-        has_texts = any(type(each) is str and each.isalpha() for each in {*given} & {*returned})
+        has_texts = any(type(value) is str and value.isalpha() for value in {*given} & {*returned})
         has_other_integers = any(type(value) is int and value not in (0, 1) for value in given)
         return has_other_integers or (has_texts and bool in map(type, given))
     if kind != TEXT or {int, float}.isdisjoint(map(type, (*given, *returned))):
         return False
     has_numbers = not {int, float}.isdisjoint(map(type, given))
-    return (is_ordered and has_numbers) or any(as_decimal(each) != as_number(each) for each in {*given} - {*returned})
+    return (is_ordered and has_numbers) or any(
+        as_decimal(value) != as_number(value) for value in {*given} - {*returned}
+    )
 
 
 def undeclared_kind(column: str, given: Collection[Value], returned: Collection[Value]) -> str | None:
     """Return `NUMBER` if the engine returns `100.00` for a written `100`. Raises HistoryError if this is ambiguous."""
     given = {*given} - {NULL}
     returned = {*returned} - {NULL}
-    are_fixed = all(isinstance(each, str) and re.fullmatch(r"-?\d+\.\d+", each) for each in returned)
-    if not are_fixed or len({len(str(each).partition(".")[2]) for each in returned}) != 1:
+    are_fixed = all(isinstance(value, str) and re.fullmatch(r"-?\d+\.\d+", value) for value in returned)
+    if not are_fixed or len({len(str(value).partition(".")[2]) for value in returned}) != 1:
         return None
     numbers = {*map(as_decimal, given)}
     if str in map(type, numbers):
@@ -118,9 +122,9 @@ def stored_forms(value: Value) -> tuple[Value, ...]:
 
 def ascends(cells: Sequence[Any]) -> bool:
     """Return whether the non-null values are sorted. Strings may be sorted exactly, without case, or numerically."""
-    cells = [each for each in cells if each != NULL]
+    cells = [cell for cell in cells if cell != NULL]
     forms: list[Sequence[Any]] = [[*map(as_number, cells)]]
     if str in map(type, cells):
-        forms += [[*map(str, cells)], [str(each).casefold() for each in cells]]
-    comparable = (form for form in forms if len({type(each) is str for each in form}) <= 1)
+        forms += [[*map(str, cells)], [str(cell).casefold() for cell in cells]]
+    comparable = (form for form in forms if len({type(cell) is str for cell in form}) <= 1)
     return any(form == sorted(form) for form in comparable)

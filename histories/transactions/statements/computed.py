@@ -32,7 +32,7 @@ OLD: Final = Computed(None, Line())
 """A placeholder for that old value, in the read that precedes the write."""
 
 
-def settle(transactions: Sequence[Transaction], draft: MappingBuilder) -> None:
+def settle(transactions: Sequence[Transaction], builder: MappingBuilder) -> None:
     """Replace all `Computed` placeholders with values."""
     statements = (statement for transaction in transactions for statement in transaction.statements)
     if not any(value is OLD for statement in statements for _, _, value in statement.steps):
@@ -49,7 +49,7 @@ def settle(transactions: Sequence[Transaction], draft: MappingBuilder) -> None:
     for _, transaction, index in entries:
         registers.follow(transaction, index)
     if registers.has_guessed:
-        COMPUTED_IN_ORDER.ask(draft)
+        COMPUTED_IN_ORDER.ask(builder)
 
 
 class _Cells:
@@ -65,7 +65,7 @@ class _Cells:
     def __init__(self, statements: Sequence[Statement]) -> None:
         self.latest: dict[Value, Value] = {}
         self.own: dict[int, dict[Value, Value]] = defaultdict(dict)
-        self.seen = {cell for each in statements for cell in _reads(each.steps)}
+        self.seen = {cell for statement in statements for cell in _reads(statement.steps)}
         self.writes: Counter[Value] = Counter()
         self.has_guessed = False
         steps = (step for statement in statements if statement.outcome != "fail" for step in statement.steps)

@@ -15,36 +15,39 @@ _TEXT: Final = re.compile(r"--[^\n]*|/\*.*?\*/|(?P<prefix>\b[eE])?(?P<text>'(?:[
 _ESCAPED: Final = {"0": "\0", "b": "\b", "n": "\n", "r": "\r", "t": "\t", "Z": "\x1a", "%": r"\%", "_": r"\_"}
 
 
-def undo_escapes(statements: Sequence[Statement], draft: MappingBuilder) -> None:
+def undo_escapes(statements: Sequence[Statement], builder: MappingBuilder) -> None:
     """Rewrite the statements' literals in place, if their backslashes are escapes."""
-    escaped = [each for each in statements if "\\" in each.text]
-    found = (text for each in escaped for text in _TEXT.finditer(each.text))
-    doubtful = {each["text"] for each in found if "\\" in (each["text"] or "") and not each["prefix"]}
-    are_escapes = bool(doubtful) and _are_escapes(doubtful, statements, draft)
+    escaped = [statement for statement in statements if "\\" in statement.text]
+    found = (text for statement in escaped for text in _TEXT.finditer(statement.text))
+    doubtful = {match["text"] for match in found if "\\" in (match["text"] or "") and not match["prefix"]}
+    are_escapes = bool(doubtful) and _are_escapes(doubtful, statements, builder)
 
     def standard(found: re.Match[str]) -> str:
         return literal_of(_unescaped(found["text"])) if found["text"] and (are_escapes or found["prefix"]) else found[0]
 
-    for each in escaped:
-        each.text = _TEXT.sub(standard, each.text)
+    for statement in escaped:
+        statement.text = _TEXT.sub(standard, statement.text)
 
 
-def _are_escapes(literals: set[str], statements: Sequence[Statement], draft: MappingBuilder) -> bool:
+def _are_escapes(literals: set[str], statements: Sequence[Statement], builder: MappingBuilder) -> bool:
     """Return whether backslashes are escapes. The log does not name its engine, but its results may show this."""
-    if (user_choice := BACKSLASH_ESCAPES.given(draft)) is not None:
+    if (user_choice := BACKSLASH_ESCAPES.given(builder)) is not None:
         return user_choice
     results = (
-        each.response.get(f) for each in statements if each.response for f in draft.having("rows", "output", "value")
+        statement.response.get(f)
+        for statement in statements
+        if statement.response
+        for f in builder.having("rows", "output", "value")
     )
     returned = {text for result in results for text in _texts(decoded(result))}
     as_escapes = {*map(_unescaped, literals)}
     verbatim = {*map(constant_of, literals)}
     shows_escapes = bool(returned & (as_escapes - verbatim))
     shows_none = bool(returned & (verbatim - as_escapes))
-    ends_in_a_text = any("\\'" in each.text and each.text.count("'") % 2 for each in statements)
+    ends_in_a_text = any("\\'" in statement.text and statement.text.count("'") % 2 for statement in statements)
     if shows_escapes == shows_none and not ends_in_a_text:
-        return BACKSLASH_ESCAPES.ask(draft)
-    return BACKSLASH_ESCAPES.settle(draft, answer=shows_escapes or ends_in_a_text)
+        return BACKSLASH_ESCAPES.ask(builder)
+    return BACKSLASH_ESCAPES.settle(builder, answer=shows_escapes or ends_in_a_text)
 
 
 def _unescaped(literal: str) -> str:
@@ -56,5 +59,5 @@ def _texts(result: Any) -> Iterator[str]:
         yield result
     elif isinstance(result, list | tuple | dict):
         children = result.values() if isinstance(result, dict) else result
-        for each in children:
-            yield from _texts(each)
+        for child in children:
+            yield from _texts(child)

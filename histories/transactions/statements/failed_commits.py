@@ -14,7 +14,7 @@ from .questions import ERRORS_ABORT
 from .statement import BEGIN, COMMIT, ENDS, STEPS, Statement
 
 
-def commits_that_end_nothing(statements: Sequence[Statement], draft: MappingBuilder) -> set[int]:
+def commits_that_end_nothing(statements: Sequence[Statement], builder: MappingBuilder) -> set[int]:
     """Return the `id()` of each failed commit that leaves its transaction open."""
     sequels: list[list[Statement]] = []  # each failed commit, and its session's statements up to a begin or an end
     open_sequels: dict[Value, list[Statement]] = {}
@@ -28,10 +28,10 @@ def commits_that_end_nothing(statements: Sequence[Statement], draft: MappingBuil
             open_sequels[statement.session] = [statement]
             sequels.append(open_sequels[statement.session])
     has_begins = any(statement.kind == BEGIN for statement in statements)
-    return {id(commit) for commit, *sequel in sequels if _goes_on(commit, sequel, draft, has_begins=has_begins)}
+    return {id(commit) for commit, *sequel in sequels if _goes_on(commit, sequel, builder, has_begins=has_begins)}
 
 
-def _goes_on(commit: Statement, sequel: Sequence[Statement], draft: MappingBuilder, *, has_begins: bool) -> bool:
+def _goes_on(commit: Statement, sequel: Sequence[Statement], builder: MappingBuilder, *, has_begins: bool) -> bool:
     """Whether the statements after a failed commit belong to its transaction."""
     if not sequel or sequel[0].txn != commit.txn or sequel[-1].kind == BEGIN:
         return False
@@ -39,6 +39,6 @@ def _goes_on(commit: Statement, sequel: Sequence[Statement], draft: MappingBuild
         return True
     if sequel[0].kind in ENDS or rollback_scope(commit.error or "") != "statement":
         return False
-    only_reads = all(step[0] in QUERIES for each in sequel for step in each.steps)
+    only_reads = all(step[0] in QUERIES for statement in sequel for step in statement.steps)
     is_evident = has_begins if sequel[-1].kind in ENDS else only_reads
-    return is_evident or commit.txn is not None or not ERRORS_ABORT.ask(draft)
+    return is_evident or commit.txn is not None or not ERRORS_ABORT.ask(builder)

@@ -65,99 +65,107 @@ def begins_with(text: str, start: str) -> bool:
 
 def draft_of(log: Log, options: Options) -> MappingBuilder:
     """Infer the log's field mapping. Raises HistoryError for options that do not fit the log."""
-    draft = MappingBuilder(options, FieldMapping(records=len(log.records)))
-    take_options(draft, log.table)
-    _give(log, draft, _OF_STATEMENTS)
-    _find_times(log, draft)
-    _give(log, draft, _OTHERS)
-    require_readable_times(draft, log.table)
-    return draft
+    builder = MappingBuilder(options, FieldMapping(records=len(log.records)))
+    take_options(builder, log.table)
+    _give(log, builder, _OF_STATEMENTS)
+    _find_times(log, builder)
+    _give(log, builder, _OTHERS)
+    require_readable_times(builder, log.table)
+    return builder
 
 
 def first_draft(log: Log, options: Options) -> MappingBuilder:
     """Map only the statement and transaction id fields, from the first records."""
-    draft = MappingBuilder(options, FieldMapping(records=len(log.records)))
-    draft.fields = {each: (options["fields", each],) for each in ("txn", "f") if options.get(("fields", each))}
-    draft.fields["none"] = tuple(name for flag, name in options if flag == "none")
-    _give(log, draft, ("txn", "f"))
-    return draft
+    builder = MappingBuilder(options, FieldMapping(records=len(log.records)))
+    builder.fields = {
+        meaning: (options["fields", meaning],) for meaning in ("txn", "f") if options.get(("fields", meaning))
+    }
+    builder.fields["none"] = tuple(name for flag, name in options if flag == "none")
+    _give(log, builder, ("txn", "f"))
+    return builder
 
 
-def is_sql(log: Log, draft: MappingBuilder) -> bool:
+def is_sql(log: Log, builder: MappingBuilder) -> bool:
     """Whether the statements of a log are SQL."""
-    return any(_has_sql(log, field) for field in draft.having("f"))
+    return any(_has_sql(log, field) for field in builder.having("f"))
 
 
-def is_only_sql(log: Log, draft: MappingBuilder) -> bool:
+def is_only_sql(log: Log, builder: MappingBuilder) -> bool:
     """Return whether the log has SQL and no separate operation name. With a name, the SQL may be only a detail."""
-    names = (name for field in draft.free(named("f", log.names)) for name in _first_values(log, field))
-    return is_sql(log, draft) and not any(isinstance(name, str) and operation(name) in OPERATIONS for name in names)
+    names = (name for field in builder.free(named("f", log.names)) for name in _first_values(log, field))
+    return is_sql(log, builder) and not any(isinstance(name, str) and operation(name) in OPERATIONS for name in names)
 
 
-def _give(log: Log, draft: MappingBuilder, meanings: Sequence[str]) -> None:
+def _give(log: Log, builder: MappingBuilder, meanings: Sequence[str]) -> None:
     for meaning in meanings:
-        fitting = [name for name in draft.free(_candidates(log, draft, meaning)) if _fits(log, draft, meaning, name)]
+        fitting = [
+            name for name in builder.free(_candidates(log, builder, meaning)) if _fits(log, builder, meaning, name)
+        ]
         if meaning in _OF_SEVERAL:
-            draft.give(meaning, *fitting)
-        elif not draft.having(meaning):
-            draft.give(meaning, *fitting[:1])
+            builder.give(meaning, *fitting)
+        elif not builder.having(meaning):
+            builder.give(meaning, *fitting[:1])
 
 
-def _find_times(log: Log, draft: MappingBuilder) -> None:
+def _find_times(log: Log, builder: MappingBuilder) -> None:
     """Find the time fields, if any. They may describe single statements or whole transactions."""
-    search = Events(draft, log.table)
+    search = Events(builder, log.table)
     rows = range(min(len(log.records), SAMPLE))
-    types = draft.having("type") or [f for f in draft.free(named("type", log.names)) if _has_invocations(log, draft, f)]
+    types = builder.having("type") or [
+        f for f in builder.free(named("type", log.names)) if _has_invocations(log, builder, f)
+    ]
     if types:
-        if not named("client", draft.free(log.names)) and not draft.is_given("client"):
-            draft.options = {**draft.options, **field_option("client", *draft.having("txn"))}
-            draft.fields["client"] = (*draft.having("txn"),)
-        draft.fields["type"] = (types[0],)
-        is_found = search.events(functions_of(draft.reading(), log.table), by_word=True)
-        draft.fields["type"] = (types[0],) if is_found else ()
+        if not named("client", builder.free(log.names)) and not builder.is_given("client"):
+            builder.options = {**builder.options, **field_option("client", *builder.having("txn"))}
+            builder.fields["client"] = (*builder.having("txn"),)
+        builder.fields["type"] = (types[0],)
+        is_found = search.events(functions_of(builder.reading(), log.table), by_word=True)
+        builder.fields["type"] = (types[0],) if is_found else ()
         if is_found:
             return
-    ids = log.table.joined([*named("client", log.names)[:1], *draft.having("txn")])
+    ids = log.table.joined([*named("client", log.names)[:1], *builder.having("txn")])
     first_rows_of_transactions = (
-        sorted({ids[row]: row for row in reversed(rows)}.values()) if draft.having("txn") else []
+        sorted({ids[row]: row for row in reversed(rows)}.values()) if builder.having("txn") else []
     )
     for by_name, candidate_rows in product((True, False), filter(None, (rows, first_rows_of_transactions))):
         if search.interval(candidate_rows, by_name=by_name):
             return
 
 
-def _has_invocations(log: Log, draft: MappingBuilder, field: str) -> bool:
+def _has_invocations(log: Log, builder: MappingBuilder, field: str) -> bool:
     """Return whether the field has event types such as `invoke`. Alongside `select`, `begin` is a statement instead."""
-    return any(map(invokes, _first_values(log, field))) and not _fits(log, draft, "f", field)
+    return any(map(invokes, _first_values(log, field))) and not _fits(log, builder, "f", field)
 
 
-def _candidates(log: Log, draft: MappingBuilder, meaning: str) -> list[str]:
+def _candidates(log: Log, builder: MappingBuilder, meaning: str) -> list[str]:
     """Return the fields whose names suggest the meaning, most likely first. SQL is recognized under any name."""
     names = OF_STATEMENTS.get(meaning, frozenset())
-    if meaning in OF_SQL and is_sql(log, draft):
+    if meaning in OF_SQL and is_sql(log, builder):
         names |= OF_SQL[meaning]
     own = [name for name in log.names if stem(name) in names]
     with_sql = [name for name in log.names if meaning == "f" and _has_sql(log, name)]
     return [*dict.fromkeys((*(name for name in own if name in with_sql), *with_sql, *own, *named(meaning, log.names)))]
 
 
-def _fits(log: Log, draft: MappingBuilder, meaning: str, field: str) -> bool:
+def _fits(log: Log, builder: MappingBuilder, meaning: str, field: str) -> bool:
     """Whether the values in a field allow the meaning that its name suggests."""
     if meaning == "f":
-        return any(kind_of(each, draft.options) in STEPS for each in _first_values(log, field))
+        return any(kind_of(value, builder.options) in STEPS for value in _first_values(log, field))
     if meaning == "outcome" and not candidate_meanings(field).keys().isdisjoint(("output", "value")):
-        return _has_outcomes_of_reads(log, draft, field)
+        return _has_outcomes_of_reads(log, builder, field)
     return True
 
 
-def _has_outcomes_of_reads(log: Log, draft: MappingBuilder, field: str) -> bool:
+def _has_outcomes_of_reads(log: Log, builder: MappingBuilder, field: str) -> bool:
     """Whether a field such as `result` says `ok` or `timeout` for reads, whose values are in another field."""
     if len({*named("output", log.names), *named("value", log.names)}) < 2:
         return False
-    if not all(type(each) in (str, bool) and known_meaning(each) for each in log.values(field)):
+    if not all(type(value) in (str, bool) and known_meaning(value) for value in log.values(field)):
         return False
     with_value = (record for record in log.records if record.get(field) is not None)
-    return any(kind_of(each.get(f), draft.options) in (READ, SCAN) for each in with_value for f in draft.having("f"))
+    return any(
+        kind_of(record.get(f), builder.options) in (READ, SCAN) for record in with_value for f in builder.having("f")
+    )
 
 
 def _first_values(log: Log, field: str) -> Iterator[Any]:
@@ -166,5 +174,5 @@ def _first_values(log: Log, field: str) -> Iterator[Any]:
 
 def _has_sql(log: Log, field: str) -> bool:
     """Whether most texts in a field are SQL, and some of them read or change rows."""
-    kinds = [sql.kind_of(each) for each in _first_values(log, field) if isinstance(each, str)]
+    kinds = [sql.kind_of(value) for value in _first_values(log, field) if isinstance(value, str)]
     return 2 * kinds.count(None) <= len(kinds) and any(kind in STEPS for kind in kinds)

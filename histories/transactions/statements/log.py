@@ -94,7 +94,7 @@ def _as_written(source: Records) -> Iterator[Record]:
 def _maps_of_edn(source: Records) -> Iterator[Record]:
     """Yield the maps of an EDN file, using their ordinal numbers as line numbers."""
     forms = edn.read(source.path, 1, source.text())
-    maps = (each for form in forms for each in (form if isinstance(form, list | tuple) else (form,)))
+    maps = (item for form in forms for item in (form if isinstance(form, list | tuple) else (form,)))
     for source.number, form in enumerate(maps, 1):
         if not isinstance(form, dict):
             raise source.blame("a statement must be a map with fields")
@@ -130,6 +130,6 @@ def _is_data(name: str, value: Record) -> bool:
     is_named = stem(name) in LISTS | OF_STATEMENTS["rows"] | OF_STATEMENTS["input"]
     is_result = not candidate_meanings(name).keys().isdisjoint(("value", "output"))
     has_fields = any(
-        stem(str(each)) in OF_STATEMENTS["rows"] or "error" in candidate_meanings(str(each)) for each in value
+        stem(str(field)) in OF_STATEMENTS["rows"] or "error" in candidate_meanings(str(field)) for field in value
     )
     return (is_named or is_result) and not has_fields

@@ -19,33 +19,35 @@ from .responses import Answers, StatementResult, decoded
 from .statement import READ, STEPS, WRITE, ErrorLocation, Statement
 
 
-def add_steps(statements: Sequence[Statement], draft: MappingBuilder, path: str) -> None:
+def add_steps(statements: Sequence[Statement], builder: MappingBuilder, path: str) -> None:
     """Set each statement's outcome and steps. Raises HistoryError if its effect cannot be determined."""
-    reader = _Reader(statements, draft)
+    reader = _Reader(statements, builder)
     with ErrorLocation(path) as location:
         for location.statement in statements:
             reader.read(location.statement)
     reader.answers.ask()
-    _decode_numbers(statements, reader.written, draft)
+    _decode_numbers(statements, reader.written, builder)
 
 
 class _Reader:
-    def __init__(self, statements: Sequence[Statement], draft: MappingBuilder) -> None:
-        self.draft = draft
-        self.written = {self._key_and_value(each)[1] for each in statements if each.kind in (WRITE, APPEND)}
-        self.answers = Answers(draft, statements, self.written)
-        self.has_tables = len({self._cell(each, "table") for each in statements} - {None}) > 1
-        deletes = (each.response or {} for each in statements if each.kind == DELETE)
+    def __init__(self, statements: Sequence[Statement], builder: MappingBuilder) -> None:
+        self.builder = builder
+        self.written = {
+            self._key_and_value(statement)[1] for statement in statements if statement.kind in (WRITE, APPEND)
+        }
+        self.answers = Answers(builder, statements, self.written)
+        self.has_tables = len({self._cell(statement, "table") for statement in statements} - {None}) > 1
+        deletes = (statement.response or {} for statement in statements if statement.kind == DELETE)
         self.deletes_tell = any(record.get(field) is False for record in deletes for field in self.answers.results)
         """Whether a delete that returns true found its row, because others return false."""
-        outputs = (self._cell(each, "output") for each in statements if each.kind == WRITE)
-        self.writes_count = any(type(each) is int and each == 1 for each in outputs)
+        outputs = (self._cell(statement, "output") for statement in statements if statement.kind == WRITE)
+        self.writes_count = any(type(output) is int and output == 1 for output in outputs)
         """Whether a write that returns 0 changed no row, because others return 1. Otherwise, 0 means success."""
 
     def read(self, statement: Statement) -> None:
         """Set the outcome and the steps of a statement."""
         response = self.answers.read(statement, has_input=statement.kind in (WRITE, APPEND))
-        if is_select_without_table(statement, self.draft.options):  # or a name such as `select for update`
+        if is_select_without_table(statement, self.builder.options):  # or a name such as `select for update`
             raise HistoryError(f"use --f to specify whether {statement.text[:40]!r} is a read, a scan or none")
         if statement.kind not in STEPS:
             return
@@ -61,7 +63,7 @@ class _Reader:
 
     def _cell(self, statement: Statement, *meanings: str) -> Any:
         """The first value in the fields with these meanings."""
-        for field in self.draft.having(*meanings):
+        for field in self.builder.having(*meanings):
             for record in (statement.request, statement.response or {}):
                 if record.get(field) is not None:
                     return value_of(record[field])
@@ -70,7 +72,7 @@ class _Reader:
     def _key_and_value(self, statement: Statement) -> tuple[Value, Value]:
         """The key and the input. Without a field for keys they may be a pair, as Jepsen has it."""
         value = self._cell(statement, "input", "value")
-        if not self.draft.having("key") and isinstance(value, tuple) and len(value) == 2:
+        if not self.builder.having("key") and isinstance(value, tuple) and len(value) == 2:
             return value[0], value[1]
         return self._cell(statement, "key"), value
 
@@ -84,7 +86,7 @@ class _Reader:
         return key
 
     def _query(self, statement: Statement, response: StatementResult) -> Any:
-        if not self.draft.having("output", "value", "rows"):
+        if not self.builder.having("output", "value", "rows"):
             raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
         result = None if self._cell(statement, "found") is False else value_of(response.result)
         if response.count and result is None:
@@ -93,7 +95,7 @@ class _Reader:
         if statement.kind == SCAN or (has_range and self._cell(statement, "key") is None):
             return SCAN, self._bounds(statement), result or ()
         key = self._key(statement)
-        is_pair = not self.draft.having("key") and isinstance(result, tuple) and len(result) == 2 and result[0] == key
+        is_pair = not self.builder.having("key") and isinstance(result, tuple) and len(result) == 2 and result[0] == key
         return READ, key, result[1] if is_pair and isinstance(result, tuple) else result
 
     def _bounds(self, statement: Statement) -> Value:
@@ -101,7 +103,7 @@ class _Reader:
         where = self._cell(statement, "where")
         low = self._cell(statement, "low")
         high = self._cell(statement, "high")
-        if not isinstance(key, tuple) and key is not None and not self.draft.having("high"):
+        if not isinstance(key, tuple) and key is not None and not self.builder.having("high"):
             raise HistoryError("a scan needs [LOW, HIGH] as its key, or the fields low and high")
         if self._cell(statement, "input") is not None:
             raise HistoryError("this scan has arguments: record its bounds in the fields low and high")
@@ -112,7 +114,7 @@ class _Reader:
         """The steps of a write, an append or a delete. Its count says whether it found a row."""
         kind = statement.kind
         key = self._key(statement)
-        if kind != DELETE and not self.draft.having("input", "value"):
+        if kind != DELETE and not self.builder.having("input", "value"):
             raise HistoryError("cannot find the field with written values: specify it with --fields input=FIELD")
         value = None if kind == DELETE else self._key_and_value(statement)[1]
         if kind == DELETE and response.result:
@@ -125,7 +127,7 @@ class _Reader:
             yield (EXISTS if count == 0 else READ), key, None
         elif count == 0 and operation(statement.text) == "insert":
             yield EXISTS, key, None
-        elif count == 0 and (kind == DELETE or COUNTS_UNCHANGED.ask(self.draft)):
+        elif count == 0 and (kind == DELETE or COUNTS_UNCHANGED.ask(self.builder)):
             yield READ, key, None
         elif needs_row and count:
             yield EXISTS, key, None
@@ -143,14 +145,14 @@ class _Reader:
 
     def _needs_absence(self, name: str) -> bool:
         """Whether a write of this name succeeds only if there is no row. An `insert` of a map replaces the row."""
-        kind = operation(self.draft.options.get(("f", name), name))
+        kind = operation(self.builder.options.get(("f", name), name))
         if kind == "insert":
             choices = {"it replaces a row": {("f", name): "write"}, "it needs a new key": {("f", name): "create"}}
-            self.draft.ask(f"what `{name}` does if its key has a row", choices)
+            self.builder.ask(f"what `{name}` does if its key has a row", choices)
         return kind == "create"
 
 
-def _decode_numbers(statements: Sequence[Statement], written: set[Value], draft: MappingBuilder) -> None:
+def _decode_numbers(statements: Sequence[Statement], written: set[Value], builder: MappingBuilder) -> None:
     """Ask whether a read of "10" has seen the write of 10, or the other way round."""
     by_number = {as_number(value): value for value in written}
 
@@ -159,14 +161,14 @@ def _decode_numbers(statements: Sequence[Statement], written: set[Value], draft:
 
     def decoded_step(f: str, key: Value, found: Any) -> Any:
         if f == SCAN and isinstance(found, tuple) and all(isinstance(row, tuple) and len(row) == 2 for row in found):
-            return f, key, tuple((each, as_written(value)) for each, value in found)
+            return f, key, tuple((row_key, as_written(value)) for row_key, value in found)
         if f == READ and isinstance(found, tuple) and found not in written:
             return f, key, tuple(map(as_written, found))
         return f, key, as_written(found) if f == READ else found
 
-    steps = [tuple(decoded_step(*step) for step in each.steps) for each in statements]
-    if steps != [each.steps for each in statements]:
-        meaning = draft.given_meaning("read", ALL) or draft.meaning(ALL, ("decoded", "value"), "read")
+    steps = [tuple(decoded_step(*step) for step in statement.steps) for statement in statements]
+    if steps != [statement.steps for statement in statements]:
+        meaning = builder.given_meaning("read", ALL) or builder.meaning(ALL, ("decoded", "value"), "read")
         if meaning == "decoded":
             for statement, own in zip(statements, steps, strict=True):
                 statement.steps = own

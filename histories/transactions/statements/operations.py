@@ -33,17 +33,21 @@ class _Part(Struct, frozen=True, gc=False):
 
     @property
     def end(self) -> int | None:
-        return None if self.outcome == "info" else max(self.call, *[each.return_ or 0 for each in self.statements])
+        return (
+            None
+            if self.outcome == "info"
+            else max(self.call, *[statement.return_ or 0 for statement in self.statements])
+        )
 
 
 def operations_of(
-    transactions: Sequence[Transaction], draft: MappingBuilder
+    transactions: Sequence[Transaction], builder: MappingBuilder
 ) -> tuple[list[Operation], list[tuple[int, str]]]:
     """The operations in the order of their calls, and the name of the session or transaction of each process."""
     _drop_implied(transactions)
-    parts = [part for transaction in transactions for part in _parts(transaction, draft)]
-    calls = [each.call for each in parts]
-    ends = [each.end for each in parts]
+    parts = [part for transaction in transactions for part in _parts(transaction, builder)]
+    calls = [part.call for part in parts]
+    ends = [part.end for part in parts]
     processes, names = _processes(parts, ends)
     if parts and parts[0].statements[0].call is not None:
         events, _ = in_time_order(processes, calls, ends)
@@ -66,7 +70,7 @@ def operations_of(
             return_=None if ends[part_index] is None else position[~part_index],
             invoked=calls[part_index],
             completed=ends[part_index],
-            error=next((each.error for each in part.statements if each.error is not None), None),
+            error=next((statement.error for statement in part.statements if statement.error is not None), None),
         )
         operations.append(operation)
     return operations, names
@@ -74,7 +78,9 @@ def operations_of(
 
 def _drop_implied(transactions: Sequence[Transaction]) -> None:
     """Drop each `exists` of a row that its transaction has read and that is never deleted. These are slow to check."""
-    deleted = {key for each in transactions for own in each.statements for f, key, _ in own.steps if f == DELETE}
+    deleted = {
+        key for transaction in transactions for own in transaction.statements for f, key, _ in own.steps if f == DELETE
+    }
     for transaction in transactions:
         read = set()
         for statement in transaction.statements:
@@ -87,22 +93,28 @@ def _drop_implied(transactions: Sequence[Transaction]) -> None:
                     statement.steps = tuple(step for step in statement.steps if step != (f, key, None))
 
 
-def _parts(transaction: Transaction, draft: MappingBuilder) -> Iterator[_Part]:
+def _parts(transaction: Transaction, builder: MappingBuilder) -> Iterator[_Part]:
     """Yield the transaction's operation. If uncommitted reads are checked, also yield them as read-only operations."""
     statements, outcome = transaction.statements, transaction.outcome
-    steps = tuple(step for each in statements for step in _steps(each, outcome))
-    done = [] if outcome == "ok" else [step for each in statements if each.outcome == "ok" for step in each.steps]
+    steps = tuple(step for statement in statements for step in _steps(statement, outcome))
+    done = (
+        []
+        if outcome == "ok"
+        else [step for statement in statements if statement.outcome == "ok" for step in statement.steps]
+    )
     reads = reads_of(done) if done else ()
-    duplicates = [each for each in statements if each.duplicate is not None]
-    if not (reads or duplicates) or not UNCOMMITTED_READS.ask(draft):
+    duplicates = [statement for statement in statements if statement.duplicate is not None]
+    if not (reads or duplicates) or not UNCOMMITTED_READS.ask(builder):
         yield _Part(statements, steps, outcome)
         return
     if outcome == "ok":  # a refused insert has found a row
-        steps = tuple(step for each in statements for step in _duplicate(each) or _steps(each, outcome))
+        steps = tuple(step for statement in statements for step in _duplicate(statement) or _steps(statement, outcome))
     yield _Part(statements, steps, outcome, is_apart=outcome == "fail")
     if outcome == "fail" and _has_seen_conflict(statements):
-        before_writes = takewhile(_only_reads, (each for each in statements if each.outcome == "ok" and each.steps))
-        yield from (_Part((each,), each.steps, "ok") for each in before_writes)
+        before_writes = takewhile(
+            _only_reads, (statement for statement in statements if statement.outcome == "ok" and statement.steps)
+        )
+        yield from (_Part((statement,), statement.steps, "ok") for statement in before_writes)
     elif reads:
         yield _Part(statements, reads, "ok", is_apart=outcome == "info")
     if outcome != "ok":
@@ -117,7 +129,7 @@ def _has_seen_conflict(statements: Sequence[Statement]) -> bool:
 
     With optimistic locking, the client then rolls back because its reads are stale, so each is checked separately.
     """
-    last = next((each for each in reversed(statements) if each.steps), None)
+    last = next((statement for statement in reversed(statements) if statement.steps), None)
     return last is not None and last.kind in (WRITE, DELETE) and last.outcome == "ok" and _only_reads(last)
 
 

@@ -29,18 +29,18 @@ _MEANS_TIMES: Final = UnsupportedChoice(
 )
 
 
-def account_for_others(log: Log, draft: MappingBuilder, statements: Sequence[Statement]) -> list[str]:
+def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[Statement]) -> list[str]:
     """Ask about the fields that could change the verdict. Returns a warning about the other unknown ones.
 
     Fields with texts get the meaning `remark`, because these may report a failure. Raises HistoryError for a field
     that is known to change what a statement means.
     """
-    others = draft.free(log.names)
-    if others and not draft.having("client", "txn"):
+    others = builder.free(log.names)
+    if others and not builder.having("client", "txn"):
         advice = f"pass --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:
-        _doubt_times(log, draft, others)
+        _doubt_times(log, builder, others)
     ignored = []
     for field in others:
         values = log.values(field)
@@ -50,19 +50,19 @@ def account_for_others(log: Log, draft: MappingBuilder, statements: Sequence[Sta
         are_texts = str in map(type, values) and not is_time(values[0])
         is_known = _is_harmless(field) or (are_texts and all(map(tells_of_trouble, values)))
         if not is_known and _may_matter(field, statements):
-            draft.ask(f"what `{field}` is", {"irrelevant": field_option("none", field)}, _MEANS_MORE)
-        elif not draft.having("txn") and _may_group(field, statements):
+            builder.ask(f"what `{field}` is", {"irrelevant": field_option("none", field)}, _MEANS_MORE)
+        elif not builder.having("txn") and _may_group(field, statements):
             choices = {"irrelevant": field_option("none", field), "the transaction": field_option("txn", field)}
-            draft.ask(f"what `{field}` is", choices)
+            builder.ask(f"what `{field}` is", choices)
         elif are_texts:
-            draft.give("remark", field)
+            builder.give("remark", field)
         elif not is_known:
             ignored.append(field)
-    draft.fields["none"] = (*draft.having("none"), *draft.free(others))
+    builder.fields["none"] = (*builder.having("none"), *builder.free(others))
     return [f"unknown fields were ignored: {', '.join(ignored)}"] if ignored else []
 
 
-def _doubt_times(log: Log, draft: MappingBuilder, fields: Sequence[str]) -> None:
+def _doubt_times(log: Log, builder: MappingBuilder, fields: Sequence[str]) -> None:
     """Ask if a log without times has a clock, and a second field that may be one or a duration.
 
     A single clock orders nothing, since it may be read before a statement begins or after it has ended.
@@ -76,7 +76,7 @@ def _doubt_times(log: Log, draft: MappingBuilder, fields: Sequence[str]) -> None
     has_clock = any(_is_named(field) or _is_clock(columns[field]) for field in measured)
     if doubtful := pairs + (measured if has_clock and len(measured) > 1 else []):
         subject = f"the meaning of {' and '.join(f'`{field}`' for field in doubtful)}"
-        draft.ask(subject, {"irrelevant": field_option("none", *doubtful)}, _MEANS_TIMES)
+        builder.ask(subject, {"irrelevant": field_option("none", *doubtful)}, _MEANS_TIMES)
 
 
 def _may_be_time(value: Any) -> bool:
@@ -95,7 +95,7 @@ def _is_named(field: str) -> bool:
 def _is_clock(values: Sequence[Any]) -> bool:
     if not is_time(values[0]) or zone_of(values[0]) is not None or any(is_recent(values[0], unit) for unit in UNITS):
         return True
-    return all(isinstance(each, int | float) for each in values) and values == sorted(values)
+    return all(isinstance(value, int | float) for value in values) and values == sorted(values)
 
 
 def _is_harmless(field: str) -> bool:
@@ -120,14 +120,14 @@ def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
         return True
     if on_steps <= {"null"}:
         return False
-    has_lists = len(on_steps) > 1 and any(each.lstrip('"').startswith("[") for each in on_steps)
+    has_lists = len(on_steps) > 1 and any(token.lstrip('"').startswith("[") for token in on_steps)
     return "null" in on_steps or 1 < len(on_steps) <= FEW or on_commits == {"null"} or has_lists
 
 
 def _may_group(field: str, statements: Sequence[Statement]) -> bool:
     """Return whether the field may be a transaction id: each session uses a value for one consecutive run only."""
-    if _is_harmless(field) or any(each.kind in (BEGIN, COMMIT) for each in statements):
+    if _is_harmless(field) or any(statement.kind in (BEGIN, COMMIT) for statement in statements):
         return False
-    cells = [(str(each.session), option_token(_cell(each, field))) for each in statements]
-    runs = Counter(cell for cell, _ in groupby(sorted(cells, key=lambda each: each[0])))
+    cells = [(str(statement.session), option_token(_cell(statement, field))) for statement in statements]
+    runs = Counter(cell for cell, _ in groupby(sorted(cells, key=lambda cell: cell[0])))
     return len({session for session, _ in cells}) < len(runs) < len(cells) and max(runs.values()) == 1

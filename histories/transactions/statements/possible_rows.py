@@ -62,7 +62,7 @@ class PossibleRows:
     def was_written(self, column: str, value: Value, by_other_than: Statement) -> bool:
         """Whether another statement may have written the value to some row."""
         writers = self._writes.by_column[column]
-        return any(each is not by_other_than for each in chain(writers.get(value, ()), writers.get(None, ())))
+        return any(writer is not by_other_than for writer in chain(writers.get(value, ()), writers.get(None, ())))
 
     def _keys_of(self, execution: Execution, rows: Sequence[Row]) -> list[Key]:
         listed = execution.listed_keys()
@@ -74,7 +74,7 @@ class PossibleRows:
         if len(possible) == len(rows) and (len(rows) == 1 or ((query.order,) == self.table.key and are_numbers)):
             return sorted(possible, reverse=query.descends)
         fitting = [[key for key in possible if self._may_be(key, row)] for row in rows]
-        if any(len(each) != 1 for each in fitting):
+        if any(len(keys) != 1 for keys in fitting):
             raise HistoryError(f"the rows of this result cannot be told apart: select {self.table.key[0]} too")
         return [key for [key] in fitting]
 
@@ -87,7 +87,7 @@ class PossibleRows:
         tests = {name: execution.test(name) for name in execution.query.where.tests if name not in self.table.key}
 
         def is_earlier(writers: Sequence[Statement]) -> bool:
-            return any(_may_precede(each, execution.statement) for each in writers)
+            return any(_may_precede(writer, execution.statement) for writer in writers)
 
         def may_pass(key: Key, column: str) -> bool:
             cells = self._values(key, column)
@@ -99,7 +99,9 @@ class PossibleRows:
     def _may_be(self, key: Key, row: Row) -> bool:
         cells = dict(zip(self.table.key, key, strict=True))
         return all(
-            cells[name] == value if name in cells else any(each in (None, value) for each, _ in self._values(key, name))
+            cells[name] == value
+            if name in cells
+            else any(written in (None, value) for written, _ in self._values(key, name))
             for name, value in row.items()
         )
 
@@ -112,15 +114,15 @@ class PossibleRows:
         inserts: dict[Key, list[Statement]] = {}
         cells: dict[tuple[Key | None, str], _Writers] = defaultdict(lambda: defaultdict(list))
         columns: dict[str, _Writers] = defaultdict(lambda: defaultdict(list))
-        for each in self.executions:
-            if each.statement.outcome == "fail":
+        for execution in self.executions:
+            if execution.statement.outcome == "fail":
                 continue
-            for key, row, is_new in written_by(each):
+            for key, row, is_new in written_by(execution):
                 if is_new and key is not None:
-                    inserts.setdefault(key, []).append(each.statement)
+                    inserts.setdefault(key, []).append(execution.statement)
                 for name, value in row.items():
-                    cells[key, name][value].append(each.statement)
-                    columns[name][value].append(each.statement)
+                    cells[key, name][value].append(execution.statement)
+                    columns[name][value].append(execution.statement)
         return _WriteIndex(inserts, cells, columns)
 
 

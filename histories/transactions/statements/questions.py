@@ -19,27 +19,27 @@ class YesOrNo(Struct, frozen=True):
     only_excuses: bool = False
     """Whether the non-default choice can only remove violations."""
 
-    def given(self, draft: MappingBuilder) -> bool | None:
+    def given(self, builder: MappingBuilder) -> bool | None:
         """Record and return the user's choice, or return None if there is none."""
-        option = draft.options.get(("answers", self.name))
+        option = builder.options.get(("answers", self.name))
         if option not in ("true", "false"):
             return None
-        draft.used.add(self.name)
-        return self.settle(draft, answer=option == "true")
+        builder.used.add(self.name)
+        return self.settle(builder, answer=option == "true")
 
-    def settle(self, draft: MappingBuilder, *, answer: bool) -> bool:
+    def settle(self, builder: MappingBuilder, *, answer: bool) -> bool:
         """Record a definite choice in the field mapping, and return it."""
-        draft.outcomes.setdefault("", {})[self.name] = str(answer).lower()
+        builder.outcomes.setdefault("", {})[self.name] = str(answer).lower()
         return answer
 
-    def ask(self, draft: MappingBuilder) -> bool:
+    def ask(self, builder: MappingBuilder) -> bool:
         """Return the user's choice. Without one, record the ambiguity and return the default."""
-        if (user_choice := self.given(draft)) is not None:
+        if (user_choice := self.given(builder)) is not None:
             return user_choice
         choices = [(self.yes, "true"), (self.no, "false")]
         ordered = choices if self.usual else choices[::-1]
         options = {label: {("answers", self.name): value} for label, value in ordered}
-        draft.questions.setdefault(self.subject, Ambiguity(self.subject, options, only_excuses=self.only_excuses))
+        builder.questions.setdefault(self.subject, Ambiguity(self.subject, options, only_excuses=self.only_excuses))
         return self.usual
 
 

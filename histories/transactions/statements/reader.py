@@ -37,26 +37,26 @@ _NO_TIMES: Final = "the file has no statement start or end times, so statements 
 def read(name: str, data: bytes, options: Options) -> History | None:
     """Read a statement log, or return None if the file is not one. Raises HistoryError."""
     first = first_records(data)
-    draft = fields.first_draft(first, options)
-    f = first_field(draft, "f")
+    builder = fields.first_draft(first, options)
+    f = first_field(builder, "f")
     kinds = {fields.kind_of(record.get(f), options) for record in first.records}
-    is_sure = not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_only_sql(first, draft) or draft.is_given("txn")
-    if kinds.isdisjoint(STEPS) or not (is_sure or draft.having("txn")):
+    is_sure = not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_only_sql(first, builder) or builder.is_given("txn")
+    if kinds.isdisjoint(STEPS) or not (is_sure or builder.having("txn")):
         return None
     with without_collector():
         log = whole(name, data, first)
         if is_sure:
             return _history(log, options)
         try:
-            return _history(log, options) if _has_groups(log, draft) else None
+            return _history(log, options) if _has_groups(log, builder) else None
         except HistoryError:
             return None  # Leave it to the general reader, which asks whether the field groups the operations.
 
 
-def _has_groups(log: Log, draft: MappingBuilder) -> bool:
+def _has_groups(log: Log, builder: MappingBuilder) -> bool:
     """Return whether several statements share a transaction id."""
-    statements, _ = statements_of(log, fields.draft_of(log, draft.options))
-    ids = [(each.session, each.txn) for each in statements if each.txn is not None]
+    statements, _ = statements_of(log, fields.draft_of(log, builder.options))
+    ids = [(statement.session, statement.txn) for statement in statements if statement.txn is not None]
     return len({*ids}) < len(ids)
 
 
@@ -64,64 +64,69 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     """Build the history. The `more` options override `options`."""
     options = {**options, **more}
     with without_collector():
-        draft = _draft(log, options)
-        statements, labels = statements_of(log, draft)
+        builder = _draft(log, options)
+        statements, labels = statements_of(log, builder)
         warnings = [
             *log.warnings,
             *dict.fromkeys(log.table.source.warnings),
-            *account_for_others(log, draft, statements),
+            *account_for_others(log, builder, statements),
         ]
-        unchecked_reason = _add_steps(statements, log, draft)
-        transactions = transactions_of(statements, draft, log.path)
-        uncounted.settle(transactions, draft, log.path)
-        computed.settle(transactions, draft)
-        operations, clients = operations_of(transactions, draft)
-    if draft.having("txn") and not any(each.kind in (BEGIN, COMMIT) for each in statements):
+        unchecked_reason = _add_steps(statements, log, builder)
+        transactions = transactions_of(statements, builder, log.path)
+        uncounted.settle(transactions, builder, log.path)
+        computed.settle(transactions, builder)
+        operations, clients = operations_of(transactions, builder)
+    if builder.having("txn") and not any(statement.kind in (BEGIN, COMMIT) for statement in statements):
         warnings.append(_NO_ENDS)
-    if not draft.having("txn"):
-        warnings += _doubt_autocommit(statements, draft, log.path)
+    if not builder.having("txn"):
+        warnings += _doubt_autocommit(statements, builder, log.path)
     if labels.times == "none":
         warnings.append(_NO_TIMES)
-    reading = draft.reading()
+    mapping = builder.reading()
     labels = replace(labels, clients=tuple(clients))
-    empty = History(warnings=(*warnings, *map(str, reading.questions)), coarse=True, labels=labels)
-    history = empty.with_operations(operations).with_source(reading=reading, unjudged=unchecked_reason)
-    return history.with_reader(partial(_history, log, options)) if reading.questions else history
+    empty = History(warnings=(*warnings, *map(str, mapping.questions)), coarse=True, labels=labels)
+    history = empty.with_operations(operations).with_source(reading=mapping, unjudged=unchecked_reason)
+    return history.with_reader(partial(_history, log, options)) if mapping.questions else history
 
 
-def _doubt_autocommit(statements: list[Statement], draft: MappingBuilder, path: str) -> list[str]:
+def _doubt_autocommit(statements: list[Statement], builder: MappingBuilder, path: str) -> list[str]:
     """Return a warning if the log has no `begin` or `commit`, and ask if it has signs of transactions.
 
     Django's `execute_wrapper`, for example, records neither.
     """
     ambiguity = questions.AUTOCOMMIT
-    if any(each.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for each in statements) or ambiguity.given(draft):
+    if any(
+        statement.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for statement in statements
+    ) or ambiguity.given(builder):
         return []
-    if ambiguity.given(draft) is False:
+    if ambiguity.given(builder) is False:
         raise HistoryError(f"the log does not show where transactions end: {_UNRECORDED.advice}", path)
-    if any(re.search(_OF_TRANSACTIONS, text) for text in {f"{each.text} {each.error}" for each in statements}):
-        draft.ask(ambiguity.subject, {ambiguity.yes: {("answers", ambiguity.name): "true"}}, _UNRECORDED)
+    if any(
+        re.search(_OF_TRANSACTIONS, text)
+        for text in {f"{statement.text} {statement.error}" for statement in statements}
+    ):
+        builder.ask(ambiguity.subject, {ambiguity.yes: {("answers", ambiguity.name): "true"}}, _UNRECORDED)
     return [_NO_BOUNDARIES]
 
 
-def _add_steps(statements: list[Statement], log: Log, draft: MappingBuilder) -> str:
+def _add_steps(statements: list[Statement], log: Log, builder: MappingBuilder) -> str:
     """Set the statements' outcomes and steps. Return a description of any omission that could hide a violation."""
-    if not fields.is_sql(log, draft):
-        named_steps.add_steps(statements, draft, log.path)
+    if not fields.is_sql(log, builder):
+        named_steps.add_steps(statements, builder, log.path)
         return ""
     from . import sql_steps  # its parser is slow to load
 
-    return sql_steps.add_steps(statements, draft, log.path)
+    return sql_steps.add_steps(statements, builder, log.path)
 
 
 def _draft(log: Log, options: Options) -> MappingBuilder:
     """Infer the field mapping, and record the user's choices even for questions that this log does not raise."""
-    draft = fields.draft_of(log, options)
+    builder = fields.draft_of(log, options)
     for ambiguity in questions.ALL:
-        ambiguity.given(draft)
+        ambiguity.given(builder)
     if renamed := {name: kind for (flag, name), kind in options.items() if flag == "f"}:
-        names = {name for name in log.values(first_field(draft, "f")) if isinstance(name, str)}
+        names = {name for name in log.values(first_field(builder, "f")) if isinstance(name, str)}
         starts = {name for name, kind in renamed.items() if kind == "none"}
-        names |= {start for start in starts if any(fields.begins_with(each, start) for each in names)}
-        draft.names = {name: operation(kind) for name, kind in renamed.items() if name in names}
-    return draft
+        names |= {start for start in starts if any(fields.begins_with(name, start) for name in names)}
+        builder.names = {name: operation(kind) for name, kind in renamed.items() if name in names}
+    return builder

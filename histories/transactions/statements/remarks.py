@@ -25,7 +25,7 @@ class Remarks:
 
     def __init__(self, field: str, statements: Sequence[Statement], has_succeeded: Callable[[Record], bool]) -> None:
         self.field = field
-        responses = [(each.kind, each.response) for each in statements if each.response]
+        responses = [(statement.kind, statement.response) for statement in statements if statement.response]
         self.usual = {self._form(record) for kind, record in responses if kind == BEGIN or has_succeeded(record)}
         forms: dict[str, Counter[str]] = defaultdict(Counter)
         for kind, record in responses:

@@ -49,22 +49,22 @@ class StatementResult(Struct, gc=False):
 class Answers:
     """Interprets the responses in a log. A `written` string is a value, even if it looks like a status."""
 
-    def __init__(self, draft: MappingBuilder, statements: Sequence[Statement], written: Collection[Any]) -> None:
-        self.draft = draft
+    def __init__(self, builder: MappingBuilder, statements: Sequence[Statement], written: Collection[Any]) -> None:
+        self.builder = builder
         self.written = written
-        self.errors = draft.having("error")
-        self.counts = draft.having("rows")
-        self.outcomes = draft.having("outcome", "type")
-        self.outputs = draft.having("output")
-        self.results = draft.having("value", "output")
-        commits = (each.response for each in statements if each.kind == COMMIT and each.response)
+        self.errors = builder.having("error")
+        self.counts = builder.having("rows")
+        self.outcomes = builder.having("outcome", "type")
+        self.outputs = builder.having("output")
+        self.results = builder.having("value", "output")
+        commits = (statement.response for statement in statements if statement.kind == COMMIT and statement.response)
         self.codes = {code for record in commits for f in self.results if type(code := record.get(f)) is int}
         """The integers that commits returned."""
         self.has_texts = str in map(type, written)
         self.meanings: dict[tuple[Any, ...], str] = {}
         self.asked: set[str] = set()
-        self.doubtful = DoubtfulErrors(draft)
-        self.remarks = [Remarks(field, statements, self._has_succeeded) for field in draft.having("remark")]
+        self.doubtful = DoubtfulErrors(builder)
+        self.remarks = [Remarks(field, statements, self._has_succeeded) for field in builder.having("remark")]
 
     def read(self, statement: Statement, *, has_input: bool = False) -> StatementResult:
         """Return the statement's result, and set its outcome and error.
@@ -91,7 +91,7 @@ class Answers:
         if tokens:
             self._conclude(statement, result, tokens)
         if self.remarks and statement.outcome != "fail" and kind in (*STEPS, COMMIT):
-            texts = [text for each in self.remarks if (text := each.doubtful(record))]
+            texts = [text for remarks in self.remarks if (text := remarks.doubtful(record))]
             known = [text for text in texts if rollback_scope(text)]  # beside these, `level=error` adds nothing
             self._conclude(statement, result, [*tokens, *(("note", text) for text in known or texts)])
         return result
@@ -103,18 +103,18 @@ class Answers:
     def has_error(self, statement: Statement) -> bool:
         """Return whether the statement has an error, including a known database error in another field."""
         record = statement.response or {}
-        words = (record.get(field) for field in (*self.outcomes, *self.results, *self.draft.having("remark")))
+        words = (record.get(field) for field in (*self.outcomes, *self.results, *self.builder.having("remark")))
         return any(map(record.get, self.errors)) or any(
-            isinstance(each, str) and rollback_scope(each) for each in words
+            isinstance(word, str) and rollback_scope(word) for word in words
         )
 
     def _has_succeeded(self, record: Record) -> bool:
         """Return whether the record has rows, or a positive count."""
         cells = (decoded(record.get(field)) for field in (*self.counts, *self.results))
-        return any((type(each) is int and each > 0) or (type(each) is list and each) for each in cells)
+        return any((type(cell) is int and cell > 0) or (type(cell) is list and cell) for cell in cells)
 
     def _inputs(self, statement: Statement) -> list[Any]:
-        return [statement.request.get(field) for field in self.draft.having("input", "value")]
+        return [statement.request.get(field) for field in self.builder.having("input", "value")]
 
     def _take(self, value: Any, kind: str, result: StatementResult, tokens: list[tuple[str, Any]]) -> None:
         """Store one cell as the result, as the row count, or as a (source, value) entry of `tokens`."""
@@ -155,7 +155,7 @@ class Answers:
     def _is_answered(self, kind: str, result: StatementResult, tokens: Sequence[tuple[str, Any]]) -> bool:
         """Whether the log has rows, a count or a word for success. Recorders also write `[]` and 0 after an error."""
         words = (value for source, value in tokens if source != "error" and isinstance(value, str))
-        return bool(result.result or result.count) or any(_known(each, kind) == "ok" for each in words)
+        return bool(result.result or result.count) or any(_known(word, kind) == "ok" for word in words)
 
     def _meaning(self, source: str, kind: str, value: Any) -> str:
         """Return a token's meaning, cached. `source` says where it occurred.
@@ -173,8 +173,8 @@ class Answers:
         if kind in STEPS:
             f = "read" if kind in (READ, SCAN) else "write"
         token = option_token(value)
-        if user_meaning := self.draft.given_meaning(f, token):
-            self.draft.outcomes.setdefault(f, {})[token] = user_meaning
+        if user_meaning := self.builder.given_meaning(f, token):
+            self.builder.outcomes.setdefault(f, {})[token] = user_meaning
             return user_meaning
         if source == "remark":
             meanings = self._of_remark(kind, value)
@@ -187,9 +187,9 @@ class Answers:
         if meanings[0] == "info" and {*meanings} <= {"info", "fail", "absent"}:
             return self.doubtful.decide(f, token, meanings)
         if token not in self.asked and len(self.asked) >= WORDS:
-            return self.draft.given_meaning(f, ALL) or self.draft.meaning(ALL, meanings, f)
+            return self.builder.given_meaning(f, ALL) or self.builder.meaning(ALL, meanings, f)
         self.asked.add(token)
-        return self.draft.meaning(token, meanings, "" if isinstance(value, str) and source != "remark" else f)
+        return self.builder.meaning(token, meanings, "" if isinstance(value, str) and source != "remark" else f)
 
     def _of_read(self, kind: str, value: Any) -> Sequence[str]:
         """The meanings that a word may have where the rows or the value of a read should be."""

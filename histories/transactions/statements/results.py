@@ -32,12 +32,12 @@ from .table import Row
 _CELLS: Final = frozenset((int, float, str, bool))
 
 
-def read_result(execution: Execution, draft: MappingBuilder) -> None:
+def read_result(execution: Execution, builder: MappingBuilder) -> None:
     """Set the rows of an execution, or its count if the result is one. Raises HistoryError."""
     query, response = execution.query, execution.answer
     if execution.statement.outcome != "ok":
         return
-    if query.verb == SELECT and not draft.having("output", "value", "rows"):
+    if query.verb == SELECT and not builder.having("output", "value", "rows"):
         raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
     if query.is_count:
         response.count = count_in(response.result)
@@ -94,7 +94,7 @@ def unify_types(executions: Sequence[Execution]) -> None:
 def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation) -> None:
     """Raise HistoryError for an unwritten result value that may be a written one, as reformatted by the engine."""
     table = executions[0].table
-    has_fractions = any(float in map(type, each.constants) for each in executions)
+    has_fractions = any(float in map(type, execution.constants) for execution in executions)
     types = (str, float, int) if has_fractions or OTHER in table.types.values() else (str, float)
     # Each returned cell, with the first execution that returned it.
     returned = {
@@ -106,24 +106,26 @@ def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation)
     }
     if not returned:
         return
-    changes = (each for each in executions if each.query.verb != SELECT)
-    rows = (row for each in changes for row in (each.inserted() if each.query.inserted else [each.assigned()]))
+    changes = (execution for execution in executions if execution.query.verb != SELECT)
+    rows = (row for change in changes for row in (change.inserted() if change.query.inserted else [change.assigned()]))
     written = {cell for row in rows for cell in row.items()}
     unwritten = {
-        cell: each for cell, each in returned.items() if cell not in written and (cell[0], None) not in written
+        cell: execution
+        for cell, execution in returned.items()
+        if cell not in written and (cell[0], None) not in written
     }
     loose_forms = {(n, form) for n, v in written for form in stored_forms(v)} if unwritten else set()
     printed = {name for name, value in written if is_printed_object(value)} if unwritten else set()
-    for (name, value), each in unwritten.items():
+    for (name, value), execution in unwritten.items():
         kind = table.types.get(name) or (OTHER if is_structured(value) else None)
         may_be_written = (kind == OTHER and value != NULL) or (name, loosely(value)) in loose_forms
         if name in printed or (may_be_written and table.begins_empty):
-            blame.statement = each.statement
+            blame.statement = execution.statement
             advice = "write the values of this column as the engine returns them"
             raise HistoryError(f"{value!r} in the column {name} may be another spelling of a written value: {advice}")
 
 
-def doubt_order(execution: Execution, draft: MappingBuilder) -> None:
+def doubt_order(execution: Execution, builder: MappingBuilder) -> None:
     """Ask about rows that contradict `order by`. No isolation level covers this, so it cannot make a log invalid."""
     query = execution.query
     rows = execution.rows or ()
@@ -132,11 +134,11 @@ def doubt_order(execution: Execution, draft: MappingBuilder) -> None:
         return
     ambiguity = ROWS_REORDERED
     why = f"the engine has sorted the rows of line {execution.statement.line} wrongly"
-    if ambiguity.given(draft) is False:
+    if ambiguity.given(builder) is False:
         raise HistoryError(why)
-    if ambiguity.given(draft) is None:
+    if ambiguity.given(builder) is None:
         choices = {ambiguity.yes: {("answers", ambiguity.name): "true"}}
-        draft.ask(ambiguity.subject, choices, UnsupportedChoice(ambiguity.no, why, only_adds=True))
+        builder.ask(ambiguity.subject, choices, UnsupportedChoice(ambiguity.no, why, only_adds=True))
 
 
 def count_in(result: Any) -> int | None:
@@ -156,7 +158,7 @@ def _rows(execution: Execution) -> list[Row]:
     if result is None:
         return []
     if type(result) is list and "" not in names:
-        rows = [dict(zip(names, each, strict=True)) for each in result if _is_plain(each, len(names))]
+        rows = [dict(zip(names, item, strict=True)) for item in result if _is_plain(item, len(names))]
         if len(rows) == len(result):
             return rows
     if isinstance(result, dict):
@@ -166,8 +168,8 @@ def _rows(execution: Execution) -> list[Row]:
         may_be_other = type(result) is str or result in (0, 1)  # a printed row, or a count
         result = [[]] if len(names) > 1 and may_be_other else [[result]]
     elif result and not isinstance(result[0], list | tuple | dict):
-        result = [result] if len(names) > 1 else [[each] for each in result]
-    return [_row(each, names, labels, execution) for each in result]
+        result = [result] if len(names) > 1 else [[item] for item in result]
+    return [_row(item, names, labels, execution) for item in result]
 
 
 def _is_plain(row: Any, width: int) -> bool:

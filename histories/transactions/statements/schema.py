@@ -22,8 +22,8 @@ _CREATE: Final = "begin the log with its `create table`"
 def table_of(definition: Definition | None, executions: Sequence[Execution], blame: ErrorLocation) -> Table:
     """Build the table for these executions. Raises HistoryError if a column that they name cannot be located."""
     first_use: dict[Query, Execution] = {}
-    for each in executions:
-        first_use.setdefault(each.query, each)
+    for execution in executions:
+        first_use.setdefault(execution.query, execution)
     name = executions[0].query.table
     if definition:
         key = definition.key or _undeclared_key(definition.columns, executions)
@@ -32,8 +32,8 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], bla
     else:
         columns = _Usage([*first_use], executions).columns()
         table = Table(name, columns, _undeclared_key(columns[:1], executions) if len(columns) == 1 else columns[:1])
-    for query, each in first_use.items():
-        blame.statement = each.statement
+    for query, execution in first_use.items():
+        blame.statement = execution.statement
         if unknown := [column for column in query.names if column not in table.columns]:
             why = "its `create table` lacks it" if definition else _CREATE
             raise HistoryError(f"the position of the column {unknown[0]} in the table {name} is not known: {why}")
@@ -42,10 +42,10 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], bla
 
 def _undeclared_key(columns: Sequence[str], executions: Sequence[Execution]) -> tuple[str, ...]:
     """The first column that is never updated. If there is none, a single row needs no key."""
-    assigned = {name for each in executions for name in each.query.assigned}
+    assigned = {name for execution in executions for name in execution.query.assigned}
     if steady := [name for name in columns if name not in assigned]:
         return (steady[0],)
-    return () if sum(len(each.query.inserted) for each in executions) == 1 else (columns[0],)
+    return () if sum(len(execution.query.inserted) for execution in executions) == 1 else (columns[0],)
 
 
 class _Usage:
@@ -54,7 +54,12 @@ class _Usage:
     def __init__(self, queries: Sequence[Query], executions: Sequence[Execution]) -> None:
         self.queries = queries
         self.executions = executions
-        starred = [row for each in executions if each.query.shown == (STAR,) for row in _listed(each.answer.result)]
+        starred = [
+            row
+            for execution in executions
+            if execution.query.shown == (STAR,)
+            for row in _listed(execution.answer.result)
+        ]
         names = [name for query in queries for name in (*query.names, query.order) if name]
         labels = dict.fromkeys(name for row in starred if isinstance(row, dict) for name in row)
         self.names = [*dict.fromkeys((*names, *(str(name).lower() for name in labels)))]
@@ -119,16 +124,16 @@ class _Usage:
 
     def _cells(self) -> Iterator[tuple[str | int, Any]]:
         """Yield all values, each with its column's name or position."""
-        for each in self.executions:
-            query = each.query
+        for execution in self.executions:
+            query = execution.query
             terms = [*query.assigned.items(), *((name, at) for at, name in query.where.compared.items())]
             if query.verb == INSERT:
                 for row in query.inserted:
                     terms += zip(query.named or range(len(row)), row, strict=False)  # type: ignore[arg-type]
-            yield from ((column, each.constants[term]) for column, term in terms if type(term) is int)
+            yield from ((column, execution.constants[term]) for column, term in terms if type(term) is int)
             if not query.shown:
                 continue
-            for result_row in _listed(each.answer.result):
+            for result_row in _listed(execution.answer.result):
                 if isinstance(result_row, dict):
                     yield from ((str(label).lower(), value) for label, value in result_row.items())
                 elif query.shown == (STAR,):

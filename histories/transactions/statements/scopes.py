@@ -25,28 +25,28 @@ def require_one_scope(
     A session that selects no schema uses its connection's default. This is assumed to match the other sessions, unless
     the log creates two tables with that name.
     """
-    settings = (each for each in statements if each.kind in (SETTING, RESET))
-    texts = {id(each): without_comments(each.text) for each in settings}
+    settings = (statement for statement in statements if statement.kind in (SETTING, RESET))
+    texts = {id(setting): without_comments(setting.text) for setting in settings}
     if not any(_CHOICE.match(text) or _TEMPORARY.match(text) for text in texts.values()):
         return
-    tables = {id(each.statement): name for name, own in by_table.items() if "." not in name for each in own}
+    tables = {id(execution.statement): name for name, own in by_table.items() if "." not in name for execution in own}
     schemas: dict[Value, str] = {}
     temporary: set[tuple[Value, str]] = set()
     created: Counter[str] = Counter()
     scopes: dict[str, set[object]] = defaultdict(set)
-    for each in statements:
-        text = texts.get(id(each), "")
+    for statement in statements:
+        text = texts.get(id(statement), "")
         if choice := _CHOICE.match(text):
-            schemas[each.session] = choice[1].lower()
+            schemas[statement.session] = choice[1].lower()
         elif text and (definition := definition_of(text)):
             created[definition.table.rpartition(".")[2]] += 1
             if _TEMPORARY.match(text):
-                temporary.add((each.session, definition.table))
-        elif name := tables.get(id(each)):
-            is_temporary = (each.session, name) in temporary
-            scopes[name].add(("temporary", each.session) if is_temporary else schemas.get(each.session))
+                temporary.add((statement.session, definition.table))
+        elif name := tables.get(id(statement)):
+            is_temporary = (statement.session, name) in temporary
+            scopes[name].add(("temporary", statement.session) if is_temporary else schemas.get(statement.session))
             if len(scopes[name] if created[name] > 1 else scopes[name] - {None}) > 1:
-                blame.statement = each
+                blame.statement = statement
                 why = "it is temporary" if is_temporary else "the schema or the session differs"
                 advice = "use a unique name for each table"
                 raise HistoryError(f"{name} may refer to a different table than before, because {why}: {advice}")

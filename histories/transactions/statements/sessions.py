@@ -38,31 +38,33 @@ class Transaction(Struct, frozen=True, gc=False):
     outcome: Outcome
 
 
-def transactions_of(statements: Sequence[Statement], draft: MappingBuilder, path: str) -> list[Transaction]:
+def transactions_of(statements: Sequence[Statement], builder: MappingBuilder, path: str) -> list[Transaction]:
     """The transactions that these statements form, in the order of their calls. Raises HistoryError."""
-    transactions = [*_Sessions(statements, draft, path).transactions()]
+    transactions = [*_Sessions(statements, builder, path).transactions()]
     if any(statement.is_in_batch for statement in statements):
-        for each in transactions:
-            _require_whole_batches(each, path)
-    return sorted(transactions, key=lambda each: (each.statements[0].call or 0, each.statements[0].line))
+        for transaction in transactions:
+            _require_whole_batches(transaction, path)
+    return sorted(transactions, key=lambda txn: (txn.statements[0].call or 0, txn.statements[0].line))
 
 
 class _Sessions:
     """Follows the sessions through a log. `running` has their open transactions, `loose` their other statements."""
 
-    def __init__(self, statements: Sequence[Statement], draft: MappingBuilder, path: str) -> None:
+    def __init__(self, statements: Sequence[Statement], builder: MappingBuilder, path: str) -> None:
         self.statements = statements
-        self.draft = draft
+        self.builder = builder
         self.path = path
-        kinds = {each.kind for each in statements}
+        kinds = {statement.kind for statement in statements}
         self.has_begins = BEGIN in kinds
         self.has_commits = COMMIT in kinds
-        self.has_ids = any(each.txn is not None for each in statements)
-        ends = Counter((each.txn, each.kind == BEGIN) for each in statements if each.kind in (BEGIN, *ENDS))
+        self.has_ids = any(statement.txn is not None for statement in statements)
+        ends = Counter(
+            (statement.txn, statement.kind == BEGIN) for statement in statements if statement.kind in (BEGIN, *ENDS)
+        )
         # Otherwise, each session may number its transactions independently.
         self.are_ids_global = self.has_commits and max(ends.values()) == 1
-        self.retried = commits_that_end_nothing(statements, draft)
-        self.ending = {each.session for each in statements if each.kind in ENDS}
+        self.retried = commits_that_end_nothing(statements, builder)
+        self.ending = {statement.session for statement in statements if statement.kind in ENDS}
         """The sessions that have a commit or a rollback."""
         self.running: dict[_Owner, list[Statement]] = {}
         self.loose: dict[Value, list[Statement]] = {}
@@ -74,12 +76,12 @@ class _Sessions:
         return _may_be_of_sqlite(self.statements)
 
     def transactions(self) -> Iterator[Transaction]:
-        for each in self.statements:
-            if each.kind in (AUTOCOMMIT_ON, AUTOCOMMIT_OFF):
-                yield from self._without_begin(self.loose.pop(each.session, []))
-                self.autocommit[each.session] = each.kind == AUTOCOMMIT_ON
-            elif each.kind in STEPS or each.kind == BEGIN or each.kind in ENDS:
-                yield from self._after(each)
+        for statement in self.statements:
+            if statement.kind in (AUTOCOMMIT_ON, AUTOCOMMIT_OFF):
+                yield from self._without_begin(self.loose.pop(statement.session, []))
+                self.autocommit[statement.session] = statement.kind == AUTOCOMMIT_ON
+            elif statement.kind in STEPS or statement.kind == BEGIN or statement.kind in ENDS:
+                yield from self._after(statement)
         for group in self.running.values():
             yield from self._split(group)
         for group in self.loose.values():
@@ -98,9 +100,9 @@ class _Sessions:
             if owner in self.running and not _is_open(self.running[owner]):
                 yield from self._split(self.running.pop(owner))
             elif owner in self.running:
-                if not BEGIN_ENDS.ask(self.draft):
+                if not BEGIN_ENDS.ask(self.builder):
                     return
-                end = replace(statement, kind=COMMIT if BEGIN_COMMITS.ask(self.draft) else ROLLBACK)
+                end = replace(statement, kind=COMMIT if BEGIN_COMMITS.ask(self.builder) else ROLLBACK)
                 yield from self._split([*self.running.pop(owner), end])
                 statement = replace(statement, call=statement.return_ or statement.call)  # it begins after that end
             if session in self.loose:
@@ -131,34 +133,34 @@ class _Sessions:
 
     def _without_begin(self, group: Sequence[Statement]) -> Iterator[Transaction]:
         """Group statements that no `begin` precedes. They form one transaction, unless they are autocommitted."""
-        if not any(each.kind in STEPS for each in group):
+        if not any(statement.kind in STEPS for statement in group):
             return
         alone = len(group) if self._commit_by_themselves(group) else self._selects_before_begin(group)
         yield from _alone(group[:alone])
-        if any(each.kind in STEPS for each in group[alone:]):
+        if any(statement.kind in STEPS for statement in group[alone:]):
             yield from self._split(group[alone:])
 
     def _selects_before_begin(self, group: Sequence[Statement]) -> int:
         """How many of these statements precede their transaction. Python's sqlite3 begins one at the first change."""
-        selects = len([*takewhile(lambda each: each.kind == SCAN, group)])
-        return selects if selects and self.may_be_of_sqlite and not SELECT_BEGINS.ask(self.draft) else 0
+        selects = len([*takewhile(lambda statement: statement.kind == SCAN, group)])
+        return selects if selects and self.may_be_of_sqlite and not SELECT_BEGINS.ask(self.builder) else 0
 
     def _commit_by_themselves(self, group: Sequence[Statement]) -> bool:
         """Whether these statements without a `begin` ran in autocommit mode."""
         if group[0].session in self.autocommit:
             return self.autocommit[group[0].session]
-        if AUTOCOMMIT.given(self.draft):
+        if AUTOCOMMIT.given(self.builder):
             return True
         if group[-1].kind not in ENDS:
-            if self.has_begins and not any(each.kind == COMMIT for each in group):
+            if self.has_begins and not any(statement.kind == COMMIT for statement in group):
                 return True
             is_setup = group[0].session not in self.ending and any(map(_writes, group))
-            return not self.has_commits or (is_setup and AUTOCOMMIT_SESSIONS.ask(self.draft))
+            return not self.has_commits or (is_setup and AUTOCOMMIT_SESSIONS.ask(self.builder))
         if not self.has_begins:
             return False
-        done = [each for each in group if each.kind in STEPS and each.outcome != "fail"]
+        done = [statement for statement in group if statement.kind in STEPS and statement.outcome != "fail"]
         is_same = not done or (len(done) == 1 and (group[-1].kind, group[-1].outcome) == (COMMIT, "ok"))
-        return is_same or AUTOCOMMIT.ask(self.draft)
+        return is_same or AUTOCOMMIT.ask(self.builder)
 
     def _split(self, group: Sequence[Statement]) -> Iterator[Transaction]:
         """Yield the statements as a transaction.
@@ -166,11 +168,13 @@ class _Sessions:
         If an error aborted it, the later statements are grouped separately.
         """
         error_scopes: list[str | None] = []
-        for index, each in enumerate(group):
-            if each.outcome == "fail" or (each.outcome == "info" and each.error and not _writes(each)):
-                error_scopes.append(rollback_scope(each.error or ""))
-            elif error_scopes and each.kind != ROLLBACK:
-                if self._has_ended(max(error_scopes, key=_REACHES.index), each):
+        for index, statement in enumerate(group):
+            if statement.outcome == "fail" or (
+                statement.outcome == "info" and statement.error and not _writes(statement)
+            ):
+                error_scopes.append(rollback_scope(statement.error or ""))
+            elif error_scopes and statement.kind != ROLLBACK:
+                if self._has_ended(max(error_scopes, key=_REACHES.index), statement):
                     yield Transaction(group[:index], "fail")
                     yield from self._without_begin(group[index:])
                     return
@@ -184,7 +188,7 @@ class _Sessions:
             return False
         if scope == "transaction" or (scope == "until the end" and following.kind == COMMIT):
             return True  # PostgreSQL reports no error for such a commit.
-        return ERRORS_ABORT.ask(self.draft)
+        return ERRORS_ABORT.ask(self.builder)
 
     def _outcome(self, group: Sequence[Statement]) -> Outcome:
         last = group[-1]
@@ -192,10 +196,10 @@ class _Sessions:
         needs_end = self.has_begins or self.has_commits or awaits_commit
         if last.kind == ROLLBACK or (last.outcome == "fail" and (last.kind == COMMIT or not needs_end)):
             return "fail"
-        if last.kind != COMMIT and any(each.kind == COMMIT for each in group):
+        if last.kind != COMMIT and any(statement.kind == COMMIT for statement in group):
             return "fail"  # its commit was refused, and was not tried again
-        unsure = [each for each in group if each.outcome == "info" and each.kind != BEGIN]
-        unsure_writes = [each for each in unsure if _writes(each)]
+        unsure = [statement for statement in group if statement.outcome == "info" and statement.kind != BEGIN]
+        unsure_writes = [statement for statement in unsure if _writes(statement)]
         commits_unsure_write = unsure_writes and last.kind == COMMIT
         if commits_unsure_write and sum(statement.outcome != "fail" and _writes(statement) for statement in group) > 1:
             advice = "roll back after such an error, or specify its meaning with --answers"
@@ -216,14 +220,16 @@ def _require_whole_batches(transaction: Transaction, path: str) -> None:
 
 
 def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:
-    return (Transaction((each,), each.outcome) for each in group if each.kind in STEPS)
+    return (Transaction((statement,), statement.outcome) for statement in group if statement.kind in STEPS)
 
 
 def _is_open(group: Sequence[Statement]) -> bool:
     """Whether a transaction has done something, and no error may have ended it or its connection."""
-    troubles = (each for each in group if each.outcome != "ok")
-    is_intact = all(each.outcome == "fail" and rollback_scope(each.error or "") == "statement" for each in troubles)
-    return is_intact and any(each.kind in STEPS for each in group)
+    troubles = (statement for statement in group if statement.outcome != "ok")
+    is_intact = all(
+        statement.outcome == "fail" and rollback_scope(statement.error or "") == "statement" for statement in troubles
+    )
+    return is_intact and any(statement.kind in STEPS for statement in group)
 
 
 def _writes(statement: Statement) -> bool:
@@ -232,8 +238,12 @@ def _writes(statement: Statement) -> bool:
 
 def _may_be_of_sqlite(statements: Sequence[Statement]) -> bool:
     """Whether the log is in SQL, and has no tag, error, placeholder or setting that only other engines know."""
-    steps = [each for each in statements if each.kind in STEPS]
-    has_tags = any(each.has_tag for each in steps)
-    has_errors = any(rollback_scope(each.error) not in (None, "statement") for each in statements if each.error)
-    has_dialect = any(_NOT_SQLITE.search(each.text) for each in statements)
-    return any(sql.kind_of(each.text) in STEPS for each in steps) and not (has_tags or has_errors or has_dialect)
+    steps = [statement for statement in statements if statement.kind in STEPS]
+    has_tags = any(statement.has_tag for statement in steps)
+    has_errors = any(
+        rollback_scope(statement.error) not in (None, "statement") for statement in statements if statement.error
+    )
+    has_dialect = any(_NOT_SQLITE.search(statement.text) for statement in statements)
+    return any(sql.kind_of(statement.text) in STEPS for statement in steps) and not (
+        has_tags or has_errors or has_dialect
+    )

@@ -85,7 +85,7 @@ def definition_of(text: str) -> Definition | None:
     text = without_comments(text)
     if not re.match(r"(?i)\s*create\s[\w\s]*?\btable\b[^(]*\(", text):
         return None
-    depths = accumulate((each == "(") - (each == ")") for each in re.sub(LITERAL, lambda m: " " * len(m[0]), text))
+    depths = accumulate((char == "(") - (char == ")") for char in re.sub(LITERAL, lambda m: " " * len(m[0]), text))
     end = next((offset for offset, depth in enumerate(depths) if not depth and text[offset] == ")"), len(text))
     has_index = re.search(r"(?i),\s*(?:key|index)\b[\s\w`]*\(\s*[a-z`]", text)  # else `key` is the name of a column
     # Table options after the column list are engine-specific, so they are cut off.
@@ -116,16 +116,16 @@ def _refusal(why: str) -> HistoryError:
 
 
 def _query(tree: Any) -> Query:
-    table, *others = [each for each in tree.find_all(exp.Table) if not each.find_ancestor(exp.Lock)] or [None]
-    if table is None or others or any(each is not tree for each in tree.find_all(exp.Select)):
+    table, *others = [node for node in tree.find_all(exp.Table) if not node.find_ancestor(exp.Lock)] or [None]
+    if table is None or others or any(select is not tree for select in tree.find_all(exp.Select)):
         raise _refusal("it has a join or a subquery")
     for node in (tree, table):
         if unknown := [name for name, part in node.args.items() if part and name not in _CLAUSES[type(node)]]:
             raise _refusal(f"it uses `{unknown[0].rstrip('_')}`")
     if any(lock.args.get("wait") is False for lock in tree.args.get("locks") or ()):
         raise _refusal("it skips locked rows")
-    signs = [each for each in tree.find_all(exp.Neg) if isinstance(each.this, exp.Placeholder)]
-    negated = tuple(_needed_place(each.replace(each.this)) for each in signs)
+    signs = [node for node in tree.find_all(exp.Neg) if isinstance(node.this, exp.Placeholder)]
+    negated = tuple(_needed_place(sign.replace(sign.this)) for sign in signs)
     returning = tree if isinstance(tree, exp.Select) else tree.args.get("returning")
     parts: dict[str, Any] = {"table": _name(table), "negated": negated, "where": _where(tree.args.get("where"))}
     parts |= _result(returning.expressions if returning else [])
@@ -137,7 +137,7 @@ def _query(tree: Any) -> Query:
         return Query(DELETE, **parts)
     if not isinstance(tree.expression, exp.Values):
         raise _refusal("it has no `values`")
-    named = tuple(each.name.lower() for each in tree.this.expressions)
+    named = tuple(column.name.lower() for column in tree.this.expressions)
     rows = tuple(tuple(_term(cell, in_row=False) for cell in row.expressions) for row in tree.expression.expressions)
     return Query(INSERT, **parts, named=named, inserted=rows)
 
@@ -172,7 +172,7 @@ def _text(node: Any) -> str:
 
 def _result(items: Sequence[Any]) -> dict[str, Any]:
     """The parts of a query that describe its result."""
-    nodes = [each.unalias() for each in items]
+    nodes = [item.unalias() for item in items]
     if len(nodes) == 1 and isinstance(nodes[0], exp.Count):
         counted = nodes[0].this
         if isinstance(counted, exp.Star) or _place(counted) is not None:
@@ -180,7 +180,7 @@ def _result(items: Sequence[Any]) -> dict[str, Any]:
     columns = [*map(_result_column, nodes)]
     if None in columns or (STAR in columns and len(columns) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
         raise _refusal("it selects something other than columns")
-    return {"shown": tuple(columns), "labels": tuple(each.alias_or_name.lower() for each in items)}
+    return {"shown": tuple(columns), "labels": tuple(item.alias_or_name.lower() for item in items)}
 
 
 def _result_column(node: Any) -> str | None:
@@ -208,9 +208,9 @@ def _order_and_limit(tree: Any) -> dict[str, Any]:
 
 
 def _assigned(assignments: Sequence[Any]) -> dict[str, Term]:
-    if not all(isinstance(each, exp.EQ) and _column(each.this) for each in assignments):
+    if not all(isinstance(assignment, exp.EQ) and _column(assignment.this) for assignment in assignments):
         raise _refusal("it assigns several columns at once")
-    terms = {each.this.name.lower(): _term(each.expression, in_row=True) for each in assignments}
+    terms = {assignment.this.name.lower(): _term(assignment.expression, in_row=True) for assignment in assignments}
     if any(isinstance(term, Formula) and term.column in terms.keys() - {name} for name, term in terms.items()):
         raise _refusal("engines differ on whether an assignment sees an earlier one")
     return terms
@@ -275,7 +275,7 @@ def _column_of(subject: Any) -> str | None:
 def _constants_of(node: Any) -> tuple[int, ...]:
     """The indices in `true` or `1 = 1`; none for any other condition."""
     operands = [node.left, node.right] if isinstance(node, exp.EQ) else [node]
-    indices = [index for each in operands if (index := _place(each)) is not None]
+    indices = [index for operand in operands if (index := _place(operand)) is not None]
     return tuple(indices) if len(indices) == len(operands) else ()
 
 
@@ -287,7 +287,7 @@ def _tests(node: Any) -> list[_Test]:
                 return [(subject, "<>", [index]) for index in indices]
         return []
     if isinstance(node, exp.Or):
-        alternatives = [_tests(each) for each in _joined(node, exp.Or)]
+        alternatives = [_tests(operand) for operand in _joined(node, exp.Or)]
         return _as_in_list(alternatives)
     return _plain_tests(node)
 
@@ -333,7 +333,7 @@ def _template(test: _Test) -> str:
 
 def _definition(schema: Any) -> Definition:
     columns = {
-        each.name.lower(): each for each in schema.expressions if isinstance(each, exp.ColumnDef | exp.Identifier)
+        node.name.lower(): node for node in schema.expressions if isinstance(node, exp.ColumnDef | exp.Identifier)
     }
     keys = [
         *schema.find_all(exp.PrimaryKey, exp.PrimaryKeyColumnConstraint),
@@ -341,14 +341,14 @@ def _definition(schema: Any) -> Definition:
     ]
     defaults = {name: value for name, column in columns.items() if (value := _default(column)) is not None}
     changing = (exp.ComputedColumnConstraint, exp.OnUpdateColumnConstraint)
-    cascades = (each for each in schema.find_all(exp.Reference) if re.search(r"(?i)\b(?:cascade|set)\b", each.sql()))
+    cascades = (node for node in schema.find_all(exp.Reference) if re.search(r"(?i)\b(?:cascade|set)\b", node.sql()))
     return Definition(
         _name(schema.this),
         tuple(columns),
         _columns_of_key(keys[0]) if keys else (),
         defaults,
         frozenset(name for name, column in columns.items() if column.find(*changing)),
-        frozenset(_name(table) for each in cascades for table in each.find_all(exp.Table)),
+        frozenset(_name(table) for reference in cascades for table in reference.find_all(exp.Table)),
         {name: _kind_of_type(declared) for name, column in columns.items() if (declared := column.args.get("kind"))},
         len({*map(_columns_of_key, keys)}) > 1,
         schema.this.name,
@@ -367,7 +367,7 @@ def _columns_of_key(key: Any) -> tuple[str, ...]:
     if column := key.find_ancestor(exp.ColumnDef):
         return (column.name.lower(),)
     parts = key.expressions or (key.this.expressions if key.this else ())
-    return tuple(name.name.lower() for each in parts if (name := each.find(exp.Identifier)))
+    return tuple(name.name.lower() for part in parts if (name := part.find(exp.Identifier)))
 
 
 def _default(column: Any) -> Value:
@@ -378,6 +378,6 @@ def _default(column: Any) -> Value:
             return NULL
         return constant_of(text) if re.fullmatch(LITERAL, text, re.IGNORECASE) else None
     is_chosen = column.find(*_NEVER_NULL) or any(
-        "serial" in each.sql().lower() for each in column.find_all(exp.DataType)
+        "serial" in node.sql().lower() for node in column.find_all(exp.DataType)
     )
     return None if is_chosen else NULL

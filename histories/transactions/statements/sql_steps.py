@@ -35,42 +35,42 @@ from .table import Key, Table
 from .table_setup import definitions_in, without_setup
 
 
-def add_steps(statements: list[Statement], draft: MappingBuilder, path: str) -> str:
+def add_steps(statements: list[Statement], builder: MappingBuilder, path: str) -> str:
     """Set each statement's outcome and steps, expanding one with several parameter sets into several statements.
 
     Returns a description of any omission that could hide a violation. Raises HistoryError if a statement's effect
     cannot be determined.
     """
-    undo_escapes(statements, draft)
+    undo_escapes(statements, builder)
     with ErrorLocation(path) as location:
-        executions = _answered(statements, draft, location)
+        executions = _answered(statements, builder, location)
         by_table: dict[str, list[Execution]] = defaultdict(list)
-        for each in without_setup(statements, executions, location):
-            by_table[each.query.table].append(each)
+        for execution in without_setup(statements, executions, location):
+            by_table[execution.query.table].append(execution)
         _require_distinct(by_table, location)
         require_one_scope(statements, by_table, location)
         is_collated = has_collation(statements)
         definitions = definitions_in(statements, by_table, location)
         unchecked_reason = ""
         for name, table_executions in by_table.items():
-            table = _with_rows(definitions.get(name), table_executions, draft, location)
+            table = _with_rows(definitions.get(name), table_executions, builder, location)
             require_exact_comparisons(table_executions, location, is_collated=is_collated)
             unchecked_reason = (
-                _choose_columns(table, definitions.get(name), table_executions, draft, location) or unchecked_reason
+                _choose_columns(table, definitions.get(name), table_executions, builder, location) or unchecked_reason
             )
             table.is_plain = len(by_table) == len(table.key) == len(table.kept) == 1
-            _add_steps(table, table_executions, draft, location)
+            _add_steps(table, table_executions, builder, location)
     return unchecked_reason
 
 
-def _answered(statements: list[Statement], draft: MappingBuilder, location: ErrorLocation) -> list[Execution]:
+def _answered(statements: list[Statement], builder: MappingBuilder, location: ErrorLocation) -> list[Execution]:
     """Parse the statements, and read their responses."""
     parsed = cache(query_of)
-    parameters = first_field(draft, "input")
+    parameters = first_field(builder, "input")
     split = cache(sql.split)
     batches: list[list[Execution] | None] = []  # Each statement's executions, or None for one such as `commit`.
     for statement in in_time(statements):
-        if statement.kind in STEPS or is_select_without_table(statement, draft.options):
+        if statement.kind in STEPS or is_select_without_table(statement, builder.options):
             location.statement = statement
             shape, tokens = split(statement.text)
             query = parsed(shape)
@@ -78,8 +78,8 @@ def _answered(statements: list[Statement], draft: MappingBuilder, location: Erro
             batches.append(_executions(statement, query, tokens, arguments) if query else [])
         else:
             batches.append(None)
-    changes = (each for batch in batches if batch for each in batch if each.query.verb != SELECT)
-    responses = Answers(draft, statements, {constant for each in changes for constant in each.constants[:-1]})
+    changes = (execution for batch in batches if batch for execution in batch if execution.query.verb != SELECT)
+    responses = Answers(builder, statements, {constant for change in changes for constant in change.constants[:-1]})
     executions: list[Execution] = []
     expanded: list[Statement] = []
     for statement, batch in zip(statements, batches, strict=True):
@@ -89,11 +89,11 @@ def _answered(statements: list[Statement], draft: MappingBuilder, location: Erro
         if batch and len(batch) > 1:
             location.statement = statement
             _share(batch, response)
-            expanded += (each.statement for each in batch)
+            expanded += (execution.statement for execution in batch)
         else:
             expanded.append(statement)
-            for each in batch or ():
-                each.answer = response
+            for execution in batch or ():
+                execution.answer = response
         executions += batch or ()
     responses.ask()
     statements[:] = expanded
@@ -104,7 +104,7 @@ def _executions(statement: Statement, query: Query, tokens: list[str], parameter
     """An execution for each set of parameters, of which `executemany` has several."""
     may_be_batch = parameters and query.verb != SELECT and isinstance(parameters, list | tuple)
     if may_be_batch and isinstance(parameters[0], list | tuple | dict):
-        return [Execution(statement, query, _constants(query, tokens, each)) for each in parameters]
+        return [Execution(statement, query, _constants(query, tokens, row)) for row in parameters]
     return [Execution(statement, query, _constants(query, tokens, parameters))]
 
 
@@ -132,9 +132,9 @@ def _share(batch: Sequence[Execution], response: StatementResult) -> None:
     is_even = count in (None, 0, share * len(batch)) or (first.query.verb == INSERT and count == share)
     if first.statement.outcome == "ok" and not (is_even and (has_row_each or not result)):
         raise HistoryError(UNEVEN_BATCH)
-    for index, each in enumerate(batch):
-        each.statement = replace(each.statement, is_in_batch=True)
-        each.answer = StatementResult(count and share, [result[index]] if has_row_each else None)
+    for index, execution in enumerate(batch):
+        execution.statement = replace(execution.statement, is_in_batch=True)
+        execution.answer = StatementResult(count and share, [result[index]] if has_row_each else None)
 
 
 def _require_distinct(by_table: dict[str, list[Execution]], location: ErrorLocation) -> None:
@@ -146,13 +146,13 @@ def _require_distinct(by_table: dict[str, list[Execution]], location: ErrorLocat
 
 
 def _with_rows(
-    definition: Definition | None, executions: Sequence[Execution], draft: MappingBuilder, location: ErrorLocation
+    definition: Definition | None, executions: Sequence[Execution], builder: MappingBuilder, location: ErrorLocation
 ) -> Table:
     """Build the table, and set each execution's `table`, `rows` and `only_key`."""
     table = table_of(definition, executions, location)
     for execution in executions:
         location.statement, execution.table = execution.statement, table
-        results.read_result(execution, draft)
+        results.read_result(execution, builder)
     results.unify_types(executions)
     indices_by_query = {
         query: query.where.places_of(table.key) for query in {execution.query for execution in executions}
@@ -166,7 +166,7 @@ def _with_rows(
 
 
 def _has_inserts(executions: Sequence[Execution]) -> bool:
-    return any(each.query.verb == INSERT for each in executions)
+    return any(execution.query.verb == INSERT for execution in executions)
 
 
 def _makes_keys(execution: Execution) -> bool:
@@ -177,15 +177,15 @@ def _with_older_row(executions: Sequence[Execution], location: ErrorLocation) ->
     """The first execution that has found a row which the log does not insert."""
     table = executions[0].table
     inserted = set[Key | None]((None,))
-    for each in executions:
-        if _makes_keys(each):
-            location.statement = each.statement
-            inserted.update(key for key, _, _ in written_by(each))
-    for each in executions:
-        if each.rows or (each.answer.count and each.query.verb != INSERT):
-            keys = [each.only_key] if each.only_key else map(table.key_of, each.rows or ())
+    for execution in executions:
+        if _makes_keys(execution):
+            location.statement = execution.statement
+            inserted.update(key for key, _, _ in written_by(execution))
+    for execution in executions:
+        if execution.rows or (execution.answer.count and execution.query.verb != INSERT):
+            keys = [execution.only_key] if execution.only_key else map(table.key_of, execution.rows or ())
             if not inserted.issuperset(keys):
-                return each
+                return execution
     return None
 
 
@@ -193,27 +193,33 @@ def _choose_columns(
     table: Table,
     definition: Definition | None,
     executions: Sequence[Execution],
-    draft: MappingBuilder,
+    builder: MappingBuilder,
     location: ErrorLocation,
 ) -> str:
     """Set `table.observed`. If some columns cannot be checked, return the reason, and otherwise ""."""
-    queries = {each.query: each for each in executions}
-    observed = {name for names in {tuple(each.rows[0]) for each in executions if each.rows} for name in names}
+    queries = {execution.query: execution for execution in executions}
+    observed = {
+        name for names in {tuple(execution.rows[0]) for execution in executions if execution.rows} for name in names
+    }
     observed |= {name for query in queries for name in query.where.tests}
-    unchanged = {each.query for each in executions if each.answer.count == 0}  # the values may have been there
+    unchanged = {
+        execution.query for execution in executions if execution.answer.count == 0
+    }  # the values may have been there
     observed |= {name for query in unchanged for name, term in query.assigned.items() if type(term) is int}
     formulas = [(q, name, t.column) for q in queries for name, t in q.assigned.items() if isinstance(t, Formula)]
     for _ in formulas:  # Enough rounds to follow the longest chain of formulas.
         observed |= {source for _, name, source in formulas if name in observed}
     if definition:
         for name in sorted(observed & definition.generated):
-            location.statement = next(each for each in executions if each.rows or each.query.where.tests).statement
+            location.statement = next(
+                execution for execution in executions if execution.rows or execution.query.where.tests
+            ).statement
             raise HistoryError(
                 f"the engine computes the column {name}, so it cannot be checked: select the other columns"
             )
     computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
     unchecked_reason = ""
-    if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(draft) is False):
+    if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(builder) is False):
         advice = (
             "record the rows of `returning`" if table.begins_empty else "begin the log with the inserts of all rows"
         )
@@ -231,7 +237,7 @@ def _returns(query: Query, column: str) -> bool:
     return column in query.shown or STAR in query.shown
 
 
-def _add_steps(table: Table, executions: Sequence[Execution], draft: MappingBuilder, location: ErrorLocation) -> None:
+def _add_steps(table: Table, executions: Sequence[Execution], builder: MappingBuilder, location: ErrorLocation) -> None:
     is_set_up = table.begins_empty or (table.has_primary_key is not None and _has_inserts(executions))
     if not table.is_plain and not is_set_up and (older := _with_older_row(executions, location)):
         location.statement = older.statement
@@ -239,20 +245,20 @@ def _add_steps(table: Table, executions: Sequence[Execution], draft: MappingBuil
         raise HistoryError(f"this statement found a row that no statement inserts: {advice}")
     possible = PossibleRows(table, executions)
     reads = Reads(table, possible)
-    changes = Changes(reads, draft)
-    for each in in_time(executions):
-        location.statement = statement = each.statement
-        if each.query.verb != SELECT:
-            statement.steps = tuple(changes.steps(each))
-        elif each.query.is_count and statement.outcome == "ok":
-            keys = possible.found_by(each, each.answer.count) if each.answer.count else []
+    changes = Changes(reads, builder)
+    for execution in in_time(executions):
+        location.statement = statement = execution.statement
+        if execution.query.verb != SELECT:
+            statement.steps = tuple(changes.steps(execution))
+        elif execution.query.is_count and statement.outcome == "ok":
+            keys = possible.found_by(execution, execution.answer.count) if execution.answer.count else []
             if keys is None:
                 raise HistoryError("the rows that this statement counted are not known: select them instead")
-            statement.steps = tuple(reads.steps(each, [(key, {}) for key in keys]))
-        elif each.rows is not None:
-            if each.query.order and len(each.rows) > 1:
-                results.doubt_order(each, draft)
-            statement.steps = tuple(reads.steps(each, possible.with_keys(each, each.rows)))
+            statement.steps = tuple(reads.steps(execution, [(key, {}) for key in keys]))
+        elif execution.rows is not None:
+            if execution.query.order and len(execution.rows) > 1:
+                results.doubt_order(execution, builder)
+            statement.steps = tuple(reads.steps(execution, possible.with_keys(execution, execution.rows)))
     _require_key(table, executions, location)
 
 
@@ -263,21 +269,23 @@ def _require_key(table: Table, executions: Sequence[Execution], location: ErrorL
     name. So is the first of two columns, if it is used to look up single rows or if no insert lists the columns.
     """
     if table.has_primary_key is None and table.key:
-        is_usual = any(each.only_key for each in executions) or not any(each.query.named for each in executions)
+        is_usual = any(execution.only_key for execution in executions) or not any(
+            execution.query.named for execution in executions
+        )
         if table.key[0] in KEYS or (len(table.columns) == 2 and is_usual):
             return
     present = set()
     if table.has_primary_key:
         return
-    for each in executions:
-        if each.statement.outcome != "ok":
+    for execution in executions:
+        if execution.statement.outcome != "ok":
             continue
-        for f, register, _ in each.statement.steps:
+        for f, register, _ in execution.statement.steps:
             if f == DELETE:
                 present.discard(register)
-            elif f == WRITE and _makes_keys(each):
+            elif f == WRITE and _makes_keys(execution):
                 if register in present:
-                    location.statement = each.statement
+                    location.statement = execution.statement
                     advice = "list the key first, or begin the log with a `create table` that has the primary key"
                     raise HistoryError(f"two rows have the same {table.key[0]}, so it may not be the key: {advice}")
                 present.add(register)

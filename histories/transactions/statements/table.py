@@ -41,7 +41,7 @@ class Table(Struct):
     @property
     def kept(self) -> tuple[str, ...]:
         """The columns that have registers. There is at least one, to track which rows exist."""
-        return self.observed or (next((each for each in self.columns if each not in self.key), ""),)
+        return self.observed or (next((name for name in self.columns if name not in self.key), ""),)
 
     def register(self, key: Key, column: str) -> Value:
         """The name of the register for a cell."""

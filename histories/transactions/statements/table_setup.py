@@ -20,8 +20,8 @@ def without_setup(
     """The executions of the test itself. Raises HistoryError if a table is dropped or emptied between them."""
     position_of = dict(zip(map(id, statements), count()))
     by_table: dict[str, list[Execution]] = defaultdict(list)
-    for each in executions:
-        by_table[each.query.table].append(each)
+    for execution in executions:
+        by_table[execution.query.table].append(execution)
     for uses in by_table.values():
         while uses and _clears(uses[0]) and _precedes_test(uses, statements[position_of[id(uses[0].statement)] :]):
             uses.pop(0).statement.kind = SETTING
@@ -39,7 +39,7 @@ def without_setup(
         names = emptied_by(statement.text)
         if any(first < position < last for name, (first, last) in spans.items() if names is None or name in names):
             raise HistoryError("this statement removes all rows: use a separate file for each test")
-    return [each for each in executions if each.statement.kind != SETTING]
+    return [execution for execution in executions if execution.statement.kind != SETTING]
 
 
 def definitions_in(
@@ -49,14 +49,14 @@ def definitions_in(
     definitions = dict[str, Definition]()
     used = set()
     firsts = {id(own[0].statement): name for name, own in by_table.items()}
-    for each in statements:
-        if id(each) in firsts:
-            used.add(firsts[id(each)])
-        elif each.kind in (SETTING, RESET):
-            blame.statement = each
-            if re.search(r"(?i)\bon\s+conflict\s+(?:replace|ignore|rollback)\b", each.text):
+    for statement in statements:
+        if id(statement) in firsts:
+            used.add(firsts[id(statement)])
+        elif statement.kind in (SETTING, RESET):
+            blame.statement = statement
+            if re.search(r"(?i)\bon\s+conflict\s+(?:replace|ignore|rollback)\b", statement.text):
                 raise HistoryError("with `on conflict`, an insert may do something else: declare the table without it")
-            if (parsed := definition_of(each.text)) is None:
+            if (parsed := definition_of(statement.text)) is None:
                 continue
             if (other := definitions.get(parsed.table, parsed).spelling) != parsed.spelling:
                 raise HistoryError(f"{other} and {parsed.spelling} may be one table or two: use a unique name for each")
@@ -90,6 +90,13 @@ def _clears(execution: Execution) -> bool:
 def _precedes_test(uses: Sequence[Execution], statements: Sequence[Statement]) -> bool:
     """Whether the first of these statements is not rolled back, and the table's next use is to clear or fill it."""
     session = statements[0].session
-    end = next((each.kind for each in statements if each.session == session and each.kind in (BEGIN, *ENDS)), None)
-    following = next((each for each in uses[1:] if each.query.verb != SELECT or each.answer.result), None)
+    end = next(
+        (
+            statement.kind
+            for statement in statements
+            if statement.session == session and statement.kind in (BEGIN, *ENDS)
+        ),
+        None,
+    )
+    following = next((use for use in uses[1:] if use.query.verb != SELECT or use.answer.result), None)
     return end != ROLLBACK and following is not None and (following.query.verb == INSERT or _clears(following))

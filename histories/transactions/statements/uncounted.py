@@ -16,10 +16,15 @@ from .sessions import Transaction
 from .statement import READ, WRITE, Statement
 
 
-def settle(transactions: Sequence[Transaction], draft: MappingBuilder, path: str) -> None:
+def settle(transactions: Sequence[Transaction], builder: MappingBuilder, path: str) -> None:
     """Drop the steps of each uncounted change that found no row. Raises HistoryError if this cannot be determined."""
-    uncounted = [(each, statement) for each in transactions for statement in each.statements if statement.is_uncounted]
-    if not uncounted or ROWS_FOUND.given(draft):
+    uncounted = [
+        (transaction, statement)
+        for transaction in transactions
+        for statement in transaction.statements
+        if statement.is_uncounted
+    ]
+    if not uncounted or ROWS_FOUND.given(builder):
         return
     rows = _Rows(transactions)
     for transaction, statement in uncounted:
@@ -70,8 +75,8 @@ class _Rows:
             return True
         if known := [*_presence(key, transaction, statement)]:
             return known[-1]
-        others = (each for each in self.deletes[key] if each is not statement)
-        if any(_begin(each) <= _end(statement) for each in others):
+        others = (delete for delete in self.deletes[key] if delete is not statement)
+        if any(_begin(delete) <= _end(statement) for delete in others):
             return None
         if key not in self.inserted:  # If the row was read but never inserted, it existed from the start.
             return True if key in self.keys_seen else None
