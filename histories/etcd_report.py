@@ -16,7 +16,7 @@ _CLIENT: Final = re.compile(r"client-([0-9]+)")
 
 
 def report_of(file: str, named: str = REQUESTS) -> str | None:
-    """Return the report folder that contains this client file, or None if it is not a client file called `file_name`."""
+    """Return the report folder that contains this client file, or None unless it is one called `file_name`."""
     folder, name = os.path.split(file)
     report, client = os.path.split(folder)
     return report if name == named and _CLIENT.fullmatch(client) else None

@@ -97,11 +97,13 @@ def _unpacked(file: IO[bytes], size: int, archive_size: int | None = None) -> by
             # Bypass the buffered reader, which would copy the whole file to prepend the peeked bytes.
             raw.seek(file.tell())
             return raw.readall()
+
     header = file.read(_LONGEST)
     stream = _Rejoined(header, file)
     modules = next((modules for magic, modules in _PACKED.items() if header.startswith(magic)), None)
     if modules is None:
         return _limited(stream.read, size, lambda: archive_size or stream.count)
+
     unpack = _unpacker(modules)
     try:
         with unpack(stream) as unpacked:

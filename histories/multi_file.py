@@ -67,6 +67,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     share_clients = any(
         one.clients & other.clients and one.meets(other) for one, other in combinations(parts.values(), 2)
     )
+
     warnings: list[str] = []
     if formats == {"jepsen"} and not share_clients:
         lines = [*contents.values()]
@@ -81,6 +82,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
             warnings += [f"{path}: {warning}" for warning in source.warnings]
     else:
         raise HistoryError("--join takes records (JSON, CSV, logs), or EDN files with different processes", name)
+
     history = load_bytes(name, b"\n".join(lines), format, options)
     if history.labels.times in ("positions", "none"):
         raise HistoryError("files without times cannot be joined: record a time for each event", name)
@@ -138,6 +140,7 @@ def _part(path: str, format: str | None, options: Options) -> _Part | None:
         return None
     if history.reading is None or not len(history) or history.labels.times in ("positions", "none"):
         return None
+
     columns = history.columns
     fields = history.reading.fields
     names = dict(history.labels.clients)

@@ -29,6 +29,7 @@ def built(given: Iterable[object]) -> tuple[tuple[Operation, ...], bool]:
         if operation.return_ is not None and operation.return_ < operation.call:
             times = f"returns at {operation.return_}, before its call at {operation.call}"
             raise HistoryError(f"{_name(operation)} {times}")
+
     are_numbered = len({*map(attrgetter("index"), operations)}) == len(operations)
     if not are_numbered and len({*map(attrgetter("call"), operations)}) < len(operations):
         operations = tuple(map(_by_times, operations))  # They come from several histories.

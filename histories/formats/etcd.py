@@ -72,10 +72,15 @@ class _Request:
         self.found = output.get("Range")
         self.revision: int = max(0, output.get("Revision") or output.get("PersistedRevision") or 0)
         """The store's revision after the request, or 0 if it is not reported, as for a compaction."""
+
         is_lost = output.get("Error") not in (None, "")  # Go serializes some errors as an empty object.
         if output.get("Persisted") or output.get("PartialResponse"):  # It was applied, but the branch may be unknown.
             is_lost |= bool(self.conditions) and not output.get("PersistedRevision")
-        self.fate = "fail" if output.get("ClientError") else "info" if is_lost else "ok"
+        if output.get("ClientError"):
+            self.fate = "fail"
+        else:
+            self.fate = "info" if is_lost else "ok"
+
         txn = output.get("Txn") or {}
         self.held = self.conditions if txn and not txn.get("Failure") else []
         chosen = self.otherwise if txn.get("Failure") else self.then
@@ -103,10 +108,13 @@ class Transactions:
         is_revoked = any(request.given["LeaseRevoke"] for request in requests)
         self.keys = {put["Key"] for request in requests for put in request.puts}
         self.leased = {put["Key"] for request in requests for put in request.puts if is_revoked and put.get("LeaseID")}
+
         known = [request for request in requests if request.changed and request.revision]
         self.revisions = sorted({request.revision for request in known})
         self.written = {(key, request.revision): value for request in known for key, value in request.changed}
         """(key, revision) -> the value written."""
+
+        # Each revision needs a known writer, or a request that may have created it.
         latest = max(
             [1, *(revision for request in requests for revision in (request.revision, *map(_modified, request.seen)))]
         )
@@ -196,22 +204,19 @@ def _ask_witnesses(requests: list[_Request]) -> None:
     It completed no later than the first response that reports its revision or a later one.
     """
     put_counts = Counter(_name(put) for request in requests for put in request.puts)
-    revisions_read = {
-        _name(entry): _modified(entry) for request in requests for entry in request.seen if entry.get("Value")
-    }
-    reached = sorted((request.revision, request.returned) for request in requests if request.revision)
-    earliest_returns = [*accumulate((time for _, time in reversed(reached)), min)][::-1]
+    entries = (entry for request in requests for entry in request.seen if entry.get("Value"))
+    revision_read = {_name(entry): _modified(entry) for entry in entries}
+
+    # `earliest_return[i]` is the earliest time in `responses[i:]`.
+    responses = sorted((request.revision, request.returned) for request in requests if request.revision)
+    earliest_return = [*accumulate((time for _, time in reversed(responses)), min)][::-1]
+
     for request in requests:
-        revisions = [
-            revisions_read[name]
-            for name in map(_name, request.puts)
-            if revisions_read.get(name) and put_counts[name] == 1
-        ]
-        if request.fate == "info" and revisions:
-            request.learn(
-                {"Persisted": True, "PersistedRevision": revisions[0]},
-                earliest_returns[bisect_left(reached, (revisions[0],))],
-            )
+        observed = [put for put in map(_name, request.puts) if revision_read.get(put) and put_counts[put] == 1]
+        if request.fate == "info" and observed:
+            revision = revision_read[observed[0]]
+            returned = earliest_return[bisect_left(responses, (revision,))]
+            request.learn({"Persisted": True, "PersistedRevision": revision}, returned)
 
 
 def _name(holder: Record) -> tuple[str, str]:

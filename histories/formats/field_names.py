@@ -185,6 +185,8 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
     *outer, name = (normalize_name(part)[0] for part in field.split("."))
     name = re.sub("^(?:is|was|has)(?=ok$|succe|found|present|swapped|applied|error|time)", "", name)
     meanings = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
+
+    # If the whole name is unknown, try its parts.
     first, *rest = parts_of(field.rpartition(".")[2]) or [""]
     if not meanings and rest and first in ("request", "req", "input", "response", "resp", "reply", "output"):
         # A table has `request_key` for `request.key`.
@@ -197,6 +199,7 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
         meanings = {meaning: BY_PART for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
         ends = [m for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]]  # `withdraw_from`
         meanings |= dict.fromkeys(ends, BY_PART)
+
     inside = next(
         (_INSIDE[meaning] for holder in reversed(outer) for meaning in _INSIDE if holder in RANKS[meaning]), {}
     )

@@ -87,11 +87,13 @@ def read(path: str, data: bytes) -> History:
         raise source.blame(
             f"format version {header.version} is not supported (newest: {VERSIONS[-1]}): upgrade Splitbrain"
         )
+
     if plain := read_ours(data, end):
         columns, nemesis_lines = plain
         with suppress(*UNDECODABLE):
             nemesis = [NemesisEvent(**asdict(msgspec.json.decode(text, type=_Nemesis))) for text in nemesis_lines]
             return History.from_columns(columns, nemesis, header.warnings, initial=to_value(header.initial))
+
     source.warnings += header.warnings
     try:
         history = History.from_events(map(_to_event, source.lines(_decode, number + 1)), source.warnings)

@@ -268,6 +268,7 @@ def _listed_meaning(value: object) -> str | None:
         return _http_meaning(value)
     if not isinstance(value, str):
         return None
+
     value = _excerpt(value)
     if status := re.fullmatch(r"(?:HTTP\S* )?([2-5]\d\d)(?: [A-Za-z -]+)?", value):
         return known_meaning(int(status[1]))
@@ -277,6 +278,7 @@ def _listed_meaning(value: object) -> str | None:
         return "info"
     if re.search(r"(?i)\b(?:rejected|not applied|rolled back|(?:transaction|txn) aborted)$", value):
         return "fail"
+
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
     head = None if head and stems(head[1])[0] in UNSPECIFIC else head  # In `failed: reason`, only the reason matters.
     name, *shorter = stems(value)

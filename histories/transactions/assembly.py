@@ -81,6 +81,7 @@ class Assembly:
         written = self.written
         slots: Any = self.slots
         ok = self.outcome[t] == OK
+
         self.first[t] = len(kinds)
         self.standing.append(t)
         for f, key, value in steps:
@@ -161,6 +162,7 @@ class Assembly:
         self._place_appends(versions, writers)
         if self.registers:
             self._place_writes(versions, writers)
+
         ordered = array("B", [LIST if slots is None else UNORDERED for slots in self.slots])
         return Transactions(
             process=self.process,
@@ -191,6 +193,7 @@ class Assembly:
         for k, order in enumerate(self.found if self.written else ()):
             positions = {element: index for index, element in enumerate(order, 1)} if self.slots[k] is None else {}
             positions_by_key.append(positions)
+
         key = self.key
         step_version = self.place
         outcome = self.outcome
@@ -204,6 +207,7 @@ class Assembly:
                     writers[version] = t
                 else:
                     self._write(version, t, step, writers)
+
         for k, positions in enumerate(positions_by_key):
             if len(positions) < len(self.found[k]) and self.slots[k] is None:
                 self._find_duplicates(k, positions, versions[k], writers)

@@ -60,6 +60,7 @@ def read_events(path: str, data: bytes) -> History | None:
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         forms = list(edn.read(path, 1, data.decode(errors="replace")))
         records = forms[0] if forms and isinstance(forms[0], list | tuple) else forms
+
     events: list[dict[Any, Any]] = []
     for record in records:
         fields = {value_of(name): value_of(value) for name, value in record.items()} if isinstance(record, dict) else {}
@@ -70,6 +71,7 @@ def read_events(path: str, data: bytes) -> History | None:
         if not is_numbered or event.get("type") not in EVENTS or not are_steps(event["value"]):
             return None
         events.append(event)
+
     if not any(event["value"] for event in events):
         return None
     if all(event["type"] != "invoke" for event in events):
@@ -89,6 +91,7 @@ def history_of(transactions: Iterable[Listed]) -> History:
     continued: list[tuple[int, int]] = []
     listed = list(transactions)
     fresh = count(max((session for session, _, _ in listed), default=0) + 1)
+
     for index, (session, outcome, steps) in enumerate(listed):
         operations.append(
             Operation(

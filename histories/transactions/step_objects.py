@@ -43,12 +43,14 @@ def with_steps(data: bytes) -> bytes | None:
         records = [*_lines(data)]
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
+
     fields = {name for record in records for name, value in record.items() if _holds_steps(record, name, value)}
     are_sets = all(stem(name) in SETS for name in fields)
     if not fields or (len(fields) > 1 and not are_sets) or (len(records) == 1 and not named("client", records[0])):
         return None  # lists of whole operations, by client or for the whole history
     if are_sets:  # Include the set fields that are always empty.
         fields = {name for record in records for name in record if stem(name) in SETS}
+
     lines = []
     for record in records:
         steps = _of_sets(record, fields) if are_sets else _steps(record.get(min(fields)))

@@ -20,19 +20,20 @@ def records(path: str, text: str) -> Excerpt | None:
     spans = [span for block in blocks for span in _operations(text, *block)]
     if not spans:
         return None
-    for list_start, begin, _ in spans:
-        if list_start != spans[0][0]:
+
+    list_start, _, _ = spans[0]
+    parts = []
+    previous_end = 0
+    for enclosing_start, begin, end in spans:
+        if enclosing_start != list_start:
             line = text.count("\n", 0, begin) + 1
             raise HistoryError("a second list of operations begins here: save each history in its own file", path, line)
-    first = spans[0][0] + 1
-    last = spans[-1][2]
-    after = _REST_OF_LIST.match(text, last)
-    require_whole(path, text[first : after.end() if after else last], text.count("\n", 0, first) + 1)
-    ends = [0, *(end for _, _, end in spans)]
-    parts = (
-        "\n" * text.count("\n", previous, begin) + text[begin:end]
-        for previous, (_, begin, end) in zip(ends, spans, strict=False)
-    )
+        parts.append("\n" * text.count("\n", previous_end, begin) + text[begin:end])
+        previous_end = end
+
+    rest = _REST_OF_LIST.match(text, previous_end)
+    list_end = rest.end() if rest else previous_end
+    require_whole(path, text[list_start + 1 : list_end], text.count("\n", 0, list_start + 1) + 1)
     return Excerpt(" ".join(parts).encode())
 
 

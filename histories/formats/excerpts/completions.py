@@ -42,15 +42,13 @@ def events_in(path: str, data: bytes) -> list[Event] | None:
         events = [event for event in map(event_of, forms) if event.get("process") != NEMESIS]
     except (HistoryError, UnicodeDecodeError):
         return None
-    are_whole = all(
-        event.get("type") in ("ok", "fail", "info") and "process" in event and "f" in event for event in events
-    )
-    has_others = any(
-        event.keys() - {"type", "process", "f", "key", "value", "time", "index", "error", "node"} for event in events
-    )
-    return (
-        events if are_whole and not has_others and not any(are_steps(event.get("value")) for event in events) else None
-    )
+    return events if all(map(_is_plain_completion, events)) else None
+
+
+def _is_plain_completion(event: Event) -> bool:
+    is_completion = event.get("type") in ("ok", "fail", "info") and "process" in event and "f" in event
+    has_known_fields = event.keys() <= {"type", "process", "f", "key", "value", "time", "index", "error", "node"}
+    return is_completion and has_known_fields and not are_steps(event.get("value"))
 
 
 def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> History:

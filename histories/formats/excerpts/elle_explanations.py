@@ -8,7 +8,7 @@ writer, which adds no constraint. The rest of the history is missing, so an exce
 import re
 from collections.abc import Collection, Iterator, Sequence
 from itertools import pairwise
-from typing import Final
+from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
@@ -40,9 +40,11 @@ def records(path: str, text: str) -> Excerpt:
             index_by_name[name]: int(index) for name, index in _INVOCATION.findall(cycle) if name in index_by_name
         }
         line += cycle.count("\n")
+
     indexes = [event["index"] for event in events if "index" in event]
     if len({*indexes}) < len(indexes):
         raise HistoryError("two transactions have the same index: save each history's cycles in a separate file", path)
+
     steps = [("info", step) for step in _unwritten(events)] + [("ok", step) for step in _final_reads(events, text)]
     numbered = enumerate(steps, 1 + max(event["process"] for event in events))
     synthetic = [
@@ -92,7 +94,7 @@ def _final_reads(events: Sequence[Event], text: str) -> Iterator[tuple[object, .
             yield "r", key, (*longest_read, *order)
 
 
-def _step_values(event: Event, f: str, key: object) -> list[object]:
+def _step_values(event: Event, f: str, key: object) -> list[Any]:
     return [value for step_f, step_key, value in event["value"] if (step_f, step_key) == (f, key)]
 
 

@@ -23,6 +23,7 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
     kind = index.names[f]
     if kind not in _COUNTED or (index.is_sum(f) and stems(f)[0] not in _OF_REDIS):
         return
+
     meaning = builder.given_meaning(f, ALL, anywhere=False)
     subject = f"what the responses to {f} mean"
     key = ("answers", f"{option_token(f)}:{ALL}")
@@ -37,6 +38,7 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
         deleted_key = ("answers", f"{option_token(f)}:DELETED")
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT, deleted_key: "1"}}
         builder.questions[subject] = Ambiguity(subject, choices, only_adds=True)
+
     if meaning in ("ok", COUNT):
         builder.answers.setdefault(f, {})[ALL] = meaning
         if meaning == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
@@ -51,11 +53,13 @@ def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
         return _may_count_deleted(responses, f, numbers)
     if stems(f)[0] in _OF_REDIS:
         return True
+
     echoes_inputs = all(argument == response for argument, response in responses.pairs(f) if type(response) is int)
     if echoes_inputs and int in types(numbers):
         return False
     if kind == "add":
         return numbers <= {0, 1} and (1 in numbers or types(numbers) == {bool})
+
     # A table cell of digits is parsed as a number.
     may_be_text = kind == "append" and not responses.has_lists and responses.are_numbers
     if kind in ("put", "write") or bool in types(numbers) or may_be_text:

@@ -26,7 +26,7 @@ _SHARED: Final = ("rounded", "retry")
 
 
 class MappingBuilder:
-    """Collects the parts of a `FieldMapping`. The user's options always override guesses."""
+    """Collects the parts of a `FieldMapping`, which documents them. The user's options always override guesses."""
 
     def __init__(self, options: Options, known: FieldMapping) -> None:
         self.options = options
@@ -35,6 +35,7 @@ class MappingBuilder:
         self.is_for_own_model = OWN_MODEL in options
         self.is_jepsen = known.format.startswith("jepsen")
         """Whether Jepsen wrote the file. Its words then mean the same in history.edn and history.txt."""
+
         self.fields = dict(known.fields)
         self.units = dict(known.units)
         self.invocations = known.invocations

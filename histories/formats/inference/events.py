@@ -32,6 +32,7 @@ class Events(Intervals):
         clients = self.table.first(self.candidates("client", bool)[:1])
         first_operation = f.index(next(filter(None, f)))
         rows = [row for row in range(first_operation, len(clients)) if clients[row] != NEMESIS]
+
         for field in builder.having("type") or dict.fromkeys((*named("type", free), *free)):
             type_field = _TypeField(self, field, rows, by_word=by_word)
             opening = type_field.opening()

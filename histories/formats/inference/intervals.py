@@ -113,11 +113,13 @@ class Intervals:
         usual = builder.units[ambiguous]
         if stated[ambiguous] or (ambiguous == clock and is_since_1970(time, usual)):
             return
+
         loads = {unit: _load(timed, builder.units | {ambiguous: unit}, clock) for unit in (usual, *UNITS)}
         possible = {unit: load for unit, load in loads.items() if load is not None}
         facts = _Units(usual, possible, time if ambiguous == clock else None)
         likely = first(UNIT_RULES, facts) or [usual]
         likely += [unit for rule in FURTHER_UNIT_RULES for unit in rule(facts) if unit not in likely]
+
         name = builder.having(ambiguous)[0]
         builder.units[ambiguous] = likely[0]
         builder.ask(f"the unit of `{name}`", {unit: field_option(ambiguous, name, unit=unit) for unit in likely})
@@ -239,10 +241,12 @@ def _time_and_duration(fields: _TimeFields) -> Choices:
         stamps = [field for field in fields.clocks if field not in fields.durations]
     min_distinct = 2 if len(fields.rows) > 1 else 1
     stamps = [field for field in stamps if fields.may_be_call(field) and len({*fields.values(field)}) >= min_distinct]
+
     returns = fields.sure_ends or [*filter(fields.may_be_call, fields.ends)]
     anchors = [("call", field) for field in fields.calls[:1]] or [("return", field) for field in returns[:1]]
     if not anchors or not _has_one_meaning(anchors[0][1]):  # `request` may be a counter
         anchors += product(("call", "return"), stamps)
+
     choices = [
         {end: field, "duration": duration}
         for end, field in anchors

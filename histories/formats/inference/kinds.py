@@ -1,4 +1,7 @@
-"""Rules that determine an operation's kind when its name alone is ambiguous."""
+"""Rules that determine an operation's kind when its name alone is ambiguous.
+
+Each rule gets a recorded name `f`. It returns the possible kinds, most likely first, or None if it does not apply.
+"""
 
 from typing import Any, Final
 

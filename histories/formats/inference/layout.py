@@ -29,6 +29,7 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
     f = functions_of(builder.reading(), table)
     if not any(f):
         raise search.missing("the operation name", "f=NAME")
+
     rows = [row for row, name in enumerate(f) if name][:SAMPLE]
     is_whole = bool(builder.having("call", "return")) or table.format == "paired"
     are_events = bool(builder.having("type")) and not is_whole
@@ -39,6 +40,7 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
         if not is_whole and search.events(f, by_word=by_name):
             require_readable_times(builder, table)
             return
+
     if builder.is_given("call") and not builder.having("call", "return", "duration", "type"):
         return  # `--fields call=` selects line order.
     for field in named("call", search.columns)[:1]:

@@ -1,4 +1,8 @@
-"""Rules for a read that returns something that was never written: a value, a "not found" token, or an error."""
+"""Rules for a read that returns something that was never written: a value, a "not found" token, or an error.
+
+The first rule that applies returns the possible meanings (see `field_mapping.MEANINGS`), most likely first. If there
+are several, they are reported as an ambiguity.
+"""
 
 import re
 from collections.abc import Sequence

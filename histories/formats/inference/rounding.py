@@ -1,4 +1,7 @@
-"""Infers whether timestamps are rounded. Measured times are, but handwritten ones are exact."""
+"""Infers whether timestamps are rounded. Measured times are, but handwritten ones are exact.
+
+This matters only if widening the intervals by the rounding error (see `mapping/rounding.py`) reorders events.
+"""
 
 from itertools import groupby
 from typing import Any, Final

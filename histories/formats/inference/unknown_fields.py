@@ -44,6 +44,7 @@ def _account(sample: Sample, field: Field) -> None:
     candidates = dict.fromkeys(meaning for rule in MEANING_RULES for meaning in rule(sample, field))
     possible = [meaning for meaning in candidates if not builder.is_given(meaning)]
     meanings = first(CERTAINTY_RULES, sample, field, possible) or ["none", *possible]
+
     choices = {}
     for meaning in meanings:
         existing = [] if meaning in ("none", "client") else builder.having(meaning)
@@ -52,6 +53,7 @@ def _account(sample: Sample, field: Field) -> None:
     if is_ignored and _looks_like_nx(field) and not builder.is_given("ifabsent"):
         choices["only if absent"] = field_option("ifabsent", field.name)
     builder.ask(f"what `{field.name}` is", choices, doubt_about(sample, field) if is_ignored else None)
+
     is_node = meanings == ["none"] and sample.free("node")[:1] == [field] and not builder.having("node")
     sample.give("node" if is_node else meanings[0], [field])
 
@@ -148,6 +150,8 @@ def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
     are_words = all(type(value) is str and len(value) > 1 and known_meaning(value) for value in values)
     if are_words or sample.determines(keys, field.name):
         return
+
+    # Splitting an existing key needs stronger evidence than finding the only key.
     inside, across = _flows(sample, field.asked)
     is_phase = len([*groupby(field.asked)]) == len(values)
     are_numbers = int in types(values)
@@ -224,12 +228,14 @@ def _flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
         added[group] += argument if type(argument) is int else 1
         for value in elements([argument, new]):
             writer_groups[value].add(group)
+
     responses = [*zip(groups, sample.proofs(), strict=True)]
     if COUNTER_OPS & sample.present or ("add" in sample.present and tuple not in types(sample.read())):
         only_grows = sample.present <= {"inc", "add", "read", "get"} and len(sample.kinds) == len(sample.layout.asked)
         if not only_grows:
             return 0, 0
         return 0, sum(type(total) is int and added[group] < total <= added.total() for group, total in responses)
+
     reads = {
         (group, value) for group, response in responses for value in elements([response]) if value in writer_groups
     }

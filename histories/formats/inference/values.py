@@ -64,6 +64,7 @@ def responses_in_inputs(sample: Sample) -> None:
     inputs = sample.having("input")
     if sample.read() or builder.having("output") or builder.is_given("output"):
         return
+
     swaps = {value for value in inputs.answers({"cas"}) if type(value) is bool}
     grants = {value for value in inputs.answers({"acquire"}) if known_meaning(value) or is_taken(value)}
     read_values = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if builder.invocations else set())
@@ -71,6 +72,7 @@ def responses_in_inputs(sample: Sample) -> None:
     are_argument_lists = tuple in types(responses) and inputs.stem in LISTS
     if not responses or _is_placeholder(sample, inputs, responses) or are_argument_lists:
         return
+
     kinds = READ_OPS | ({"acquire", "cas"} if swaps else {"acquire"})
     response_fields = [name for name in builder.having("input") if sample.field(name).answers(kinds)]
     builder.fields["input"] = tuple(name for name in builder.having("input") if name not in response_fields)
@@ -132,6 +134,7 @@ def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
     is_varied = len({*field.asked}) > 1 or field.is_thing or len(cells) == 1
     if None in cells or not is_varied or field.stem in IGNORABLE_FIELDS | {"level"}:
         return set()
+
     response_fields = [sample.having("output", "value")] if read else sample.free()
     responses = [{*map(str, elements(f.answers(READ_OPS)))} for f in response_fields if not f.is_circumstance]
     are_read = any(texts and 2 * len(texts - {*map(str, cells)}) <= len(texts) for texts in responses)

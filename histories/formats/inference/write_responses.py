@@ -1,4 +1,8 @@
-"""Rules for the response to an update, which may be an acknowledgement, a rejection or a value."""
+"""Rules for the response to an update, which may be an acknowledgement, a rejection or a value.
+
+The response's type selects a list of rules. The first rule that applies returns the possible meanings (see
+`field_mapping.MEANINGS`), most likely first. If there are several, they are reported as an ambiguity.
+"""
 
 import re
 from collections.abc import Sequence
@@ -258,9 +262,8 @@ def _only_word_of_plain_changes(response: _ChangeAnswer) -> Meanings:
         return {result for result in index.said[f] if known_text(result) not in ("fail", "info")} == {value}
 
     operations = [*filter(has_no_other, index.named(MUTATING_OPS - REFUSABLE | {"release"}))]
-    has_echoes = any(
-        ECHO in index.builder.answers.get(f, ()) for f in operations
-    )  # then the echo is the word for success
+    # If some responses echo their input, the echo is what means success.
+    has_echoes = any(ECHO in index.builder.answers.get(f, ()) for f in operations)
     recurs = sum(len(index.rows(f)) for f in operations) > 1
     return ["ok"] if recurs and not has_echoes and value not in index.read and not is_negative(value) else None
 

@@ -42,6 +42,8 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
                 skipped_lines.append(source.number)
     except HistoryError as error:  # `_parse_record` gets no line number, so that it can be cached.
         raise source.blame(error.reason) from None
+
+    # The last line has no newline, so it may be truncated.
     with suppress(HistoryError):
         if (match := LINE.search(last)) and match[5]:
             records[len(lines) + 1] = _op(*match.groups())
@@ -49,6 +51,7 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
         source.warnings.append(f"line {len(lines) + 1}, the last, is truncated and was ignored")
     elif _MAY_GO_ON.search(last):
         source.warnings.append(f"line {len(lines) + 1}, the last, has no newline: its value may be truncated")
+
     if not records:
         raise HistoryError("found no operations of the form `process :type :f value`", path)
     source.warnings += left_out(skipped_lines)

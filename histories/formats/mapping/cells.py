@@ -1,4 +1,7 @@
-"""Looks up a table's cells by field meaning, with one entry per operation."""
+"""Looks up a table's cells by field meaning, with one entry per operation.
+
+For example, with `--fields input=arg`, `at_invocation("input")` returns the `arg` of each operation's first record.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -46,6 +49,7 @@ class Cells:
         expected = [None] * len(self.kinds) if "cas" in self.kinds else self.asked("expected")
         flags = [None] * len(self.kinds) if is_shared else self.asked("ifabsent")
         self._require_one_flag(flags)
+
         rows = zip(self.kinds, flags, map(tag_of, self.asked("ifmatch")), expected, strict=True)
         for row, (kind, flag, tag, old) in enumerate(rows):
             tag_meaning = special.get(option_token(tag)) if special else None
@@ -101,10 +105,12 @@ class Cells:
             # If `contains` has its response in another field, `value` is its element.
             read_kinds = READ_OPS - {"contains"} if self.fields("output", "found") else READ_OPS
             found = [input_only if kind in read_kinds else input_or_value for kind, input_only, input_or_value in rows]
+
         expected = self.asked("expected") if self.renamed else []
         for row, name in self.renamed.items():
             if name == "cas":
                 found[row] = (expected[row], found[row])
+
         versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
         for f, meanings in (PARTS | versioned).items():
             if all(map(self.fields, meanings)) and f not in self.renamed.values():
@@ -171,10 +177,13 @@ class Cells:
     def _error_words(self, field: str) -> list[Any]:
         values = self._picked([field], self.layout.answered)
         raws = values_at(self.table.raw.get(field) or self.table.column(field), self.layout.answered)
-        return [
-            value or None if type(value) in (str, int) else text_of_error(raw) if value or raw == {} else None
-            for value, raw in zip(values, raws, strict=True)
-        ]
+        errors = []
+        for value, raw in zip(values, raws, strict=True):
+            if type(value) in (str, int):
+                errors.append(value or None)
+            else:
+                errors.append(text_of_error(raw) if value or raw == {} else None)
+        return errors
 
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
         """Yield (meaning, column) for each status or error column. Jepsen's event types supersede the error column."""

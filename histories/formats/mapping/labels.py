@@ -23,6 +23,7 @@ def labels_of(
     renamed = tuple(
         (process, _name(client)) for process, client in sorted(clients.items()) if client not in (None, process)
     )
+
     meaning = next((name for name in ("time", "call", "return") if mapping.fields.get(name)), "time")
     first = next((time for time in table.first(mapping.fields.get(meaning, ())) if time is not None), None)
     unit = UNITS[mapping.units.get(meaning, "ns")]
@@ -34,6 +35,7 @@ def labels_of(
         times = "dates"
     elif (unit == 1 and table.format in _IN_NANOSECONDS) or str(first)[-1].isalpha():  # such as `1.5s`
         times = "nanoseconds"
+
     anonymous = sum(client is None for client in clients.values())
     return Labels(times, unit, zone or 0, renamed, anonymous)
 

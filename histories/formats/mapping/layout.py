@@ -101,6 +101,7 @@ def _of_operations(mapping: FieldMapping, table: Table) -> Layout:
     if not has_times:  # The operations are sequential, in line order.
         calls = [*range(0, 2 * len(rows), 2)]
         ends = [*range(1, 2 * len(rows), 2)]
+
     for index, (row, call, end, duration) in enumerate(zip(rows, calls, ends, durations, strict=True)):
         if call is None:
             if end is None or duration is None:
@@ -110,6 +111,7 @@ def _of_operations(mapping: FieldMapping, table: Table) -> Layout:
             end = ends[index] = min(call + duration, 2**63 - 1)
         if end == 0 < call:
             ends[index] = None
+
     skipped_lines = [table.lines[row] for row, name in enumerate(f) if not name]
     return Layout(rows, [*rows], [], calls, ends, warnings=left_out(skipped_lines), has_times=has_times)
 
@@ -198,12 +200,15 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, owners: Any, k
     if len({index[row] for row in rows if type(index[row]) is int}) == len(rows):
         by_index = sorted(rows, key=index.__getitem__)
         return by_index, "index" if by_index != rows else ""
+
     times = values_at(time, rows)
     slack = (max(times) - min(times)) // SLACK if table.format == "jepsen" and None not in times else 0
     if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
         return rows, ""
     if kinds[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
         return rows[::-1], "time"  # the newest line is the first
+
+    # Sorting must not reorder the events of one process.
     last: dict[Any, int] = {}
     for row in rows:
         before = last.get(owners[row], row)
@@ -224,6 +229,7 @@ def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequenc
     layout = Layout()
     lines = table.lines
     pending_by_owner = defaultdict[Any, dict[int, int]](dict)
+
     for row in rows:
         waiting = pending_by_owner[owners[row]]
         if kinds[row] == "invoke":

@@ -85,14 +85,17 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     if not order:
         order, coarse = in_time_order(fields["process"], fields["invoked"], fields["completed"])
     indices = [number for number in order if number >= 0]
+
     unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
     are_events = table.format == "events"
     idle = values_at(clients, unconnected)
     is_own = mapping.is_for_own_model
     columns, splits = in_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
+
     warnings = [*table.source.warnings, *layout.warnings, *splits.warnings(), *connect_errors(len(unconnected))]
     initial = _initial(cells, fields["key"])
     history = History.from_columns(columns, faults_in(cells), warnings, coarse=coarse, initial=initial)
+
     stated = [output is not None for output in values_at(cells.answered("stated", "output"), indices)]
     history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
@@ -184,11 +187,13 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
             if outcomes[row] == "unchanged":  # the tag joins the output later
                 outcomes[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok"
                 outputs[row] = None
+
     for row, is_found in cells.marked("found"):
         if not is_found and outcomes[row] == "ok" and cells.kinds[row] in READ_OPS | {OWN}:
             outcomes[row] = "absent"
     for row, is_unknown in cells.marked("unknown"):
         outcomes[row] = "info" if is_unknown else outcomes[row]
+
     for row, (outcome, end) in enumerate(zip(outcomes, cells.layout.completed, strict=True)):
         if end is None and (cells.reading.invocations or (outcome != "fail" and row not in missing)):
             outcomes[row] = "info"

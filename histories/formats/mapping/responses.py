@@ -78,6 +78,7 @@ class Answers:
         outputs = self.columns.output
         if {*names} not in _STORES or any(f != kind for f, kind in names.items()):
             return False
+
         read = "read" if "read" in names else "get"
         written = array("i", [0])
         unused = self.of(read, inputs, ok=False)
@@ -86,11 +87,13 @@ class Answers:
             unused = unused + self.of(f, outputs)
         if distinct(unused) != {0} or not any(written):
             return False
+
         read_outputs = self.of(read, outputs)
         values = self.values
         if "append" not in names:
             _, first_rows = kinds(written + read_outputs)
             return first_rows[-1] < len(written)  # No cell first appears among the reads.
+
         texts = [values[number] for number in take_rows(read_outputs, kinds(read_outputs)[1]) if number]
         if not {*map(type, texts)} <= {str}:
             return False

@@ -32,6 +32,7 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
     ids = request_ids(table, mapping.fields["retry"])
     requests: list[list[Operation]] = []
     by_id: dict[Hashable, list[Operation]] = {}
+
     for operation, row in zip(history, rows, strict=True):
         identity = ids[row]
         if identity is not None and mapping.names.get(operation.f) in ONLY_READING:
@@ -47,6 +48,7 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
             fields = "+".join(dict.fromkeys((*mapping.fields.get("client", ()), *mapping.fields["retry"])))
             raise table.blame(row, f"{why}: name all fields that identify a request, as in --fields retry={fields}")
         attempts.append(operation)
+
     for attempt in _with_other_responses(requests):
         why = f"the attempt on line {table.lines[rows[attempt.index]]} got a different response than an earlier one"
         history = history.with_source(unjudged=f"{why}, so its request may have been applied twice")
@@ -87,6 +89,7 @@ def _rebuilt(
     fields: dict[str, Sequence[Any]] = {name: [getattr(op, name) for op in merged] for name in _FIELDS}
     fields["process"] = [clients.get(op.process, op.process) for op in merged]
     fields["line"] = fields["last line"] = [table.lines[row] for row in rows]
+
     events = []
     for number, op in enumerate(merged):
         events.append((op.call, number))
@@ -94,6 +97,7 @@ def _rebuilt(
             events.append((op.call if op.return_ is None else op.return_, ~number))
     order = [event for _, event in sorted(events, key=lambda entry: entry[0])]
     columns, splits = in_columns(table.source.path, fields, order, for_own_model=mapping.is_for_own_model)
+
     obsolete = history.source.process_splits.warnings()
     warnings = [warning for warning in history.warnings if warning not in obsolete]
     warnings += [f"retries were merged with their first attempts: {len(history) - len(merged):,}", *splits.warnings()]

@@ -83,6 +83,7 @@ def rounding_of_samples(
         zeros = SECOND if is_coarse else usual_zeros
         step = resolution(cells[meaning], UNITS[mapping.units.get(meaning, "ns")], zeros)
         resolutions[meaning] = step if mapping.fields[meaning][0] in fields else 0
+
     if "duration" in used:
         moved = "return" if "call" in used else "call"
         rounded = used
@@ -90,6 +91,7 @@ def rounding_of_samples(
         moved = max(resolutions, key=resolutions.__getitem__)
         factor = 10 if is_wall_clock and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
         rounded = [moved] if resolutions[moved] >= factor * max(min(resolutions.values()), 1) else []
+
     slack = sum(resolutions[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
     names = tuple(mapping.fields[meaning][0] for meaning in rounded if resolutions[meaning])
     return Rounding(names, moved, slack, is_instant or is_crowded) if slack > 0 else None

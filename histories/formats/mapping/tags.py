@@ -26,12 +26,14 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
     if any("unchanged" in words.values() for words in cells.reading.outcomes.values()):
         rows = zip(cells.meant_endings(), cells.unchanged_tags(), tags, strict=True)
         tags = [unchanged if ending == "unchanged" else tag for ending, unchanged, tag in rows]
+
     is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.reading.invocations
     values = [*columns.values]
     inputs, outputs = ([values[number] for number in column] for column in (columns.input, columns.output))
     is_empty_written = any(
         input_ == "" and cells.kinds[index] in PUTS | CONDITIONAL for input_, index in zip(inputs, order, strict=True)
     )
+
     for row, index in enumerate(order):
         kind = cells.kinds[index]
         tag = tag_of(tags[index])
@@ -45,6 +47,7 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
             outputs[row] = None if is_missing else (outputs[row], tag)
         elif kind in PUTS | CONDITIONAL and outputs[row] is not False:
             outputs[row] = None if is_echo or kind == "delete-if" else tag
+
     numbers: dict[Value, int] = {None: 0}
     input_, output = (numbered(column, values, numbers) for column in (inputs, outputs))
     return history.with_columns(replace(columns, input=input_, output=output, values=values))

@@ -124,6 +124,7 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
             objects.append({name[1]: parsed})
         elif isinstance(parsed, dict):
             objects.append(parsed)
+
     end = text.find("\n", at) + 1 or len(text)
     plain_text += text[at:end].rstrip("\n")
     plain_text = " ".join(match[0] for match in _PAIR.finditer(plain_text)) if is_list else plain_text
@@ -137,11 +138,13 @@ def _assembled(objects: list[Record], plain_text: str, *, is_object: bool) -> li
     are_several = len(names) - len({*names}) >= _FEWEST
     are_separated = are_several or 2 * plain_text.count("; ") >= len(names) - 1  # else a semicolon is part of its value
     pairs = [(name, _value(text.removesuffix(";") if are_separated else text)) for name, text in texts]
+
     if are_several:  # each record begins with the same name
         first = next(name for name in names if names.count(name) > 1)
         begins = [index for index, name in enumerate(names) if name == first]
         objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*begins, len(pairs)))]
         pairs = pairs[: begins[0]]
+
     fields = nested(dict(pairs))
     have_different_fields = len({*map(frozenset, objects)}) == len(objects)
     if have_different_fields and all(len(a.keys() & b) < 2 for a, b in pairwise(objects)):

@@ -73,6 +73,7 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     """Parse the value that starts with the token, and return it with the next offset."""
     if not token["open"]:
         return unquoted(token["text"]) if token["text"] else value_of(token["word"]), token.end()
+
     inner = BEGIN.match(text, token.end() - 1)
     kind = token["kind"]
     if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]` has no names
@@ -83,6 +84,7 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     elif is_numbered:
         sign = ":"
     value, at = inside(text, token.end(), sign)
+
     if kind in _COLLECTIONS:  # as in set([1, 2])
         return value[0] if isinstance(value, list) and value and isinstance(value[0], list) else value or [], at
     if kind and (token["open"].endswith("(") or kind == "Optional") and not inner:  # a variant such as Some(3)

@@ -65,6 +65,7 @@ class Records(Source):
             first_of_several_lines = re.match(rb"\s*(\{.*)\n\s*\S", self.data) if is_strict and not is_log else None
             if first_of_several_lines and _decode(first_of_several_lines[1]) is not None:
                 return self.lines(_decode)
+
         text = self.text()
         if _JSON.match(text) and not is_log:
             return _of_json(self, text)
@@ -158,6 +159,7 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
     document: Record = {}
     with suppress(*UNDECODABLE):
         document = json.loads(text) if text.lstrip()[0] == "{" else {}
+
     source.number = 1
     table_rows = _turned(document)
     lists = [*_lists(document)]
@@ -168,6 +170,7 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
     if not lists or are_operations([{name: value for name, value in document.items() if not isinstance(value, dict)}]):
         yield from _documents(source, text, 0)
         return
+
     yield from _beside(document)
     if len(lists) == 1:
         [(name, records)] = lists

@@ -72,22 +72,27 @@ def rows(source: Source, text: str) -> Iterator[Record]:
     detected = header_of(text)
     if not detected:
         return
+
     delimiter, first = detected
     lines = [*_lines(text)]
     comment_lines = []
     csv.field_size_limit(_LONGEST_CELL)
     if initial := _INITIAL.search("".join(lines[:first])):
         yield {"initial": value_of(initial[1])}
+
     reader = csv.reader(lines[first:], delimiter=delimiter, skipinitialspace=True)
     try:
         header = next(reader)  # The header may repeat in concatenated files.
         names = [name.strip("# ") for name in header]
-        if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
+        first_row = "".join(lines[first + 1 : first + 2])
+        is_indented = delimiter == lines[first][0] == " "
+        if is_indented and len(first_row.split()) > sum(map(bool, names)):
             names = ["", *filter(None, names)]  # pandas prints an index column without a name.
         has_dotted_names = any("." in name for name in names)
         source.number = first + 1 + reader.line_num
         names = _distinct(names, delimiter)
         parsed_cells = _Cells(delimiter)
+        # `source.number` is the line on which the next row starts.
         for row in reader:
             # A multi-line row may be an unclosed quote, so parse it again strictly.
             if source.number < first + reader.line_num:
@@ -183,7 +188,8 @@ def nested(row: Record) -> Record:
         for part in outer:
             if parent.get(part) is None:
                 parent[part] = {}
-            if not isinstance(parent := parent[part], dict):
+            parent = parent[part]
+            if not isinstance(parent, dict):
                 return row
         if value is not None or last not in parent:
             parent[last] = value

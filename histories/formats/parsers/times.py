@@ -160,6 +160,7 @@ def _of_date(text: str) -> int:
         raise HistoryError(f"{text!r} has an ambiguous day and month: write dates as in 2024-05-31 12:00:00")
     if not (parts := _DATE.fullmatch(text.upper())):
         raise HistoryError(f"{text!r} is not a timestamp")
+
     date, hour, minute, second, fraction, am_pm, zone = parts.groups(default="")
     year, month, day = date.split(".")[::-1] if "." in date else (date or "1970-1-1").replace("/", "-").split("-")
     hours = int(hour) % 12 + 12 * (am_pm == "PM") if am_pm else int(hour)

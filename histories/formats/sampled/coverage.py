@@ -99,6 +99,7 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
     for (flag, key), user_meaning in options.items():
         is_success = flag == "answers" and known_meaning(key.rpartition(":")[2].strip('"')) == "ok"
         require(not is_success or user_meaning == "ok", "an option may be for a status or for a response")
+
     evidence = Evidence(cells, ())
     responses = zip(cells.kinds, cells.outputs(), strict=True)
     reads_text = [kind in READ_OPS and type(output) is str and not is_blank(output) for kind, output in responses]
@@ -108,6 +109,7 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
         for field in evidence.message_fields
         if "remark" in candidate_meanings(field)
     ]
+
     for meaning, column in (*endings, *remarks):
         proven = {*compress(column, evidence.proven)}
         undecided = {token for token in {*compress(column, reads_text)} - proven if known_meaning(token) != "ok"}

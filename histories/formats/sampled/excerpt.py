@@ -21,14 +21,18 @@ class Excerpt(Table):
         source = scan.excerpt(path, rows)
         numbered = [(source.number, record) for record in source.as_written()]
         self.records: list[Record] = [record for _, record in numbered]
+
+        # The general reader must see the same records and fields as the scan.
         require(len(numbered) == len(rows) and not source.warnings, "a row that is no record")
         require([*source.rewritten(self.records)] == self.records, "a variant, or a record inside another")
         with_messages = {tuple(record): record for record in reversed(self.records) if _has_message(record)}
         require(all(are_operations([record]) for record in with_messages.values()), "a text may hold a record")
+
         super().__init__(source, self.records, format)
         leaves = {field for field, types in self.types.items() if types != {dict}}
         require(leaves <= scan.cells.keys(), "a renamed column")
         require(not any(dict in self.types[field] for field in leaves), "a field with both objects and other values")
+
         self.lines = [scan.lines[row] for row in rows]
         line_in_file = {number: line for (number, _), line in zip(numbered, self.lines, strict=True)}
         source.spellings = {line_in_file[number]: texts for number, texts in source.spellings.items()}

@@ -63,6 +63,7 @@ def templates_of(
         layout.answered.append(None if mapping.invocations and last == first else len(records) - 1)
         layout.invoked.append(timeline.invoked[index])
         layout.completed.append(None if end == NO_TIME else end)
+
     table = Table(excerpt.source, records, excerpt.format)
     used = (field for meaning, fields in mapping.fields.items() if meaning != "none" for field in fields)
     require(all(field in table for field in used), "a field that no operation has")

@@ -76,6 +76,7 @@ def _of_events(scan: Scan, mapping: FieldMapping, format: str, names: "array[int
     invokes = take_rows(_flags(scan, types, lambda value: option_token(value) in mapping.invocations), rows)
     times = _event_times(scan, fields.get("time", ()), rows)
     order = _indices(scan, fields["index"], rows) if fields.get("index") else times
+
     pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), invokes, order)
     if pairs is None:
         raise NeedsGeneralReaderError("events that do not pair")
@@ -83,11 +84,13 @@ def _of_events(scan: Scan, mapping: FieldMapping, format: str, names: "array[int
     first = array("i", first_bytes)  # Each operation's invocation and completion, as indices into `rows`.
     last = array("i", last_bytes)
     require(not has_abandoned or format != "events", "a process has several operations open")
+
     incomplete = rows_with(compared(last, first), {LESS})
     scatter(last, incomplete, take_rows(first, incomplete))
     completed = take_rows(times, last)
     scatter(completed, incomplete, NO_TIME)
     inversion = len(rows) if is_sorted else compared(times[:-1], times[1:]).index(GREATER)
+
     timeline = Timeline(
         invocations=take_rows(rows, first),
         completions=take_rows(rows, last),
@@ -97,6 +100,7 @@ def _of_events(scan: Scan, mapping: FieldMapping, format: str, names: "array[int
         other_rows=rows_with(is_event, {False}),
         unsorted_rows=rows[inversion : inversion + 2],
     )
+
     _require_repeated(timeline, names)
     if "key" in scan.cells:
         _require_repeated(timeline, scan.column("key"))

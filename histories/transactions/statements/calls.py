@@ -45,6 +45,7 @@ def statements_of(log: Log, builder: MappingBuilder) -> tuple[list[Statement], L
         if call is not None and return_ is None and kind != BEGIN:
             response = None
         statements.append(Statement(log.lines[begin], text, kind, session, name, call, return_, request, response))
+
     # A start time that is computed from a duration is less precise, so sort by the end time then.
     is_stamped_at_end = builder.having("return") and not builder.having("call")
     statements.sort(key=lambda statement: (statement.return_ if is_stamped_at_end else statement.call) or 0)

@@ -50,11 +50,13 @@ class Changes:
             return self._no_change(execution)
         if statement.is_in_batch and statement.outcome == "ok" and len(execution.listed_keys() or ()) != 1:
             raise HistoryError(UNEVEN_BATCH)
+
         matched = self._found(execution)
         if matched is None:
             if statement.outcome == "fail":
                 return []
             raise HistoryError(_UNKNOWN_ROWS)
+
         statement.is_uncounted = not rows and execution.answer.count is None and statement.outcome == "ok"
         if execution.query.verb == DELETE:
             deletes = [step for key, _ in matched for step in _deletes(self.table, key)]
@@ -82,6 +84,7 @@ class Changes:
         rows = [*execution.inserted()]
         if statement.outcome == "ok" and count not in (None, len(rows)) and not execution.rows:
             raise HistoryError(f"this insert of {len(rows)} rows reports a row count of {count}: record its error")
+
         for row in rows:
             key = table.key_of(row)
             unknown = [name for name in (*table.key, *table.observed) if row[name] is None]
@@ -92,6 +95,7 @@ class Changes:
             if len(rows) == 1 and statement.outcome == "fail" and self._is_duplicate_key(statement.error or ""):
                 statement.duplicate = table.register(key, table.kept[0])
             yield from _new_row(table, key, row)
+
         for row in execution.rows or ():
             if (key := table.key_of(row)) is not None:
                 yield from ((READ, table.register(key, name), row[name]) for name in table.observed if name in row)
@@ -145,6 +149,7 @@ class Changes:
             names = [name for name in table.kept if name in cells]
             writes = [(WRITE, table.register(key, name), cells[name]) for key, _ in matched for name in names]
             return self.reads.steps(execution, matched) + writes
+
         updates = [_RowUpdate(execution, key, returned) for key, returned in matched]
         writes = [step for update in updates for step in update.writes()]
         needed = [register for update in updates for register in update.needed]
@@ -153,6 +158,7 @@ class Changes:
         execution.statement.is_uncounted = False
         if not writes and execution.answer.count is None and not execution.rows:
             return []  # It reveals nothing, and the changed columns are never observed.
+
         opaque = next((update.opaque for update in updates if update.opaque), "")
         reads = self.reads.steps(execution, [(update.key, update.old) for update in updates], opaque=opaque)
         if needed:
@@ -199,6 +205,7 @@ class _RowUpdate:
             return value
         if name not in self.table.observed:
             return PRESENT
+
         line = term.line(execution.constants) if isinstance(term, Formula) else None
         if name in self.returned:
             old = line.before(self.returned[name]) if line else None
@@ -207,6 +214,7 @@ class _RowUpdate:
             elif not isinstance(term, Opaque) or term.reads_row:
                 self.opaque = f"({term.text if isinstance(term, Opaque) else name} = {literal_of(self.returned[name])})"
             return self.returned[name]
+
         if execution.statement.outcome == "fail":
             return None
         if line is None or not isinstance(term, Formula):

@@ -123,6 +123,7 @@ def _find_times(log: Log, builder: MappingBuilder) -> None:
         builder.fields["type"] = (types[0],) if is_found else ()
         if is_found:
             return
+
     ids = log.table.joined([*named("client", log.names)[:1], *builder.having("txn")])
     first_rows_of_transactions = (
         sorted({ids[row]: row for row in reversed(rows)}.values()) if builder.having("txn") else []

@@ -51,6 +51,7 @@ class _Reader:
             raise HistoryError(f"use --f to specify whether {statement.text[:40]!r} is a read, a scan or none")
         if statement.kind not in STEPS:
             return
+
         is_query = statement.kind in (READ, SCAN)
         steps = [self._query(statement, response)] if is_query else [*self._change(statement, response)]
         if self.has_tables:
@@ -119,6 +120,7 @@ class _Reader:
         value = None if kind == DELETE else self._key_and_value(statement)[1]
         if kind == DELETE and response.result:
             raise HistoryError("this delete has a result: record the value that it returned as a read before it")
+
         count = self._count(statement, response)
         needs_row = kind == DELETE or "update" in stems(statement.text)
         if kind == WRITE and self._needs_absence(statement.text):

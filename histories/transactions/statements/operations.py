@@ -49,11 +49,13 @@ def operations_of(
     calls = [part.call for part in parts]
     ends = [part.end for part in parts]
     processes, names = _processes(parts, ends)
+
     if parts and parts[0].statements[0].call is not None:
         events, _ = in_time_order(processes, calls, ends)
     else:
         events = [event for rank in range(len(parts)) for event in (rank, ~rank)]
     position = {event: rank for rank, event in enumerate(events)}
+
     operations = []
     call_order = [event for event in events if event >= 0]
     for index, part_index in enumerate(call_order):
@@ -107,6 +109,7 @@ def _parts(transaction: Transaction, builder: MappingBuilder) -> Iterator[_Part]
     if not (reads or duplicates) or not UNCOMMITTED_READS.ask(builder):
         yield _Part(statements, steps, outcome)
         return
+
     if outcome == "ok":  # a refused insert has found a row
         steps = tuple(step for statement in statements for step in _duplicate(statement) or _steps(statement, outcome))
     yield _Part(statements, steps, outcome, is_apart=outcome == "fail")
@@ -117,6 +120,7 @@ def _parts(transaction: Transaction, builder: MappingBuilder) -> Iterator[_Part]
         yield from (_Part((statement,), statement.steps, "ok") for statement in before_writes)
     elif reads:
         yield _Part(statements, reads, "ok", is_apart=outcome == "info")
+
     if outcome != "ok":
         written = {step[1] for step in done if step[0] not in QUERIES}
         for insert in duplicates:

@@ -41,6 +41,7 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:
         _doubt_times(log, builder, others)
+
     ignored = []
     for field in others:
         values = log.values(field)
@@ -58,6 +59,7 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
             builder.give("remark", field)
         elif not is_known:
             ignored.append(field)
+
     builder.fields["none"] = (*builder.having("none"), *builder.free(others))
     return [f"unknown fields were ignored: {', '.join(ignored)}"] if ignored else []
 

@@ -44,6 +44,7 @@ class Reads:
             found_key, found_row = found[0]
             if len(found) == 1 and found_key == key:
                 return self._of_row(execution, key, found_row, {})
+
         names = dict.fromkeys((*execution.query.where.tests, *more))
         tests = {name: all_of(execution.test(name), more.get(name, "")) for name in names if name not in table.key}
         ignored = [f"({tests.pop(name)})" for name in [*tests] if name not in table.observed]
@@ -51,6 +52,7 @@ class Reads:
         if table.is_plain and all(not table.kept[0] or row.keys() & table.observed for _, row in found):
             rows = tuple((key[0], row.get(table.kept[0], PRESENT)) for key, row in found)
             return [(SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), opaque)), rows)]
+
         if malformed := self._malformed(execution, found, tests):
             return [malformed]
         steps = [step for key, row in found for step in self._of_row(execution, key, row, tests)]
@@ -100,6 +102,7 @@ class Reads:
             others = (f"key <> {literal_of(key[0])}" for key in matched_keys)
             yield SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), *others)), ()
             return
+
         of_key = [*map(execution.test, table.key)]
         for key in self.possible.keys_for(execution):
             self.covered += 1

@@ -76,12 +76,14 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
         uncounted.settle(transactions, builder, log.path)
         computed.settle(transactions, builder)
         operations, clients = operations_of(transactions, builder)
+
     if builder.having("txn") and not any(statement.kind in (BEGIN, COMMIT) for statement in statements):
         warnings.append(_NO_ENDS)
     if not builder.having("txn"):
         warnings += _doubt_autocommit(statements, builder, log.path)
     if labels.times == "none":
         warnings.append(_NO_TIMES)
+
     mapping = builder.reading()
     labels = replace(labels, clients=tuple(clients))
     empty = History(warnings=(*warnings, *map(str, mapping.questions)), coarse=True, labels=labels)

@@ -27,6 +27,7 @@ class Remarks:
         self.field = field
         responses = [(statement.kind, statement.response) for statement in statements if statement.response]
         self.usual = {self._form(record) for kind, record in responses if kind == BEGIN or has_succeeded(record)}
+
         forms: dict[str, Counter[str]] = defaultdict(Counter)
         for kind, record in responses:
             forms[kind][self._form(record)] += 1
@@ -39,6 +40,7 @@ class Remarks:
                 form for counts in forms.values() for form, count in counts.items() if 2 * count > counts.total()
             )
             self.usual.update(form for form in majority_forms if not tells_of_trouble(form))
+
         is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
         is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CIRCUMSTANCES
         self.has_words = is_message and (len(self.usual) <= FEW or 1 < len(on_commits) <= FEW)

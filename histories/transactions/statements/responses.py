@@ -77,6 +77,7 @@ class Answers:
         if record is None:
             statement.outcome = "info"
             return result
+
         tokens = [("error", _text(value)) for field in self.errors if (value := record.get(field))]
         tokens += [("outcome", value) for field in self.outcomes if (value := record.get(field)) is not None]
         result_fields = self.outputs if has_input else self.results
@@ -88,6 +89,7 @@ class Answers:
                 result.count = value if value >= 0 else result.count  # drivers give -1 where they do not count
             elif value is not None:
                 self._take(decoded(value), kind, result, tokens)
+
         if tokens:
             self._conclude(statement, result, tokens)
         if self.remarks and statement.outcome != "fail" and kind in (*STEPS, COMMIT):
@@ -176,12 +178,14 @@ class Answers:
         if user_meaning := self.builder.given_meaning(f, token):
             self.builder.outcomes.setdefault(f, {})[token] = user_meaning
             return user_meaning
+
         if source == "remark":
             meanings = self._of_remark(kind, value)
         elif source == "note":
             meanings = self._of_note(kind, value)
         else:
             meanings = self._of_read(kind, value) if source == "read" else self._of_word(source, kind, value)
+
         if len(meanings) == 1:
             return meanings[0]
         if meanings[0] == "info" and {*meanings} <= {"info", "fail", "absent"}:
@@ -235,6 +239,7 @@ class Answers:
             return ("info", "fail")
         if _is_notice(value):
             return ("ok", "info")
+
         known = _known(value, kind)
         if known == "absent" and kind in ENDS:
             return ("info", "fail")

@@ -106,6 +106,7 @@ def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation)
     }
     if not returned:
         return
+
     changes = (execution for execution in executions if execution.query.verb != SELECT)
     rows = (row for change in changes for row in (change.inserted() if change.query.inserted else [change.assigned()]))
     written = {cell for row in rows for cell in row.items()}
@@ -114,6 +115,7 @@ def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation)
         for cell, execution in returned.items()
         if cell not in written and (cell[0], None) not in written
     }
+
     loose_forms = {(n, form) for n, v in written for form in stored_forms(v)} if unwritten else set()
     printed = {name for name, value in written if is_printed_object(value)} if unwritten else set()
     for (name, value), execution in unwritten.items():
@@ -161,6 +163,8 @@ def _rows(execution: Execution) -> list[Row]:
         rows = [dict(zip(names, item, strict=True)) for item in result if _is_plain(item, len(names))]
         if len(rows) == len(result):
             return rows
+
+    # Normalize a map, a single value or a flat list to a list of rows.
     if isinstance(result, dict):
         is_row = len(names) == 1 == len(result) or any(str(name).lower() in (*labels, *columns) for name in result)
         result = [result] if is_row or len(columns) != 2 else [*result.items()]
@@ -187,12 +191,14 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
             cells = [*by_label.values()]
         else:
             cells = [*cells.values()]
+
     if isinstance(cells, list | tuple) and len(cells) != len(names) and len(columns) == 2:
         is_value = len(cells) == 1 and execution.query.where.places_of(execution.table.key) is not None
         names = columns[1:] if is_value else columns  # the recorder has left out the key, or has added it
     if not isinstance(cells, list | tuple) or len(cells) != len(names):
         advice = "if a word means an empty result, pass --answers WORD=null"
         raise HistoryError(f"the result must be a list of rows, each with {len(names)} of the columns; {advice}")
+
     row = dict(zip(names, cells, strict=True))
     row.pop("", None)
     if not _CELLS.issuperset(map(type, cells)):

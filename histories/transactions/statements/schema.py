@@ -24,6 +24,7 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], bla
     first_use: dict[Query, Execution] = {}
     for execution in executions:
         first_use.setdefault(execution.query, execution)
+
     name = executions[0].query.table
     if definition:
         key = definition.key or _undeclared_key(definition.columns, executions)
@@ -32,6 +33,7 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], bla
     else:
         columns = _Usage([*first_use], executions).columns()
         table = Table(name, columns, _undeclared_key(columns[:1], executions) if len(columns) == 1 else columns[:1])
+
     for query, execution in first_use.items():
         blame.statement = execution.statement
         if unknown := [column for column in query.names if column not in table.columns]:
@@ -78,10 +80,13 @@ class _Usage:
             if not others and any(query.shown == (STAR,) for query in self.queries):
                 return key, "2"
             return key, *others
+
         width = max(self.widths, default=0) or max(len(self.names), *map(len, self.lists[:1]), 1 if self.lists else 2)
         is_usual = width <= 2 and not any(key in query.named[1:] for query in self.queries)
         if key and not is_usual and 0 not in self._places(key, [*range(width)]):
             return tuple(map(str, range(1, width + 1)))
+
+        # Locate each column by its values. One remaining name gets the one remaining position.
         columns = {0: key} if key else {}
         for name in self.names:
             positions = [] if name == key else self._places(name, [*range(bool(key), width)])

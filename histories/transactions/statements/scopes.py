@@ -29,6 +29,7 @@ def require_one_scope(
     texts = {id(setting): without_comments(setting.text) for setting in settings}
     if not any(_CHOICE.match(text) or _TEMPORARY.match(text) for text in texts.values()):
         return
+
     tables = {id(execution.statement): name for name, own in by_table.items() if "." not in name for execution in own}
     schemas: dict[Value, str] = {}
     temporary: set[tuple[Value, str]] = set()

@@ -54,6 +54,7 @@ class _Sessions:
         self.statements = statements
         self.builder = builder
         self.path = path
+
         kinds = {statement.kind for statement in statements}
         self.has_begins = BEGIN in kinds
         self.has_commits = COMMIT in kinds
@@ -66,6 +67,7 @@ class _Sessions:
         self.retried = commits_that_end_nothing(statements, builder)
         self.ending = {statement.session for statement in statements if statement.kind in ENDS}
         """The sessions that have a commit or a rollback."""
+
         self.running: dict[_Owner, list[Statement]] = {}
         self.loose: dict[Value, list[Statement]] = {}
         self.autocommit: dict[Value, bool] = {}
@@ -93,6 +95,7 @@ class _Sessions:
         session = statement.session
         if statement.kind == BEGIN and statement.outcome == "fail":
             return
+
         if statement.kind == BEGIN:
             if owner == (None, None) and owner in self.running:
                 advice = "name the field of the session or transaction with --fields client=FIELD or txn=FIELD"
@@ -107,6 +110,7 @@ class _Sessions:
                 statement = replace(statement, call=statement.return_ or statement.call)  # it begins after that end
             if session in self.loose:
                 yield from self._without_begin(self.loose.pop(session))
+
         is_last = statement.kind in ENDS and id(statement) not in self.retried
         if owner in self.running or statement.kind == BEGIN or statement.txn is not None:
             self.running.setdefault(owner, []).append(statement)
@@ -198,6 +202,7 @@ class _Sessions:
             return "fail"
         if last.kind != COMMIT and any(statement.kind == COMMIT for statement in group):
             return "fail"  # its commit was refused, and was not tried again
+
         unsure = [statement for statement in group if statement.outcome == "info" and statement.kind != BEGIN]
         unsure_writes = [statement for statement in unsure if _writes(statement)]
         commits_unsure_write = unsure_writes and last.kind == COMMIT
@@ -205,6 +210,7 @@ class _Sessions:
             advice = "roll back after such an error, or specify its meaning with --answers"
             why = f"cannot determine whether this write is part of the commit that follows: {advice}"
             raise HistoryError(why, self.path, unsure_writes[0].line)
+
         is_open = unsure_writes or last.outcome == "info" or (needs_end and last.kind != COMMIT)
         return "info" if is_open else "ok"
 

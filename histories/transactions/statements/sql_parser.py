@@ -124,11 +124,14 @@ def _query(tree: Any) -> Query:
             raise _refusal(f"it uses `{unknown[0].rstrip('_')}`")
     if any(lock.args.get("wait") is False for lock in tree.args.get("locks") or ()):
         raise _refusal("it skips locked rows")
+
+    # Remove each unary minus from the tree. Its constant is negated instead.
     signs = [node for node in tree.find_all(exp.Neg) if isinstance(node.this, exp.Placeholder)]
     negated = tuple(_needed_place(sign.replace(sign.this)) for sign in signs)
     returning = tree if isinstance(tree, exp.Select) else tree.args.get("returning")
     parts: dict[str, Any] = {"table": _name(table), "negated": negated, "where": _where(tree.args.get("where"))}
     parts |= _result(returning.expressions if returning else [])
+
     if isinstance(tree, exp.Select):
         return Query(SELECT, **parts, **_order_and_limit(tree))
     if isinstance(tree, exp.Update):

@@ -78,6 +78,7 @@ def _answered(statements: list[Statement], builder: MappingBuilder, location: Er
             batches.append(_executions(statement, query, tokens, arguments) if query else [])
         else:
             batches.append(None)
+
     changes = (execution for batch in batches if batch for execution in batch if execution.query.verb != SELECT)
     responses = Answers(builder, statements, {constant for change in changes for constant in change.constants[:-1]})
     executions: list[Execution] = []
@@ -95,6 +96,7 @@ def _answered(statements: list[Statement], builder: MappingBuilder, location: Er
             for execution in batch or ():
                 execution.answer = response
         executions += batch or ()
+
     responses.ask()
     statements[:] = expanded
     return executions
@@ -202,13 +204,18 @@ def _choose_columns(
         name for names in {tuple(execution.rows[0]) for execution in executions if execution.rows} for name in names
     }
     observed |= {name for query in queries for name in query.where.tests}
-    unchanged = {
-        execution.query for execution in executions if execution.answer.count == 0
-    }  # the values may have been there
+    # An update that counted no rows may have found its new values there already.
+    unchanged = {execution.query for execution in executions if execution.answer.count == 0}
     observed |= {name for query in unchanged for name, term in query.assigned.items() if type(term) is int}
-    formulas = [(q, name, t.column) for q in queries for name, t in q.assigned.items() if isinstance(t, Formula)]
+    formulas = [
+        (query, name, term.column)
+        for query in queries
+        for name, term in query.assigned.items()
+        if isinstance(term, Formula)
+    ]
     for _ in formulas:  # Enough rounds to follow the longest chain of formulas.
         observed |= {source for _, name, source in formulas if name in observed}
+
     if definition:
         for name in sorted(observed & definition.generated):
             location.statement = next(
@@ -217,6 +224,8 @@ def _choose_columns(
             raise HistoryError(
                 f"the engine computes the column {name}, so it cannot be checked: select the other columns"
             )
+
+    # Without `returning`, a computed value is known only if the old value is.
     computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
     unchecked_reason = ""
     if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(builder) is False):
@@ -229,6 +238,7 @@ def _choose_columns(
         for _ in formulas:
             computed |= {name for _, name, source in formulas if source in computed}
         observed -= computed
+
     table.observed = tuple(name for name in table.columns if name in observed and name not in table.key)
     return unchecked_reason
 
@@ -243,6 +253,7 @@ def _add_steps(table: Table, executions: Sequence[Execution], builder: MappingBu
         location.statement = older.statement
         advice = "begin the log with `create table` and the inserts of all rows"
         raise HistoryError(f"this statement found a row that no statement inserts: {advice}")
+
     possible = PossibleRows(table, executions)
     reads = Reads(table, possible)
     changes = Changes(reads, builder)

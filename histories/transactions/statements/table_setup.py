@@ -22,11 +22,14 @@ def without_setup(
     by_table: dict[str, list[Execution]] = defaultdict(list)
     for execution in executions:
         by_table[execution.query.table].append(execution)
+
+    # A `delete from t` before or after the test is setup or cleanup.
     for uses in by_table.values():
         while uses and _clears(uses[0]) and _precedes_test(uses, statements[position_of[id(uses[0].statement)] :]):
             uses.pop(0).statement.kind = SETTING
         if uses and _clears(uses[-1]) and uses[-1].answer.count is None and not uses[-1].answer.result:
             uses.pop().statement.kind = SETTING
+
     spans = {
         name: (position_of[id(uses[0].statement)], position_of[id(uses[-1].statement)])
         for name, uses in by_table.items()
@@ -62,6 +65,7 @@ def definitions_in(
                 raise HistoryError(f"{other} and {parsed.spelling} may be one table or two: use a unique name for each")
             if parsed.table not in used:
                 definitions[parsed.table] = parsed
+
     _require_no_cascades(definitions, by_table, blame)
     return definitions
 

@@ -73,10 +73,13 @@ class _OwnWrites:
             or not all(isinstance(row, tuple) and len(row) == 2 for row in rows)
         ):
             return [(SCAN, bounds, rows)]
+
         low, high, where = (*bounds, "")[:3]
         if isinstance(low, tuple) and high == (*low, 0) and not rows:  # a scan of a single cell
             _require(self.values.get(low) is None or not _matches(where, low, self.values[low]))
             return [] if low in self.values else [(SCAN, bounds, rows)]
+
+        # The rows must agree with the transaction's own writes.
         returned = {str(key): value for key, value in rows}  # JSON object keys are strings.
         _require(len(returned) == len(rows))
         for key, written in self.values.items():
@@ -85,6 +88,7 @@ class _OwnWrites:
                 _require(returned[str(key)] == written and matches is not False)
             else:
                 _require(not (matches and _is_within(low, key, high)))
+
         others = " and ".join(filter(None, (where, *(f"key <> {literal_of(key)}" for key in own_keys))))
         names = {*map(str, own_keys)}
         return [(SCAN, (low, high, others), tuple(row for row in rows if str(row[0]) not in names))]
