@@ -32,6 +32,7 @@ nav:
       - Bundled stores: how-to/bundled.md
       - Campaigns: how-to/campaigns.md
       - Multiple machines: how-to/bundles.md
+      - Model checking: how-to/explore.md
   - Inspect a violation:
       - Failures: how-to/failures.md
       - Liveness failures: how-to/liveness.md
@@ -42,6 +43,7 @@ nav:
       - Key-value stores: how-to/own-store.md
       - Client libraries: how-to/client-library.md
       - Other servers: how-to/own-server.md
+      - Leader-based protocols: how-to/leaders.md
       - Asyncio services: how-to/own-service.md
       - Applications: how-to/applications.md
       - Maelstrom programs: how-to/maelstrom.md

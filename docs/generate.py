@@ -39,17 +39,16 @@ DEFAULT_IN_HELP = re.compile(r"\s*\[default: (.*)\]")
 
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load"),
-    "Describe a test": ("Test", "Request", "Fault", "Trigger", "Plan"),
-    "Declare a system": ("store", "Response", "service", "external", "Adapter", "Tolerance"),
+    "Describe a test": ("Test", "Request", "Fault", "Trigger"),
+    "Declare a system": ("store", "Response", "service", "external", "Tolerance"),
     "Write a protocol": (
         *("System", "Deployment", "FaultModel", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"),
         "Bug",
     ),
-    "Search internals": ("Scene",),
 }
 """The names that users write most. The other public names are only listed."""
 
-INTERFACES = ("Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor")
+INTERFACES = ("Node", "ClientNode", "Context", "Storage", "Message", "Monitor")
 """The classes that users implement or receive. Their members are listed instead of their arguments."""
 
 SUBJECTS = {
@@ -164,11 +163,6 @@ def shapes() -> str:
     return _table(("shape", "links that are cut"), [(f"`{name}`", shape.summary) for name, shape in SHAPES.items()])
 
 
-def names() -> str:
-    lists = {"bundled systems": catalogue.SYSTEMS, "workloads": catalogue.WORKLOADS}
-    return _table(("category", "names"), [(of, ", ".join(f"`{name}`" for name in each)) for of, each in lists.items()])
-
-
 def levels() -> str:
     return _table(("level", "guarantee"), [(f"`{level}`", promise) for level, promise in LEVELS.items()])
 
@@ -191,7 +185,7 @@ def _anomaly_table(meanings: Mapping[str, str]) -> str:
 PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
-        *(commands, names, api),
+        *(commands, api),
         *(faults, faults_by_world, shapes),
         *(levels, anomalies, transaction_anomalies),
     )
@@ -241,9 +235,16 @@ def _arguments(value: Callable[..., object]) -> str:
             rows.append((f"`**{name}`", "", "", meaning))
         else:
             by_name = " (keyword)" if parameter.kind is parameter.KEYWORD_ONLY and inspect.isfunction(value) else ""
-            alternatives = " or ".join(f"`{each}`" for each in re.split(r" \| (?![^[]*\])", types[name]))
+            alternatives = " or ".join(f"`{each}`" for each in _union_members(ast.parse(types[name], mode="eval").body))
             rows.append((f"`{name}`{by_name}", alternatives, default, meaning))
     return _table(("argument", "type", "default", "meaning"), rows)
+
+
+def _union_members(annotation: ast.expr) -> list[str]:
+    """Split a union, but not the unions inside its members: `str | list[str | int]` has two members."""
+    if isinstance(annotation, ast.BinOp):
+        return [*_union_members(annotation.left), *_union_members(annotation.right)]
+    return [ast.unparse(annotation)]
 
 
 def _members(interface: type) -> str:

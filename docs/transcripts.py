@@ -45,6 +45,8 @@ SESSIONS = {
     ),
     "readme": Session(("README.md",)),
     "nodes": Session(("docs/tutorial/nodes.md",)),
+    "leaders": Session(("docs/how-to/leaders.md",)),
+    "explore": Session(("docs/how-to/explore.md",)),
     "bundled": Session(("docs/how-to/bundled.md",)),
     "campaigns": Session(("docs/how-to/campaigns.md",)),
     "failures": Session(("docs/how-to/failures.md",)),
