@@ -9,14 +9,14 @@ from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
 
-from .definition.dates import SEEDED, usual_date
+from .definition.dates import SEEDED, default_date
 from .definition.test import Test
 from .run import RunResult
 
 
 def with_date_fallback(run: Callable[[Test], RunResult], test: Test, note: Callable[[str], None]) -> RunResult:
     """Run the test, and retry on the current date if it cannot start or serve. A failure is never retried."""
-    current_date = usual_date()
+    current_date = default_date()
     if SEEDED in (test.date, current_date) or test.date >= current_date:
         return run(test)
     try:

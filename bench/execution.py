@@ -21,10 +21,10 @@ from .checking.live_check import LiveChecker
 from .definition.catalogue import TESTS, has_bundled_client
 from .diagnosis.servers import with_contacts
 from .run_writer import RunWriter
-from .runner.main_loop import EventRecorder, Progress, drive, watch_of
+from .runner.main_loop import EventRecorder, Progress, drive, live_checker_for
 from .runner.operation_times import narrowed
 from .runner.prepared_run import PreparedRun
-from .runner.run_record import unpromised, warnings_of
+from .runner.run_record import group_name_warnings, warnings_of
 from .runner.runner import Runner
 from .runtimes.kind import RuntimeConfig
 from .runtimes.nested_loop import own_loop
@@ -81,7 +81,7 @@ def execute_test(
     workload = prepared.workload
     on_progress = progress or (lambda _: None)
     has_monitors = bool(system.monitors) and prepared.kind.inspect is not None
-    live_checker = watch_of(prepared, has_monitors=has_monitors)
+    live_checker = live_checker_for(prepared, has_monitors=has_monitors)
     with closing(EventRecorder(writer.journal, live_checker)) as events:
         runner = Runner(test, system, workload, prepared.plan, events)
 
@@ -103,7 +103,7 @@ def execute_test(
             capture=writer.path / CAPTURE if pcap and writer.path else None,
             data=writer.path / DATA if keep_data and writer.path else None,
             trace=writer.is_enabled,
-            say=report_wait,
+            on_progress=report_wait,
             plan=prepared.plan,
         )
         try:
@@ -111,7 +111,7 @@ def execute_test(
                 ending = drive(runner, runtime, live_checker, progress, prepared)
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None
-    with INTERRUPTS.held():
+    with INTERRUPTS.deferred():
         recorded = runtime.record()
         history = History.from_events(narrowed(events.events, recorded.spans))
         summary = replace_data(
@@ -126,9 +126,9 @@ def execute_test(
         if test.workload == TESTS:
             finished = with_failed_programs(finished)
         warnings = (
-            *unpromised(system, prepared.deployment),
+            *group_name_warnings(system, prepared.deployment),
             *warnings_of(test, system, finished, live_checker, has_monitors),
-            *lints(history, understood=has_bundled_client(test.system, system)),
+            *lints(history, trust_outcomes=has_bundled_client(test.system, system)),
         )
         timing = _timing_of(finished, events.events, chosen_faults)
     return ExecutedRun(finished, events.events, warnings, live_checker, timing)
@@ -137,7 +137,7 @@ def execute_test(
 def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tuple[Fault, ...]) -> Timing:
     summary = finished.summary
     requested_at = {}
-    if finished.world.spans:
+    if finished.runtime.spans:
         requested_at = {event.operation: event.time for event in events if isinstance(event, Invocation)}
     return Timing(
         due_at=summary.due_at,
@@ -147,7 +147,7 @@ def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tu
         timeouts=summary.timeouts,
         undone_at=summary.undone_at,
         aimed_at={unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units},
-        affected_messages=finished.world.affected_messages,
+        affected_messages=finished.runtime.affected_messages,
     )
 
 
@@ -177,7 +177,7 @@ def _reached_faults(prepared: PreparedRun, summary: RunnerSummary, interrupted: 
         return tuple(fault for fault in faults if fault.unit in started_units)
     if prepared.test.schedule:
         return faults
-    if prepared.kind.own_faults is not None:  # Its plan is far longer than the run, and its faults start in order.
+    if prepared.kind.fault_planner is not None:  # Its plan is far longer than the run, and its faults start in order.
         return faults[: max(1, len(summary.units))]
-    reached = tuple(fault for fault in faults if fault.unit not in summary.left)
+    reached = tuple(fault for fault in faults if fault.unit not in summary.unreached_faults)
     return reached if reached or summary.healed_at is None else faults

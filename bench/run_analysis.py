@@ -21,8 +21,8 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from .checking.finished_run import FinishedRun
 from .checking.grades import CHECK_INTERRUPTED
-from .checking.guarded_checker import Guarded
-from .checking.live_check import wrong_so_far
+from .checking.guarded_checker import GuardedChecker
+from .checking.live_check import violations_so_far
 from .checking.run_metrics import RunMetrics
 from .checking.stages import Verdicts, check_in_stages
 from .definition.workload import Workload
@@ -31,10 +31,10 @@ from .execution import ExecutedRun
 from .run_result import RunResult, summarize_history
 from .run_settings import Annotations, Recording, RunSettings
 from .run_writer import RunWriter
-from .runner.main_loop import BY_USER, Progress
+from .runner.main_loop import INTERRUPTED_BY_USER, Progress
 from .runner.prepared_run import PreparedRun
 from .runner.replay_command import replay_guarantee
-from .runner.run_record import record_of, with_place
+from .runner.run_record import record_of, with_location
 
 if TYPE_CHECKING:
     from splitbrain.reports.trace.from_programs import Explained
@@ -61,7 +61,7 @@ class RunAnalysis:
         self._recording = settings.recording
         self._annotations = settings.recording.annotations if settings.recording else Annotations()
         self._remaining_seconds: float | None = None
-        self._servers = executed.finished.world.servers
+        self._servers = executed.finished.runtime.servers
         self._trace: Trace | None = None
 
     def check(self) -> None:
@@ -71,17 +71,17 @@ class RunAnalysis:
         summary = self._finished.summary
         budget = budget_of(self._settings.budget)
         self._on_progress(Progress("judging", summary.ended_at, summary.operations))
-        with INTERRUPTS.held():
+        with INTERRUPTS.deferred():
             server_count = len(prepared.deployment.servers) or prepared.test.servers  # A system may choose its own.
             metrics = RunMetrics(prepared.test, prepared.system, prepared.workload, prepared.deployment, self._finished)
         started_at = monotonic()
         for checked, interruption in _check_stages(self._finished, prepared.workload, budget):
-            with INTERRUPTS.held():
+            with INTERRUPTS.deferred():
                 checked = self._refine_anomalies(checked)
                 record = record_of(
                     metrics, checked, interruption, executed.warnings, executed.live_checker, server_count
                 )
-                record = with_place(record, self._required_fault_count(record))
+                record = with_location(record, self._required_fault_count(record))
                 if self._recording is not None:
                     record = _with_annotations(record, self._recording)
                 self._update_result(record, checked)
@@ -98,29 +98,29 @@ class RunAnalysis:
         prepared = self._prepared
         finished = self._finished
         verdicts = self._checked.verdicts
-        log, servers = finished.world.trace, self._servers
+        log, servers = finished.runtime.trace, self._servers
         key_events, is_interrupted = None, False
         try:
             if self._checked.interrupted or finished.interrupted:
                 return
-            INTERRUPTS.hear()
+            INTERRUPTS.raise_if_pending()
             if prepared.kind.inspect is not None:
                 key_events, steps = self._trace_python() if self.result.found_by else (None, ())
                 events = () if log.compressed else log.events()
-                servers = servers_of(tuple(prepared.deployment.servers), events, steps, finished.world.roles)
+                servers = servers_of(tuple(prepared.deployment.servers), events, steps, finished.runtime.roles)
             elif self.result.found_by:
                 key_events, servers = self._trace_programs()
                 with_source, was_replayed = self._with_source_lines(cpu_seconds)
                 if with_source is not None:
                     key_events, servers = self._use_trace(with_source)
-                if prepared.kind.repeatable and not log.forced:
+                if prepared.kind.is_deterministic and not log.forced:
                     self._check_determinism(was_replayed=was_replayed)
             if key_events is None and self.result.found_by:
                 key_events = summarize_history(CheckedRun(self.result.record, finished.history, verdicts, servers))
         except KeyboardInterrupt:
             is_interrupted = True
         if key_events is not None:
-            with INTERRUPTS.held():
+            with INTERRUPTS.deferred():
                 self._update_result(msgspec.structs.replace(self.result.record, story=key_events), self._checked)
         if is_interrupted:  # This comes last, because `_update_result` replaces the result.
             self.result = replace_data(self.result, interrupted=True)
@@ -131,7 +131,7 @@ class RunAnalysis:
         finished = self._finished
         record = self.result.record
         checkers = self._prepared.workload.checkers
-        servers = self._servers and msgspec.structs.replace(self._servers, events=finished.world.events)
+        servers = self._servers and msgspec.structs.replace(self._servers, events=finished.runtime.events)
         self._on_progress(Progress("writing the report", record.ended_at, finished.summary.operations))
         self._writer.write_remaining(record, self._checked, finished, servers, checkers, self._trace)
 
@@ -139,22 +139,26 @@ class RunAnalysis:
         """Refine the anomaly names from the number of servers, the final reads and the original run."""
         if not any(verdict.evidence for verdict in checked.verdicts):
             return checked
-        from .checking.lost_writes import named_as, of_single_server, with_final_reads  # Only failures need it.
+        from .checking.lost_writes import (  # Only failures need it.
+            reclassify_as,
+            reclassify_by_final_reads,
+            reclassify_for_single_server,
+        )
 
         prepared = self._prepared
         finished = self._finished
         live_checker = self._executed.live_checker
         servers = prepared.deployment.servers
         if len(servers) == 1:
-            checked = of_single_server(
+            checked = reclassify_for_single_server(
                 checked, finished.history, is_stopped=bool(live_checker and live_checker.stopped)
             )
-        server_by_operation = finished.world.servers.asked if finished.world.servers else {}
+        server_by_operation = finished.runtime.servers.asked if finished.runtime.servers else {}
         if servers:
-            checked = with_final_reads(
+            checked = reclassify_by_final_reads(
                 checked, finished.history, prepared.workload.checkers, servers, server_by_operation
             )
-        return named_as(checked, self._annotations.anomaly) if self._recording else checked
+        return reclassify_as(checked, self._annotations.anomaly) if self._recording else checked
 
     def _required_fault_count(self, record: RunRecord) -> int:
         """Return how many of the last faults at crash or suspension points the failure is known to require."""
@@ -168,10 +172,10 @@ class RunAnalysis:
 
         failed = CheckedRun(self.result.record, self._finished.history, self._checked.verdicts)
         rerun = TraceRerun(self._prepared, failed, self._remaining_seconds, self.result.events)
-        with_counterfactuals = self._settings.keep_valid and self._settings.trials
-        self._trace = rerun.trace(tried=with_counterfactuals, minimal=self._annotations.minimal)
-        guarantee = replay_guarantee(self._prepared.test, self._finished.world.trace, rerun.equal)
-        with INTERRUPTS.held():
+        with_counterfactuals = self._settings.keep_valid and self._settings.find_required_faults
+        self._trace = rerun.trace(with_counterfactuals=with_counterfactuals, minimal=self._annotations.minimal)
+        guarantee = replay_guarantee(self._prepared.test, self._finished.runtime.trace, rerun.is_identical)
+        with INTERRUPTS.deferred():
             self._update_result(msgspec.structs.replace(self.result.record, again=guarantee), self._checked)
         return summarize_trace(self._trace), rerun.steps
 
@@ -180,13 +184,13 @@ class RunAnalysis:
         from .diagnosis.failed_run import FailedRun  # Only failures need it.
 
         return FailedRun(
-            played=self._finished,
+            finished=self._finished,
             groups=self._prepared.deployment.groups,
             record=self.result.record,
             verdicts=self._checked.verdicts,
             is_application=self._prepared.system.fault_model.application,
             minimal=self._annotations.minimal,
-            blamed=self._required_fault_count(self.result.record),
+            required_fault_count=self._required_fault_count(self.result.record),
         )
 
     def _trace_programs(self) -> tuple[TraceSummary | None, ServerRecord | None]:
@@ -195,16 +199,16 @@ class RunAnalysis:
 
         self._trace = trace_of_maelstrom(self._failed_run)
         if self._trace is not None:
-            return summarize_trace(self._trace), self._finished.world.servers
-        return self._use_trace(self._failed_run.explained())
+            return summarize_trace(self._trace), self._finished.runtime.servers
+        return self._use_trace(self._failed_run.build_trace())
 
     def _use_trace(self, explained: "Explained") -> tuple[TraceSummary | None, ServerRecord | None]:
-        self._trace, servers = explained.trace, self._finished.world.servers
-        return explained.story, servers and msgspec.structs.replace(servers, excerpt=explained.excerpt)
+        self._trace, servers = explained.trace, self._finished.runtime.servers
+        return explained.summary, servers and msgspec.structs.replace(servers, excerpt=explained.excerpt)
 
     def _with_source_lines(self, cpu_seconds: float) -> "tuple[Explained | None, bool]":
         """The replay that records source lines also serves as the determinism check, if it is identical."""
-        if self._trace is None or not self._finished.world.trace.server_files():
+        if self._trace is None or not self._finished.runtime.trace.server_files():
             return None, False
         from .diagnosis.source_lines import with_source_lines  # Its libraries exist only where the tracer does.
 
@@ -219,14 +223,14 @@ class RunAnalysis:
 
     def _check_determinism(self, *, was_replayed: bool) -> None:
         """Rerun a failure of external programs, unless it was replayed already, and record any differences."""
-        from .diagnosis.rerun import repeat_differences  # Only failures need it.
+        from .diagnosis.rerun import rerun_differences  # Only failures need it.
 
         finished, record = self._finished, self.result.record
         is_verified = was_replayed or self._is_replay
         self._on_progress(Progress("rerunning to check determinism", 0, 0, KEEPS_FAILURE))
-        differences = [] if is_verified else repeat_differences(self._prepared, finished)
-        guarantee = replay_guarantee(self._prepared.test, finished.world.trace, not differences)
-        with INTERRUPTS.held():
+        differences = [] if is_verified else rerun_differences(self._prepared, finished)
+        guarantee = replay_guarantee(self._prepared.test, finished.runtime.trace, not differences)
+        with INTERRUPTS.deferred():
             warnings = (*record.warnings, *differences)
             self._update_result(msgspec.structs.replace(record, again=guarantee, warnings=warnings), self._checked)
 
@@ -247,12 +251,13 @@ class RunAnalysis:
             directory=writer.path,
             unwritten=writer.unwritten,
             next=checked.next,
-            interrupted=checked.interrupted or (finished.interrupted == BY_USER and record.grade != "interrupted"),
-            events=finished.world.trace.count,
+            interrupted=checked.interrupted
+            or (finished.interrupted == INTERRUPTED_BY_USER and record.grade != "interrupted"),
+            events=finished.runtime.trace.count,
             timing=self._executed.timing,
             plan=self._prepared.plan,
-            moments=finished.world.moments,
-            file_operations=finished.world.file_operations,
+            moments=finished.runtime.moments,
+            file_operations=finished.runtime.file_operations,
             files_read=finished.files_read,
         )
         self.has_failed = bool(self.result.found_by)
@@ -273,12 +278,12 @@ def _with_annotations(record: RunRecord, recording: Recording) -> RunRecord:
 def _check_stages(finished: FinishedRun, workload: Workload, budget: Budget) -> Iterator[tuple[Verdicts, str]]:
     """Yield increasingly detailed verdicts, each with the reason why the run or check was interrupted, if any."""
     if finished.interrupted:
-        yield wrong_so_far(finished.history, workload.checkers), finished.interrupted
+        yield violations_so_far(finished.history, workload.checkers), finished.interrupted
         return
     has_verdict = False
-    checkers = [Guarded(checker) for checker in workload.checkers]
+    checkers = [GuardedChecker(checker) for checker in workload.checkers]
     try:
-        INTERRUPTS.hear()
+        INTERRUPTS.raise_if_pending()
         for checked in check_in_stages(finished.history, checkers, budget, requested=True):
             has_verdict = True
             yield checked, ""

@@ -106,7 +106,7 @@ class RunResult:
 
         Raises RunDirectoryError if it cannot be written.
         """
-        save: Callable[[RunResult, Path], RunResult] = resolve("splitbrain.bench.run:keep")
+        save: Callable[[RunResult, Path], RunResult] = resolve("splitbrain.bench.run:save_with_rerun")
         saved = self if self.directory else save(self, run_path(Path("runs"), REPORT_FOLDER, self.test))
         if saved.directory is None or not (saved.directory / REPORT).is_file():
             raise RunDirectoryError("; ".join(saved.unwritten) or f"{saved.directory}: there is no {REPORT}")
@@ -157,6 +157,6 @@ class RunResult:
 
 def summarize_history(failed: CheckedRun) -> TraceSummary | None:
     """Derive a failure's key events without a trace."""
-    from splitbrain.reports.trace.from_history import story_of_history  # Only failures need it.
+    from splitbrain.reports.trace.from_history import summary_of_history  # Only failures need it.
 
-    return story_of_history(failed)
+    return summary_of_history(failed)

@@ -63,7 +63,7 @@ class Recording:
 
 @dataclass(frozen=True, kw_only=True)
 class RunSettings:
-    """The options of `run`, which documents them. `on_result` is its `tell`, and `find_required_faults` `trials`."""
+    """The options of `run`, which documents them. `on_result` is its `tell`, and `find_required_faults` `find_required_faults`."""
 
     directory: Path | None
     progress: Callable[[Progress], None] | None
@@ -73,7 +73,7 @@ class RunSettings:
     keep_valid: bool
     keep_data: bool
     recording: Recording | None
-    trials: bool
+    find_required_faults: bool
 
     @property
     def recorded_plan(self) -> Plan | tuple[Fault, ...] | None:
@@ -81,7 +81,7 @@ class RunSettings:
 
     def discards_pass(self, prepared: PreparedRun) -> bool:
         """Return whether a passing run is discarded. A real-time run is always saved: it cannot be reproduced."""
-        return not self.keep_valid and prepared.kind.repeatable
+        return not self.keep_valid and prepared.kind.is_deterministic
 
 
 def resolve_test(test: object, system: str | System | None, options: Arguments) -> Test:

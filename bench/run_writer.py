@@ -18,7 +18,7 @@ from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.failure import cause, first_sign
+from splitbrain.reports.model.failure import cause, underlying_failure
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.trace.storage import TRACE, trace_bytes
@@ -40,7 +40,7 @@ FORMAT: Final = 2
 def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Results:
     """Return the content of `results.json`, without the verdicts."""
     run = CheckedRun(record, history, verdicts)
-    first_failure = first_sign(run)
+    first_failure = underlying_failure(run)
     return Results(
         format=FORMAT,
         record=record,
@@ -223,14 +223,14 @@ class RunWriter:
         """Write the remaining files, the most important first. Ctrl-C skips those not yet written."""
         if self._run_dir is None:
             return
-        runtime_record = finished.world
+        runtime_record = finished.runtime
         effects = {effect.unit: effect for effect in finished.effects}
         units = {unit.fault.unit: unit for unit in finished.summary.units}
         fault_rows = [
             {"fault": fault, "unit": units.get(fault.unit), "effect": effects[fault.unit]} for fault in finished.faults
         ]
         try:
-            INTERRUPTS.hear()
+            INTERRUPTS.raise_if_pending()
             self._complete_journal(finished.history)
             if files_read := finished.files_read:
                 self._write(lambda run_dir: run_dir.update_test(with_inputs(run_dir.recorded, files_read)))
@@ -258,7 +258,7 @@ class RunWriter:
             self.unwritten += ("interrupted before all files were written",)
         if record.event_log and not self.unwritten:
             self._run_dir.journal.close()
-            with INTERRUPTS.held():
+            with INTERRUPTS.deferred():
                 self._run_dir.merge()
 
     def _complete_journal(self, history: History) -> None:

@@ -17,7 +17,7 @@ from .runner.replay_command import replay_command
 from .storage.file_names import OTHERS, RESULTS
 from .storage.run_directory import read_record
 
-CUT: Final = "this shrink attempt omits some requests, which could make even a correct system fail"
+PARTIAL_WORKLOAD_WARNING: Final = "this shrink attempt omits some requests, which could make even a correct system fail"
 
 
 def may_lack_requests(result: RunResult) -> bool:
@@ -31,23 +31,23 @@ def may_lack_requests(result: RunResult) -> bool:
 
 def with_workload_doubt(result: RunResult) -> RunResult:
     record = msgspec.structs.replace(
-        result.record, warnings=(CUT, *result.record.warnings), doubts=("partial-workload",)
+        result.record, warnings=(PARTIAL_WORKLOAD_WARNING, *result.record.warnings), doubts=("partial-workload",)
     )
     return replace(result, record=record)
 
 
-def second_failure_lines(sentence: str, command: str, doubts: Sequence[Doubt] = ()) -> list[Line]:
+def secondary_failure_lines(sentence: str, command: str, doubts: Sequence[Doubt] = ()) -> list[Line]:
     """Format a secondary failure and its command."""
     text = f"A rerun failed differently: {truncate_text(sentence, 160)}"
     return [
-        Line(f"{text} ({CUT})", "unsure") if "partial-workload" in doubts else Line(text, "bad"),
+        Line(f"{text} ({PARTIAL_WORKLOAD_WARNING})", "unsure") if "partial-workload" in doubts else Line(text, "bad"),
         Line(f"  {command}", "command"),
     ]
 
 
-def kept_second_failures(directory: Path) -> Iterator[Line]:
+def saved_secondary_failures(directory: Path) -> Iterator[Line]:
     """Yield the lines for the secondary failures in a run directory, once per distinct message."""
     records = ((read_record(path.parent), path.parent) for path in sorted(directory.glob(f"{OTHERS}/*/{RESULTS}")))
     by_message = {record.sentence: (run_dir, record.doubts) for record, run_dir in records if record is not None}
     for sentence, (run_dir, doubts) in by_message.items():
-        yield from second_failure_lines(sentence, replay_command(run_dir), doubts)
+        yield from secondary_failure_lines(sentence, replay_command(run_dir), doubts)

@@ -12,7 +12,7 @@ from splitbrain.support.processor_time import processor_time
 
 from .runner.main_loop import Progress
 
-LOOK_EVERY: Final = 0.25
+CHECK_INTERVAL_SECONDS: Final = 0.25
 """The interval between checks of a rerun's CPU time, in seconds."""
 STOPPABLE_PHASES: Final = ("starting", "warm-up", "faults", "healing", "probes", "away", "final", "checking")
 """The phases in which a rerun may be stopped. After them it may have a verdict, which must not be lost."""
@@ -28,16 +28,16 @@ class TimeBudget:
     def __init__(self, seconds: float = inf, wall_seconds: float = inf) -> None:
         self.seconds = seconds
         self.wall_seconds = wall_seconds
-        self._cpu_at_start = living_time()
+        self._cpu_at_start = process_tree_cpu_seconds()
         self._started_at = self._checked_at = monotonic()
 
     @property
     def spent(self) -> float:
         """The CPU seconds so far."""
-        return living_time() - self._cpu_at_start
+        return process_tree_cpu_seconds() - self._cpu_at_start
 
     @property
-    def words(self) -> str:
+    def usage_text(self) -> str:
         limit = "" if self.seconds == inf else f" of at most {self.seconds:g}"
         return f"{self.spent:.0f}{limit} s of CPU time"
 
@@ -52,14 +52,14 @@ class TimeBudget:
         if self.share_after(cost) > 1:
             raise OutOfTime
 
-    def watch(self, progress: Progress, reserve: float = 0.0) -> None:
+    def check(self, progress: Progress, reserve: float = 0.0) -> None:
         """A progress callback that stops a run with OutOfTime when only `reserve` seconds are left."""
-        if progress.phase in STOPPABLE_PHASES and monotonic() >= self._checked_at + LOOK_EVERY:
+        if progress.phase in STOPPABLE_PHASES and monotonic() >= self._checked_at + CHECK_INTERVAL_SECONDS:
             self._checked_at = monotonic()
             self.require(reserve)
 
 
-def living_time() -> float:
+def process_tree_cpu_seconds() -> float:
     """Return the CPU seconds of this process and its descendants. On Linux, this includes running descendants."""
     if sys.platform != "linux":  # Wine has a /proc too, with other process ids.
         return processor_time()

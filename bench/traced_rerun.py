@@ -12,18 +12,18 @@ from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.from_messages import trace_of_messages
 from splitbrain.reports.trace.from_steps import trace_of_steps
-from splitbrain.reports.trace.steps import MOST
+from splitbrain.reports.trace.steps import MAX_UNCOMPRESSED_EVENTS
 
 from .checking.finished_run import FinishedRun
-from .checking.guarded_checker import Guarded
+from .checking.guarded_checker import GuardedChecker
 from .checking.stages import check_in_stages
 from .diagnosis.failed_run import FailedRun
-from .diagnosis.rerun import observed
+from .diagnosis.rerun import replay_with_steps
 from .diagnosis.servers import servers_of
-from .diagnosis.trace_rerun import MOST_EVENTS, WATCHED
+from .diagnosis.trace_rerun import MAX_EVENTS, WINDOW_EVENTS
 from .execution import execute_test
 from .run_writer import RunWriter
-from .runner.main_loop import watch_of
+from .runner.main_loop import live_checker_for
 from .runner.prepared_run import PreparedRun
 from .storage.run_directory import StoredTest
 
@@ -38,36 +38,36 @@ def traced_run(prepared: PreparedRun, recorded: StoredTest, record: RunRecord, s
             finished = execute_test(prepared, writer, progress=None, pcap=False, keep_data=False).finished
         if finished.interrupted:
             raise KeyboardInterrupt
-        _require_same_events(finished.world.trace.hash, record)
-        checkers = [Guarded(checker) for checker in prepared.workload.checkers]
+        _require_same_events(finished.runtime.trace.hash, record)
+        checkers = [GuardedChecker(checker) for checker in prepared.workload.checkers]
         *_, checked = check_in_stages(finished.history, checkers, Budget(), requested=True)
-        run = FailedRun(played=finished, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
+        run = FailedRun(finished=finished, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
         if prepared.kind.inspect is None:
-            return replace(run.judged, trace=_trace_of_programs(run))
-        return _with_state(prepared, finished, run.judged, record.started_at + since if since else 0)
+            return replace(run.checked, trace=_trace_of_programs(run))
+        return _with_state(prepared, finished, run.checked, record.started_at + since if since else 0)
 
 
 def _with_state(prepared: PreparedRun, finished: FinishedRun, run: CheckedRun, start: int) -> CheckedRun:
     """Run Python nodes or services once more, and record their state and executed lines."""
-    event_count = finished.world.trace.count
-    if event_count > MOST_EVENTS:
-        raise ContractError(f"the run has more than {MOST_EVENTS:,} events: run it again with fewer --operations")
-    end = inf if event_count <= WATCHED else start + run.record.ended_at * WATCHED / event_count
-    live_checker = watch_of(prepared, has_monitors=bool(prepared.system.monitors))
-    runtime, _ = observed(prepared, live_checker, lambda: None, [(start, end)])
+    event_count = finished.runtime.trace.count
+    if event_count > MAX_EVENTS:
+        raise ContractError(f"the run has more than {MAX_EVENTS:,} events: run it again with fewer --operations")
+    end = inf if event_count <= WINDOW_EVENTS else start + run.record.ended_at * WINDOW_EVENTS / event_count
+    live_checker = live_checker_for(prepared, has_monitors=bool(prepared.system.monitors))
+    runtime, _ = replay_with_steps(prepared, live_checker, lambda: None, [(start, end)])
     _require_same_events(runtime.record().trace.hash, run.record)
     deployment = prepared.deployment
     groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
-    run = replace(run, servers=servers_of(tuple(groups), (), runtime.observed.steps, finished.world.roles))
+    run = replace(run, servers=servers_of(tuple(groups), (), runtime.observed.steps, finished.runtime.roles))
     return replace(run, trace=trace_of_steps(runtime.observed, run, groups))
 
 
 def _trace_of_programs(run: FailedRun) -> Trace:
-    recorded = run.played.world.trace
+    recorded = run.finished.runtime.trace
     maelstrom_messages = list(recorded.events())
-    if 0 < len(maelstrom_messages) <= MOST:
-        return trace_of_messages(maelstrom_messages, run.judged, recorded.keys)
-    return run.explained().trace
+    if 0 < len(maelstrom_messages) <= MAX_UNCOMPRESSED_EVENTS:
+        return trace_of_messages(maelstrom_messages, run.checked, recorded.keys)
+    return run.build_trace().trace
 
 
 def _require_same_events(event_log: str, record: RunRecord) -> None:

@@ -14,9 +14,9 @@ from splitbrain.support.units import Duration, seconds_of
 from .models.model import Model
 from .verdict import Verdict, Violation
 
-SECONDS: Final = 60.0
-CONFIGURATIONS: Final = 20_000_000
-BYTES: Final = 2 * 1024**3
+DEFAULT_SECONDS: Final = 60.0
+DEFAULT_CONFIGURATIONS: Final = 20_000_000
+DEFAULT_BYTES: Final = 2 * 1024**3
 """The default limits of a check."""
 
 
@@ -29,9 +29,9 @@ class Budget:
     that use this budget.
     """
 
-    seconds: float | None = SECONDS
-    configurations: int | None = CONFIGURATIONS
-    bytes: int | None = BYTES
+    seconds: float | None = DEFAULT_SECONDS
+    configurations: int | None = DEFAULT_CONFIGURATIONS
+    bytes: int | None = DEFAULT_BYTES
     stop: bytearray = field(default_factory=lambda: bytearray(1), compare=False, repr=False)
     """A one-byte flag that searches poll: 1 stops them."""
 
@@ -46,7 +46,7 @@ class Budget:
         """Accept any numeric type, and durations such as "3s" for `seconds`. Raise UsageError for invalid limits."""
         raw: Any = self.seconds
         seconds = seconds_of("the budget", raw)
-        if seconds is not None and (not _is_number(seconds) or not 0 <= seconds <= FOREVER):
+        if seconds is not None and (not _is_number(seconds) or not 0 <= seconds <= MAX_SECONDS):
             raise UsageError(f"seconds is {raw!r}: pass a number of seconds, as in Budget(seconds=5), or None")
         object.__setattr__(self, "seconds", None if seconds is None else float(seconds))
         for name, example in (("configurations", "1_000_000"), ("bytes", "2 * 1024**3")):
@@ -67,16 +67,16 @@ class Budget:
         return bool(self.stop[0])
 
 
-def budget_of(given: Budget | Duration | None) -> Budget:
+def budget_of(limit: Budget | Duration | None) -> Budget:
     """Convert a duration, or None for the defaults, to a budget. Raise UsageError for an invalid value."""
-    if isinstance(given, Budget):
-        return given
-    if given is None:
+    if isinstance(limit, Budget):
+        return limit
+    if limit is None:
         return Budget()
-    return Budget(seconds=seconds_of("the budget", given))
+    return Budget(seconds=seconds_of("the budget", limit))
 
 
-FOREVER: Final = 1e9
+MAX_SECONDS: Final = 1e9
 """Maximum time limit in seconds (about 30 years). A larger value was probably meant as nanoseconds."""
 
 

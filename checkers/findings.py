@@ -9,10 +9,10 @@ from .anomaly_names import anomaly_name
 from .models.values import format_model_value
 from .verdict import Validity, Verdict
 
-SHOWN = 5
+MAX_LISTED_VALUES = 5
 """Maximum number of values per anomaly in a verdict's reason. The details list all of them."""
 
-KINDS = 3
+MAX_LISTED_ANOMALIES = 3
 """Maximum number of anomaly types in a verdict's reason."""
 
 
@@ -25,12 +25,12 @@ class ValueAnomaly:
     operations: tuple[Operation, ...] = ()
 
 
-def about(anomaly: str, operation: Operation) -> dict[str, object]:
+def anomaly_details(anomaly: str, operation: Operation) -> dict[str, object]:
     """Return the verdict details for an anomaly that a single operation demonstrates."""
     return {"findings": [{"anomaly": anomaly, "value": operation.output, "operations": [operation.index]}]}
 
 
-def no_lists(operations: Iterable[Operation], f: str) -> list[ValueAnomaly]:
+def non_list_outputs(operations: Iterable[Operation], f: str) -> list[ValueAnomaly]:
     """Return an anomaly for each successful `f` operation whose output is not a list. Null counts as an empty list."""
     with_output = (each for each in operations if each.f == f and each.outcome == "ok" and each.output is not None)
     return [
@@ -42,10 +42,10 @@ def no_lists(operations: Iterable[Operation], f: str) -> list[ValueAnomaly]:
 
 def verdict(
     checker: str,
-    wrong: Sequence[ValueAnomaly],
-    fine: str,
+    anomalies: Sequence[ValueAnomaly],
+    valid_reason: str,
     *,
-    unknown: str = "",
+    unknown_reason: str = "",
     details: Mapping[str, object] | None = None,
 ) -> Verdict:
     """Return an invalid verdict if `anomalies` contains any anomalies.
@@ -53,24 +53,28 @@ def verdict(
     Otherwise, the verdict is unknown if there is an `unknown_reason`, and valid if there is none.
     """
     by_name: dict[str, list[ValueAnomaly]] = {}
-    for finding in wrong:
+    for finding in anomalies:
         by_name.setdefault(finding.anomaly, []).append(finding)
     all_details = {
         **(details or {}),
         "findings": [
-            {"anomaly": each.anomaly, "value": each.value, "operations": [one.index for one in _numbered(each)]}
-            for each in wrong
+            {
+                "anomaly": each.anomaly,
+                "value": each.value,
+                "operations": [one.index for one in _recorded_operations(each)],
+            }
+            for each in anomalies
         ],
     }
-    if wrong:
-        kinds = [f"{anomaly_name(name)}: {_named(findings)}" for name, findings in by_name.items()]
-        more = [f"and {len(kinds) - KINDS} more like these"] if len(kinds) > KINDS else []
-        reason = "; ".join((*kinds[:KINDS], *more))
-        summary = _summary(by_name[wrong[0].anomaly])
+    if anomalies:
+        kinds = [f"{anomaly_name(name)}: {_format_findings(findings)}" for name, findings in by_name.items()]
+        more = [f"and {len(kinds) - MAX_LISTED_ANOMALIES} more like these"] if len(kinds) > MAX_LISTED_ANOMALIES else []
+        reason = "; ".join((*kinds[:MAX_LISTED_ANOMALIES], *more))
+        summary = _summary(by_name[anomalies[0].anomaly])
         return Verdict(checker, Validity.INVALID, reason, details={**all_details, "first_finding": summary})
-    if unknown:
-        return Verdict(checker, Validity.UNKNOWN, unknown, details=all_details)
-    return Verdict(checker, Validity.VALID, fine, details=all_details)
+    if unknown_reason:
+        return Verdict(checker, Validity.UNKNOWN, unknown_reason, details=all_details)
+    return Verdict(checker, Validity.VALID, valid_reason, details=all_details)
 
 
 def _summary(findings: Sequence[ValueAnomaly]) -> str:
@@ -84,13 +88,13 @@ def _summary(findings: Sequence[ValueAnomaly]) -> str:
     return f"{anomaly_name(first.anomaly)}: {value}{more}"
 
 
-def _named(findings: Sequence[ValueAnomaly]) -> str:
-    listing = ", ".join(_one(each) for each in findings[:SHOWN])
-    return listing if len(findings) <= SHOWN else f"{listing} and {len(findings) - SHOWN} more"
+def _format_findings(findings: Sequence[ValueAnomaly]) -> str:
+    listing = ", ".join(_format_finding(each) for each in findings[:MAX_LISTED_VALUES])
+    return listing if len(findings) <= MAX_LISTED_VALUES else f"{listing} and {len(findings) - MAX_LISTED_VALUES} more"
 
 
-def _one(finding: ValueAnomaly) -> str:
-    numbered = _numbered(finding)
+def _format_finding(finding: ValueAnomaly) -> str:
+    numbered = _recorded_operations(finding)
     indexes = ", ".join(str(operation.index) for operation in numbered[:3])
     plural = "s" if len(numbered) > 1 else ""
     return (
@@ -100,6 +104,6 @@ def _one(finding: ValueAnomaly) -> str:
     )
 
 
-def _numbered(finding: ValueAnomaly) -> list[Operation]:
+def _recorded_operations(finding: ValueAnomaly) -> list[Operation]:
     """Return the finding's recorded operations, without the synthetic ones that set initial values."""
     return [operation for operation in finding.operations if operation.index >= 0]

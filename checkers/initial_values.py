@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
-from splitbrain.histories.initial import first_of
+from splitbrain.histories.initial import initial_value_of
 from splitbrain.histories.operation import Operation
 
 from .checker import Budget, Checker
@@ -22,19 +22,19 @@ _COUNTERS: Final = ("counter", "converged-counter")
 """The checkers whose initial value is a number."""
 
 
-def checker_with(checker: Checker, history: History) -> Checker:
+def checker_with_initial_values(checker: Checker, history: History) -> Checker:
     """Adapt the checker so that objects start with `history.initial`. Raise UsageError if it cannot support that."""
     if checker.name in (*EVERY, "stats", "availability"):
         return checker  # Transaction checkers read the initial values from the history.
     if checker.name not in (*_COLLECTIONS, *_COUNTERS):
         raise UsageError(f"the checker {checker.name} does not accept initial values")
-    return _Filled(checker, tuple(_fillers(checker.name, history)))
+    return _CheckerWithSetup(checker, tuple(_setup_operations(checker.name, history)))
 
 
-def _fillers(name: str, history: History) -> Iterator[Operation]:
+def _setup_operations(name: str, history: History) -> Iterator[Operation]:
     """Yield synthetic operations that establish the initial values before the history begins. Their index is -1."""
     for key in history.by_key():
-        value = first_of(history.initial, key)
+        value = initial_value_of(history.initial, key)
         if name in _COUNTERS and type(value) is not int and value is not None:
             raise UsageError("the initial value of a counter must be an integer")
         inputs = (value or 0,) if name in _COUNTERS else elements(name, value)
@@ -43,11 +43,11 @@ def _fillers(name: str, history: History) -> Iterator[Operation]:
             yield Operation(index=-1, process=-1, f=f, key=key, input=each, outcome="ok", call=-2, return_=-1)
 
 
-class _Filled(Struct, frozen=True):
+class _CheckerWithSetup(Struct, frozen=True):
     """Wraps a checker, and prepends the operations in `setup` to the history."""
 
     checker: Checker
-    first: tuple[Operation, ...]
+    setup: tuple[Operation, ...]
 
     @property
     def name(self) -> str:
@@ -57,4 +57,4 @@ class _Filled(Struct, frozen=True):
         return signatures_of(self.checker, history)
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        return self.checker.check(history.with_operations((*self.first, *history)), budget)
+        return self.checker.check(history.with_operations((*self.setup, *history)), budget)

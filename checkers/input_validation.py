@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from splitbrain.errors import AnswerError, OperationError
+from splitbrain.errors import InvalidResponseError, OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
@@ -18,14 +18,14 @@ from .models.values import format_model_value
 from .signatures import Signature, Signatures, signatures_of
 from .verdict import Validity, Verdict
 
-LEFT_OUT: Final = "none"
+IGNORED_OPERATION: Final = "none"
 """The value in `--f NAME=none`, which ignores the operations with that name."""
-LONGEST: Final = 60
+MAX_VALUE_CHARACTERS: Final = 60
 """Maximum number of characters of a value in an error message."""
 
 
-def gated(
-    checkers: Sequence[Checker], history: History, budget: Budget, *, requested: bool = False
+def validate_and_check(
+    checkers: Sequence[Checker], history: History, budget: Budget, *, from_workload: bool = False
 ) -> list[Iterator[Verdict]]:
     """Validate the history, and return an iterator over each checker's verdicts (see `stages`).
 
@@ -38,34 +38,36 @@ def gated(
     malformed output is a violation by the system, and unsupported operations are listed in the verdict's reason.
     """
     declared = [signatures_of(checker, history) for checker in checkers]
-    unsupported = _foreign(declared, history)
-    if not requested and (error := _first_misfit(checkers, declared, history, unsupported)):
+    unsupported = _count_unsupported(declared, history)
+    if not from_workload and (error := _first_input_error(checkers, declared, history, unsupported)):
         raise error
     unsupported_note = "".join(
         f"; no checker covers the operation {f} ({count:,} in the history)" for f, count in unsupported.items()
     )
-    run_checker = _of_run if requested else stages
+    run_checker = _stages_in_run if from_workload else stages
     return [
-        _counted(run_checker(checker, history, budget), signatures, history, unsupported_note)
+        _with_checked_count(run_checker(checker, history, budget), signatures, history, unsupported_note)
         for checker, signatures in zip(checkers, declared, strict=True)
     ]
 
 
-def malformed_answer(checkers: Sequence[Checker], history: History, budget: Budget) -> AnswerError | None:
+def find_malformed_response(
+    checkers: Sequence[Checker], history: History, budget: Budget
+) -> InvalidResponseError | None:
     """Return the error for a response that its operation can never have, such as a number from a `cas`, or None."""
     for checker in checkers:
         try:
-            if error := _misshapen(checker, signatures_of(checker, history), history):
+            if error := _first_shape_error(checker, signatures_of(checker, history), history):
                 raise error
             next(stages(checker, history, budget))
-        except AnswerError as error:
+        except InvalidResponseError as error:
             return error
         except OperationError:
             continue
     return None
 
 
-def _foreign(declared: Sequence[Signatures | None], history: History) -> Counter[str]:
+def _count_unsupported(declared: Sequence[Signatures | None], history: History) -> Counter[str]:
     """Count the operations that no checker supports, by name. Skip failed operations, which had no effect."""
     counts: Counter[str] = Counter()
     for (f, outcome), count in history.counts.items():
@@ -74,16 +76,16 @@ def _foreign(declared: Sequence[Signatures | None], history: History) -> Counter
     return counts
 
 
-def _first_misfit(
+def _first_input_error(
     checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, unsupported: Counter[str]
 ) -> OperationError | None:
-    errors = [_misshapen(checker, each, history) for checker, each in zip(checkers, declared, strict=True)]
+    errors = [_first_shape_error(checker, each, history) for checker, each in zip(checkers, declared, strict=True)]
     if unsupported:
-        errors.append(_unknown(checkers, declared, history, unsupported))
+        errors.append(_unsupported_error(checkers, declared, history, unsupported))
     return min(filter(None, errors), key=lambda error: error.operation, default=None)
 
 
-def _unknown(
+def _unsupported_error(
     checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, unsupported: Counter[str]
 ) -> OperationError:
     """Return the error for the first operation that no checker supports."""
@@ -93,38 +95,38 @@ def _unknown(
     supported = f"{' with '.join(map(_title, checkers))} supports {', '.join(sorted(known))}"
     advice = f"Choose another model or workload, or map it to a supported operation with --f {f}=NAME"
     if any(name in known for name, _ in history.counts):
-        advice += f". If it neither reads nor changes state, ignore it with --f {f}={LEFT_OUT}"
+        advice += f". If it neither reads nor changes state, ignore it with --f {f}={IGNORED_OPERATION}"
     return OperationError(f"{problem}: {supported}. {advice}", first.index)
 
 
-def _misshapen(checker: Checker, signatures: Signatures | None, history: History) -> OperationError | None:
+def _first_shape_error(checker: Checker, signatures: Signatures | None, history: History) -> OperationError | None:
     """Return the error for the first operation whose input or output does not match its signature, or None."""
     shaped = {f: each for f, each in (signatures or {}).items() if each != Signature(judged=each.judged)}
     if not shaped:
         return None  # Iterating would create an object for every row of a columnar history.
     for operation in history:
-        if operation.f in shaped and (error := _misfit(checker, shaped[operation.f], operation)):
+        if operation.f in shaped and (error := _shape_error(checker, shaped[operation.f], operation)):
             return error
     return None
 
 
-def _misfit(checker: Checker, signature: Signature, operation: Operation) -> OperationError | None:
+def _shape_error(checker: Checker, signature: Signature, operation: Operation) -> OperationError | None:
     if not signature.input.fits(operation.input):
         error_type = OperationError
         part = "input"
         shape = signature.input
         value = operation.input
     elif operation.outcome == "ok" and not signature.output.fits(operation.output):
-        error_type = AnswerError
+        error_type = InvalidResponseError
         part = "output"
         shape = signature.output
         value = operation.output
     else:
         check = signature.mismatch if operation.outcome == "ok" else None
         mismatch = check(operation.input, operation.output) if check else ""
-        return AnswerError(f"operation {operation.index}: {mismatch}", operation.index) if mismatch else None
+        return InvalidResponseError(f"operation {operation.index}: {mismatch}", operation.index) if mismatch else None
     text = format_model_value(value)
-    excerpt = text if len(text) <= LONGEST else f"{text[:LONGEST]}…"
+    excerpt = text if len(text) <= MAX_VALUE_CHARACTERS else f"{text[:MAX_VALUE_CHARACTERS]}…"
     expected = f"for {_title(checker)}, the {part} of {operation.f} must be {shape.words}"
     return error_type(f"operation {operation.index}: {expected}, not {excerpt}", operation.index)
 
@@ -134,23 +136,23 @@ def _title(checker: Checker) -> str:
     return f"the model {model.name}" if model else f"the checker {checker.name}"
 
 
-def _of_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
+def _stages_in_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
     """Yield a checker's verdicts in a run.
 
     Input errors become verdicts, so that the run is still saved and reported.
     """
     try:
-        if error := _misshapen(checker, signatures_of(checker, history), history):
+        if error := _first_shape_error(checker, signatures_of(checker, history), history):
             raise error
         yield from stages(checker, history, budget)
-    except AnswerError as error:
+    except InvalidResponseError as error:
         finding = {"anomaly": "malformed answer", "value": None, "operations": [error.operation]}
         yield Verdict("answers", Validity.INVALID, str(error), details={"findings": [finding]})
     except OperationError as error:
         yield Verdict(checker.name, Validity.UNKNOWN, str(error), judged=0)
 
 
-def _counted(
+def _with_checked_count(
     verdicts: Iterator[Verdict], signatures: Signatures | None, history: History, unsupported_note: str
 ) -> Iterator[Verdict]:
     names = None if signatures is None else [f for f, each in signatures.items() if each.judged]

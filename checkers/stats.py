@@ -12,38 +12,38 @@ from splitbrain.histories.operation import Operation
 from .checker import Budget, Checker
 from .verdict import Validity, Verdict
 
-ENOUGH = 20
+MIN_INVOCATIONS = 20
 """A history is inconclusive if one type of operation was invoked at least this often and never succeeded."""
 
 CRASH = "crash"
 """The operation with which Jepsen's Kafka workload ends a client. It is never ok."""
 
-LONGEST = 120
+MAX_ERROR_CHARACTERS = 120
 """Maximum length of a quoted error, in characters."""
 
-ERRORS = "; errors: "
+ERRORS_PREFIX = "; errors: "
 """Introduces the list of errors in a verdict's reason."""
 
-PARTICULAR = r"\d+(\.\d+)+|\d{4,}"
+VARIABLE_PARTS_PATTERN = r"\d+(\.\d+)+|\d{4,}"
 """Times, addresses, ports and ids, which differ between errors of one kind. Status codes such as 503 do not."""
 
 
-def vacuous(history: History) -> str | None:
+def inconclusive_reason(history: History) -> str | None:
     """Return why the history is inconclusive, or None: no operation succeeded, or none of a frequent type did."""
     counts = count(history)
     if not any(tally["ok"] for tally in counts.values()):
-        return f"none of the {len(history)} operations was ok{commonest_errors(history.operations)}"
+        return f"none of the {len(history)} operations was ok{errors_suffix(history.operations)}"
     for f, tally in counts.items():
-        if not tally["ok"] and tally["invoked"] >= ENOUGH and f != CRASH:
-            errors = commonest_errors([op for op in history.operations if op.f == f])
+        if not tally["ok"] and tally["invoked"] >= MIN_INVOCATIONS and f != CRASH:
+            errors = errors_suffix([op for op in history.operations if op.f == f])
             return f"none of the {tally['invoked']} operations {f} was ok{errors}"
     return None
 
 
-def commonest_errors(operations: Sequence[Operation]) -> str:
+def errors_suffix(operations: Sequence[Operation]) -> str:
     """Return a suffix for a verdict's reason, such as `; errors: 31 × "database is locked"`, or ""."""
     errors = frequent_errors(operations)
-    return errors and ERRORS + errors
+    return errors and ERRORS_PREFIX + errors
 
 
 def frequent_errors(operations: Sequence[Operation]) -> str:
@@ -53,9 +53,9 @@ def frequent_errors(operations: Sequence[Operation]) -> str:
         return ""
     kinds: defaultdict[str, Counter[str]] = defaultdict(Counter)
     for error, number in Counter(each.error for each in failed if each.error).items():
-        kinds[re.sub(PARTICULAR, "…", error)][error] += number
+        kinds[re.sub(VARIABLE_PARTS_PATTERN, "…", error)][error] += number
     counts = Counter({next(iter(texts)) if len(texts) == 1 else kind: texts.total() for kind, texts in kinds.items()})
-    return ", ".join(f'{number:,} × "{_short(error)}"' for error, number in counts.most_common(3))
+    return ", ".join(f'{number:,} × "{_truncated(error)}"' for error, number in counts.most_common(3))
 
 
 def displayed_error(error: str) -> str:
@@ -72,9 +72,9 @@ def displayed_error(error: str) -> str:
     return re.sub(r"^no answer within", "no response within", error)
 
 
-def _short(error: str) -> str:
+def _truncated(error: str) -> str:
     words = " ".join(displayed_error(error).split())
-    return words if len(words) <= LONGEST else f"{words[: LONGEST - 1]}…"
+    return words if len(words) <= MAX_ERROR_CHARACTERS else f"{words[: MAX_ERROR_CHARACTERS - 1]}…"
 
 
 def count(history: History) -> dict[str, dict[str, int]]:
@@ -94,7 +94,7 @@ class _Stats(Struct, frozen=True):
 
     def check(self, history: History, budget: Budget) -> Verdict:
         counts = count(history)
-        why = vacuous(history)
+        why = inconclusive_reason(history)
         ok = sum(tally["ok"] for tally in counts.values())
         return Verdict(
             checker=self.name,

@@ -9,12 +9,12 @@ from typing import ClassVar, Final, cast
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.argument_errors import argument_error, as_history
+from splitbrain.histories.argument_errors import argument_error, conversion_advice
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.loading import resolve
 
-SHOWN: Final = 10
+MAX_REPR_OPERATIONS: Final = 10
 """Maximum number of operations in the repr of `Evidence`."""
 
 
@@ -110,8 +110,8 @@ class Evidence:
     is_proof: bool = True
 
     def __repr__(self) -> str:
-        indexes = ", ".join(str(operation.index) for operation in self.operations[:SHOWN])
-        more = ", …" if len(self.operations) > SHOWN else ""
+        indexes = ", ".join(str(operation.index) for operation in self.operations[:MAX_REPR_OPERATIONS])
+        more = ", …" if len(self.operations) > MAX_REPR_OPERATIONS else ""
         on = "" if self.key is None else f" on key {self.key!r}"
         return f"<Evidence: {self.anomaly}{on}, operations {indexes}{more}>"
 
@@ -186,7 +186,7 @@ class Verdict:
         if known is None:
             raise UsageError("explain() needs the history that was checked: verdict.explain(history)")
         if not isinstance(known, History):
-            raise argument_error("explain() takes the history that was checked", known, as_history(known))
+            raise argument_error("explain() takes the history that was checked", known, conversion_advice(known))
         # These rows cover verdicts that have no counterexample.
         if rows := resolve("splitbrain.reports.counterexample.explain:named_rows")(self, known):
             return "\n".join((self.reason, *rows))

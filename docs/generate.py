@@ -25,11 +25,11 @@ from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
 from splitbrain.bench.definition.test import OPTIONS, Arguments
 from splitbrain.bench.runner.preparation import prepare
 from splitbrain.checkers.anomaly_names import ANOMALIES, anomaly_name
-from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
+from splitbrain.checkers.transactions.levels import DEFINITIONS as LEVELS
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
-from splitbrain.reports.counterexample.glossary import MEANINGS, OF_TRANSACTIONS
+from splitbrain.reports.counterexample.glossary import MEANINGS, TRANSACTION_MEANINGS
 from splitbrain.systems.external.declare import MINORITY
 
 DOCS = Path(__file__).resolve().parent
@@ -122,7 +122,7 @@ def api() -> str:
 
 
 def faults() -> str:
-    meanings = {name: about.does for name, about in FAMILIES.items()} | dict(PATTERNS)
+    meanings = {name: about.summary for name, about in FAMILIES.items()} | dict(PATTERNS)
     return _table(("fault", "what happens"), [(f"`{name}`", does) for name, does in meanings.items()])
 
 
@@ -172,7 +172,7 @@ def anomalies() -> str:
 
 
 def transaction_anomalies() -> str:
-    return _anomaly_table(OF_TRANSACTIONS)
+    return _anomaly_table(TRANSACTION_MEANINGS)
 
 
 def _anomaly_table(meanings: Mapping[str, str]) -> str:

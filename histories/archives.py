@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from tarfile import TarFile, TarInfo
     from zipfile import ZipFile
 
-_ZIP: Final = (b"PK\x03\x04", b"PK\x05\x06")
-_PACKED: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")
+_ZIP_MAGIC: Final = (b"PK\x03\x04", b"PK\x05\x06")
+_COMPRESSION_MAGIC: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")
 _USTAR: Final = slice(257, 262)
 """The position of the magic bytes in a tar header."""
 
@@ -21,20 +21,20 @@ _SHEETS: Final = rb"xl/workbook\.(?:xml|bin)|mimetypeapplication/vnd\.oasis\.ope
 _WORKBOOKS: Final = frozenset(("xl/workbook.xml", "xl/workbook.bin", "META-INF/manifest.xml", "Index/Document.iwa"))
 """Signatures of a spreadsheet workbook, in the bytes of a zip archive and in its member names."""
 
-_RATIO: Final = 200
-_ANY: Final = 64 << 20
+_MAX_RATIO: Final = 200
+_ALWAYS_ALLOWED_BYTES: Final = 64 << 20
 """A file may expand to 200 times its size, or to 64 MiB. Real histories have compression ratios of 10 to 50."""
 
 
 def require_ratio(size: int, packed: int) -> None:
     """Raise `HistoryError` if expanding `packed` bytes to `size` bytes exceeds the decompression limit."""
-    if size > max(_ANY, _RATIO * packed):
-        raise HistoryError(f"unpacks to more than {_RATIO} times its size: if it is a history, unpack it first")
+    if size > max(_ALWAYS_ALLOWED_BYTES, _MAX_RATIO * packed):
+        raise HistoryError(f"unpacks to more than {_MAX_RATIO} times its size: if it is a history, unpack it first")
 
 
 def is_workbook(data: bytes) -> bool:
     """Return whether the data is an Excel, LibreOffice or Numbers workbook. Most are zip archives."""
-    is_zip = data.startswith(_ZIP) and re.search(_SHEETS, data) is not None
+    is_zip = data.startswith(_ZIP_MAGIC) and re.search(_SHEETS, data) is not None
     return is_zip or data.startswith(b"\xd0\xcf\x11\xe0")
 
 
@@ -47,17 +47,17 @@ def members(path: str) -> Sequence[str] | None:
         return None
     from zipfile import ZipFile
 
-    with _opened(path) as archive:
+    with _open_archive(path) as archive:
         if isinstance(archive, ZipFile):
             names = [name for name in archive.namelist() if not name.endswith("/")]
         else:
-            names = [member.name for member in _checked(archive, path) if member.isfile()]
+            names = [member.name for member in _size_checked_members(archive, path) if member.isfile()]
     if not _WORKBOOKS.isdisjoint(names):
         return None
     return sorted(os.path.join(path, os.path.normpath(name)) for name in names)
 
 
-def around(path: str | os.PathLike[str]) -> str:
+def existing_prefix(path: str | os.PathLike[str]) -> str:
     """Return the longest prefix of the path that exists on disk. For an archive member, this is the archive."""
     archive = os.fspath(path)
     while archive and not os.path.exists(archive):
@@ -66,28 +66,28 @@ def around(path: str | os.PathLike[str]) -> str:
 
 
 @contextmanager
-def opened(path: str | os.PathLike[str]) -> Iterator[IO[bytes] | None]:
+def open_member(path: str | os.PathLike[str]) -> Iterator[IO[bytes] | None]:
     """Open a file inside an archive. Yield None if it does not exist."""
-    archive_path = around(path)
+    archive_path = existing_prefix(path)
     if not os.path.isfile(archive_path) or not _is_archive(archive_path):
         yield None
         return
     from zipfile import ZipFile
 
     member_name = os.path.relpath(os.fspath(path), archive_path)
-    with _opened(archive_path) as container:
+    with _open_archive(archive_path) as container:
         file: IO[bytes] | None
         if isinstance(container, ZipFile):
             names = {os.path.normpath(name): name for name in container.namelist()}
             file = container.open(names[member_name]) if member_name in names else None
         else:
-            entries = _checked(container, archive_path)
+            entries = _size_checked_members(container, archive_path)
             member = next((entry for entry in entries if os.path.normpath(entry.name) == member_name), None)
             file = None if member is None else container.extractfile(member)
         yield file
 
 
-def _checked(archive: "TarFile", path: str) -> "Iterator[TarInfo]":
+def _size_checked_members(archive: "TarFile", path: str) -> "Iterator[TarInfo]":
     """Yield the members of a tar file. An oversized member is an error, because even skipping it decompresses it."""
     for member in archive:
         try:
@@ -105,9 +105,9 @@ def _is_archive(path: str) -> bool:
             header = file.read(_USTAR.stop)
     except OSError:
         return False
-    if header.startswith(_ZIP) or header[_USTAR] == b"ustar":
+    if header.startswith(_ZIP_MAGIC) or header[_USTAR] == b"ustar":
         return True
-    if not header.startswith(_PACKED):
+    if not header.startswith(_COMPRESSION_MAGIC):
         return False
     from tarfile import is_tarfile
 
@@ -118,7 +118,7 @@ def _is_archive(path: str) -> bool:
 
 
 @contextmanager
-def _opened(path: str) -> "Iterator[ZipFile | TarFile]":
+def _open_archive(path: str) -> "Iterator[ZipFile | TarFile]":
     """Open the archive, and convert all errors to `HistoryError`."""
     import tarfile
     import zipfile

@@ -18,7 +18,7 @@ def distinct(column: "array[int]") -> Set[int]:
     return frozenset(_reader.distinct(column) if NATIVE else column)
 
 
-def pairs(column: "array[int]", small: "array[int]") -> Mapping[tuple[int, int], int]:
+def count_pairs(column: "array[int]", small: "array[int]") -> Mapping[tuple[int, int], int]:
     """Count the distinct row pairs of an `i` column and a `B` column, in order of first appearance."""
     return dict(_reader.pairs(column, small)) if NATIVE else Counter(zip(column, small, strict=True))
 
@@ -36,7 +36,7 @@ def first_overlap(process: "array[int]", call: "array[int]", return_: "array[int
     return None
 
 
-def kinds(*columns: "array[int]") -> "tuple[array[int], array[int]]":
+def group_equal_rows(*columns: "array[int]") -> "tuple[array[int], array[int]]":
     """Group rows that are equal in all columns. Return each row's group number, and each group's first row.
 
     Groups are numbered from 0 in order of first appearance. The columns have type `i` or `B`.
@@ -80,19 +80,19 @@ def scatter(column: "array[int]", rows: "array[int]", cells: "array[int] | int")
         column[row] = cell
 
 
-def compared(left: "array[int]", right: "array[int]") -> "array[int]":
+def compare_columns(left: "array[int]", right: "array[int]") -> "array[int]":
     """LESS, EQUAL or GREATER for each row of two columns of one type."""
     if NATIVE:
         return array("B", _reader.compare(left, right))
     return array("B", [(x >= y) + (x > y) for x, y in zip(left, right, strict=True)])
 
 
-def among(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":
+def filter_rows(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":
     """Return the subset of `rows` in which the column holds one of the numbers."""
     return take_rows(rows, rows_with(take_rows(column, rows), numbers))
 
 
-def grouped(column: "array[int]", groups: int) -> "tuple[array[int], array[int]]":
+def sort_into_groups(column: "array[int]", groups: int) -> "tuple[array[int], array[int]]":
     """Return the rows stably sorted by their number, and each group's end offset. All numbers are below `groups`."""
     if NATIVE:
         rows, ends = _reader.grouped(column, groups)

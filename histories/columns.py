@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from splitbrain.errors import HistoryError
 
-from .column_functions import distinct, pairs
+from .column_functions import count_pairs, distinct
 from .operation import Operation, Outcome, Value
 
 NEVER: Final = 2**31 - 1
@@ -63,7 +63,7 @@ class Columns(Struct, frozen=True, dict=True):
         numbers = {None: 0}
 
         def column(name: str) -> "array[int]":
-            return numbered([*map(attrgetter(name), operations)], values, numbers)
+            return intern_values([*map(attrgetter(name), operations)], values, numbers)
 
         return cls(
             process=array("q", [op.process for op in operations]),
@@ -97,7 +97,7 @@ class Columns(Struct, frozen=True, dict=True):
     def counts(self) -> Mapping[tuple[str, Outcome], int]:
         """The number of operations for each function and outcome."""
         totals: Counter[tuple[str, Outcome]] = Counter()
-        for (f, outcome), number in pairs(self.f, self.outcome).items():
+        for (f, outcome), number in count_pairs(self.f, self.outcome).items():
             totals[str(self.values[f]), OUTCOMES[outcome]] += number
         return totals
 
@@ -124,15 +124,17 @@ class Columns(Struct, frozen=True, dict=True):
         ]
 
 
-def numbered(cells: Sequence[Value], values: list[Value], numbers: dict[Any, int]) -> "array[int]":
+def intern_values(cells: Sequence[Value], values: list[Value], numbers: dict[Any, int]) -> "array[int]":
     """Intern the cells: return their indices in `values`, appending new ones. `numbers` is the lookup table.
 
     Integers, strings, None and flat tuples of these are compared by value, and other objects by identity.
     """
     keys: Sequence[Any] = cells
-    if not _SIMPLE.issuperset(map(type, cells)):
+    if not _SIMPLE_TYPES.issuperset(map(type, cells)):
         keys = [
-            v if type(v) in _SIMPLE or (type(v) is tuple and _SIMPLE.issuperset(map(type, v))) else (id, id(v))
+            v
+            if type(v) in _SIMPLE_TYPES or (type(v) is tuple and _SIMPLE_TYPES.issuperset(map(type, v)))
+            else (id, id(v))
             for v in cells
         ]
     new = {key: cell for key, cell in dict(zip(keys, cells, strict=True)).items() if key not in numbers}
@@ -141,5 +143,5 @@ def numbered(cells: Sequence[Value], values: list[Value], numbers: dict[Any, int
     return array("i", map(numbers.__getitem__, keys))
 
 
-_SIMPLE: Final = frozenset((int, str, type(None)))
+_SIMPLE_TYPES: Final = frozenset((int, str, type(None)))
 """Types whose values are equal only if they are of the same type."""

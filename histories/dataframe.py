@@ -13,7 +13,7 @@ from .value import to_value
 if TYPE_CHECKING:
     import pandas as pd
 
-    from .field_mapping import Spelled
+    from .field_mapping import RawOption
 
 
 def to_pandas(history: History) -> "pd.DataFrame":
@@ -44,14 +44,16 @@ def to_pandas(history: History) -> "pd.DataFrame":
     return pd.DataFrame(columns)
 
 
-OURS: Final = frozenset(("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked"))
+EXPORTED_COLUMNS: Final = frozenset(
+    ("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked")
+)
 """The columns that identify a frame produced by `to_pandas`."""
 
-EXACT: Final = 2**53
+MAX_EXACT_INTEGER: Final = 2**53
 """Floats represent all integers up to this value exactly."""
 
 
-def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled" = "") -> History:
+def from_pandas(frame: "pd.DataFrame", fields: "RawOption" = "", answers: "RawOption" = "") -> History:
     """Build a history from the output of `to_pandas`, or from any frame with one row per operation or event.
 
     Columns are inferred like the fields of a file, and `fields` works like `--fields`. Raises `HistoryError` as `load`
@@ -70,7 +72,7 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled
         return History()
     if any(name is not None for name in frame.index.names):
         frame = frame.reset_index()  # The index may hold keys or clients, for example after a groupby.
-    if {*frame.columns} >= OURS:
+    if {*frame.columns} >= EXPORTED_COLUMNS:
         rows = frame.astype(object).where(frame.notna(), None).to_dict("records")
         return History(tuple([_operation(row) for row in rows]))
     # pandas converts integer columns with missing values to floats, so a written 3 would be read as 3.0.
@@ -88,16 +90,16 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled
     if history.reading:
         for meaning in ("key", "value", "input", "output"):
             for field in history.reading.fields.get(meaning, ()):
-                _require_digits(frame, field)
+                _require_exact_integers(frame, field)
     return history
 
 
-def _require_digits(frame: "pd.DataFrame", name: str) -> None:
+def _require_exact_integers(frame: "pd.DataFrame", name: str) -> None:
     """Raise HistoryError if pandas has rounded the column's integers, as it does where some are missing."""
     for index, column in enumerate(frame.columns):
         if str(column) == name and frame.dtypes.iloc[index].kind == "f":
             largest = frame.iloc[:, index].abs().max()
-            if EXACT < largest < inf:
+            if MAX_EXACT_INTEGER < largest < inf:
                 raise HistoryError(
                     f"the data frame column {name} has lost precision in integers as large as {largest:.0f}, because "
                     "pandas converts columns with missing values to floats: read it with dtype 'Int64' or 'string'"

@@ -11,14 +11,14 @@ from typing import Any, TypeGuard
 
 from splitbrain.errors import HistoryError
 
-from .field_mapping import Options, Spelled, parse, require_effect
+from .field_mapping import Options, RawOption, parse, require_effect
 from .general_reader import read
 from .history import History
 
-NAME = "the records"
+SOURCE_NAME = "the records"
 
 
-def from_records(records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> History:
+def from_records(records: Iterable[object], fields: RawOption = "", answers: RawOption = "") -> History:
     """Interpret the records as if they were in a file. The options are the same as for `load`."""
     return from_records_with(records, parse(fields, answers))
 
@@ -26,14 +26,14 @@ def from_records(records: Iterable[object], fields: Spelled = "", answers: Spell
 def from_records_with(records: Iterable[object], options: Options) -> History:
     """The same as `from_records`, with parsed options."""
     lines = [json.dumps(_as_dictionary(record), default=_as_json) for record in records]
-    history = read(NAME, "\n".join(lines).encode(), None, options) if lines else History()
+    history = read(SOURCE_NAME, "\n".join(lines).encode(), None, options) if lines else History()
     require_effect(history.reading.unused if history.reading else (), options)
     return history
 
 
-def are_records(given: object) -> TypeGuard[Sequence[object]]:
+def are_records(argument: object) -> TypeGuard[Sequence[object]]:
     """Return whether the argument is a list or tuple of records with named fields."""
-    return isinstance(given, list | tuple) and all(_fields(record) is not None for record in given)
+    return isinstance(argument, list | tuple) and all(_fields(record) is not None for record in argument)
 
 
 def _fields(record: Any) -> Mapping[Any, Any] | None:

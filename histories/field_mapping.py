@@ -29,10 +29,10 @@ Its value has a line for each operation of the model.
 OWN: Final = "<own>"
 """The kind of every operation under `OWN_MODEL`, so that no rule for a known operation applies."""
 
-Spelled: TypeAlias = "str | Mapping[str, str] | Iterable[str] | None"
+RawOption: TypeAlias = "str | Mapping[str, str] | Iterable[str] | None"
 """An unparsed option: `client=worker,input=args.value`, or from Python `{"client": "worker"}`."""
 
-Words: TypeAlias = Mapping[str, Mapping[str, str]]
+TokenMeanings: TypeAlias = Mapping[str, Mapping[str, str]]
 """Recorded operation name -> token -> meaning."""
 
 MEANINGS: Final = {
@@ -95,8 +95,8 @@ class FieldMapping(Struct, frozen=True):
     """The unit of `time`, `call`, `return` and `duration`."""
     invocations: tuple[str, ...] = ()
     """The event types that mark an invocation."""
-    outcomes: Words = {}
-    answers: Words = {}
+    outcomes: TokenMeanings = {}
+    answers: TokenMeanings = {}
     names: Mapping[str, str] = {}
     """The kind of each recorded operation name."""
     questions: tuple[Ambiguity, ...] = ()
@@ -135,7 +135,7 @@ class FieldMapping(Struct, frozen=True):
     def _field_options(self) -> dict[tuple[str, str], str]:
         """Return `--format` and `--fields`. A known format lists only its ignored fields."""
         options = {} if self.format == "records" else {("format", ""): self.format}
-        for meaning in sorted(self.fields, key=lambda meaning: (*_FIRST, meaning).index(meaning)):
+        for meaning in sorted(self.fields, key=lambda meaning: (*_DISPLAY_ORDER, meaning).index(meaning)):
             if self.format != "records" and meaning != "none":
                 continue
             unit = self.units.get(meaning, "")
@@ -204,7 +204,7 @@ def command_line(options: Options) -> str:
     return " ".join(f"--{flag} {quote(','.join(entries))}" for flag, entries in flags.items() if entries)
 
 
-def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
+def parse(fields: RawOption = "", answers: RawOption = "") -> Options:
     """Parse `--fields` and `--answers`. Raises `UsageError` if that is not possible."""
     options: dict[tuple[str, str], str] = {}
     for entry in _entries(fields):
@@ -213,11 +213,11 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
         name, equals, names = map(str.strip, entry.partition("="))
         meaning = (
             name
-            if name in (*RANKS, *_OTHERS)
+            if name in (*RANKS, *_EXTRA_FIELD_MEANINGS)
             else next((candidate for candidate in RANKS if name in RANKS[candidate]), None)
         )
         if not equals or meaning is None:
-            known = ", ".join((*RANKS, *_OTHERS))
+            known = ", ".join((*RANKS, *_EXTRA_FIELD_MEANINGS))
             raise UsageError(f"invalid field mapping {entry!r}: use MEANING=NAME, where MEANING is one of {known}")
         options |= field_option(meaning, *names.split("+"))
     for entry in _entries(answers):
@@ -231,16 +231,29 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
     return options
 
 
-_OTHERS: Final = ("txn", "low", "high", "where", "rows", "table", "none")
+_EXTRA_FIELD_MEANINGS: Final = ("txn", "low", "high", "where", "rows", "table", "none")
 """The field meanings that only statement logs have, and `none` for ignored fields."""
-_FIRST: Final = ("client", "type", "f", "key", "input", "value", "output", "outcome", "error", "time", "call", "return")
+_DISPLAY_ORDER: Final = (
+    "client",
+    "type",
+    "f",
+    "key",
+    "input",
+    "value",
+    "output",
+    "outcome",
+    "error",
+    "time",
+    "call",
+    "return",
+)
 _LITERAL: Final = r"null|true|false|\[\]|-?(?:0|[1-9][0-9]*)"
 
 
-def _entries(spelled: Spelled) -> list[str]:
-    if isinstance(spelled, Mapping):
-        return [f"{name}={'null' if meaning is None else meaning}" for name, meaning in spelled.items()]
-    text = spelled if isinstance(spelled, str) else ",".join(map(str, spelled or ()))
+def _entries(raw_option: RawOption) -> list[str]:
+    if isinstance(raw_option, Mapping):
+        return [f"{name}={'null' if meaning is None else meaning}" for name, meaning in raw_option.items()]
+    text = raw_option if isinstance(raw_option, str) else ",".join(map(str, raw_option or ()))
     return (
         [entry.strip() for entry in re.findall(r'(?:"(?:[^"\\]|\\.)*"|[^,])+', text) if entry.strip()] if text else []
     )

@@ -18,10 +18,10 @@ from . import archives, etcd_report
 STDIN: Final = "-"
 """The path that stands for standard input."""
 
-LARGEST: Final = 8 << 30
+MAX_FILE_BYTES: Final = 8 << 30
 """The maximum file size in bytes, after decompression."""
 
-_CHUNK: Final = 1 << 22
+_CHUNK_BYTES: Final = 1 << 22
 
 
 def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
@@ -32,24 +32,26 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
     """
     try:
         if os.fspath(path) == STDIN:
-            return _text(_unpacked(sys.stdin.buffer, size))
+            return _text(_read_decompressed(sys.stdin.buffer, size))
         with open(path, "rb") as file:
             if stat.S_ISCHR(os.fstat(file.fileno()).st_mode) and not _is_standard_input(file):
                 raise HistoryError("a device, not a file")
-            return _text(_unpacked(file, size))
+            return _text(_read_decompressed(file, size))
     except HistoryError as error:
         raise HistoryError(error.reason, str(path)) from None
     except NotADirectoryError:
-        with archives.opened(path) as member:
+        with archives.open_member(path) as member:
             if member is not None:
-                return _member(member, os.fspath(path), size)
-        members = archives.members(archives.around(path)) or ()
-        return _joined(etcd_report.clients(os.fspath(path), members), size, HistoryError("no such file", str(path)))
+                return _read_member(member, os.fspath(path), size)
+        members = archives.members(archives.existing_prefix(path)) or ()
+        return _read_concatenated(
+            etcd_report.clients(os.fspath(path), members), size, HistoryError("no such file", str(path))
+        )
     except FileNotFoundError:
         raise HistoryError("no such file", str(path)) from None
     except IsADirectoryError:
         directory_error = HistoryError("a directory, not a file: specify a file inside it", str(path))
-        return _joined(etcd_report.in_folder(os.fspath(path)), size, directory_error)
+        return _read_concatenated(etcd_report.in_folder(os.fspath(path)), size, directory_error)
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise HistoryError(f"cannot be read: {reason or error}", str(path)) from None
@@ -57,28 +59,30 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
         raise HistoryError("too large to fit in memory", str(path)) from None
 
 
-def _member(file: IO[bytes], path: str, size: int) -> bytes:
+def _read_member(file: IO[bytes], path: str, size: int) -> bytes:
     """The text of a file in an archive."""
     try:
-        return _text(_unpacked(file, size, os.path.getsize(archives.around(path))))
+        return _text(_read_decompressed(file, size, os.path.getsize(archives.existing_prefix(path))))
     except HistoryError as error:
         raise HistoryError(error.reason, path) from None
 
 
-def _joined(files: Sequence[str], size: int, error: HistoryError) -> bytes:
+def _read_concatenated(files: Sequence[str], size: int, error: HistoryError) -> bytes:
     """Concatenate the files' texts. Raise `error` if there are no files."""
     if not files:
         raise error from None
     return b"\n".join(read(file, size) for file in files)
 
 
-def watches(report: str) -> Sequence[str]:
+def watch_files(report: str) -> Sequence[str]:
     """Return the relative paths of the non-empty watch files in an etcd report, which may be in an archive."""
     if os.path.isdir(report):
-        paths = etcd_report.in_folder(report, etcd_report.WATCHES)
+        paths = etcd_report.in_folder(report, etcd_report.WATCHES_FILE)
     else:
-        paths = etcd_report.clients(report, archives.members(archives.around(report)) or (), etcd_report.WATCHES)
-    return [os.path.relpath(path, report) for path in paths if read(path, _CHUNK).strip(b"{}[] \r\n")]
+        paths = etcd_report.clients(
+            report, archives.members(archives.existing_prefix(report)) or (), etcd_report.WATCHES_FILE
+        )
+    return [os.path.relpath(path, report) for path in paths if read(path, _CHUNK_BYTES).strip(b"{}[] \r\n")]
 
 
 def _is_standard_input(file: IO[bytes]) -> bool:
@@ -88,9 +92,9 @@ def _is_standard_input(file: IO[bytes]) -> bool:
         return False
 
 
-def _unpacked(file: IO[bytes], size: int, archive_size: int | None = None) -> bytes:
+def _read_decompressed(file: IO[bytes], size: int, archive_size: int | None = None) -> bytes:
     """Return the first `size` decompressed bytes, or all if `size` is negative."""
-    if archive_size is None and isinstance(file, BufferedReader) and _is_plain(file.peek(_LONGEST)):
+    if archive_size is None and isinstance(file, BufferedReader) and _is_uncompressed(file.peek(_MAX_MAGIC_BYTES)):
         raw = file.raw
         if size < 0 and isinstance(raw, FileIO) and raw.seekable():
             _require_size(os.fstat(raw.fileno()).st_size)
@@ -98,16 +102,16 @@ def _unpacked(file: IO[bytes], size: int, archive_size: int | None = None) -> by
             raw.seek(file.tell())
             return raw.readall()
 
-    header = file.read(_LONGEST)
-    stream = _Rejoined(header, file)
-    modules = next((modules for magic, modules in _PACKED.items() if header.startswith(magic)), None)
+    header = file.read(_MAX_MAGIC_BYTES)
+    stream = _PrefixedStream(header, file)
+    modules = next((modules for magic, modules in _DECOMPRESSORS.items() if header.startswith(magic)), None)
     if modules is None:
-        return _limited(stream.read, size, lambda: archive_size or stream.count)
+        return _read_within_limits(stream.read, size, lambda: archive_size or stream.bytes_read)
 
-    unpack = _unpacker(modules)
+    unpack = _decompressor(modules)
     try:
         with unpack(stream) as unpacked:
-            return _limited(unpacked.read, size, lambda: archive_size or stream.count)
+            return _read_within_limits(unpacked.read, size, lambda: archive_size or stream.bytes_read)
     except (HistoryError, MemoryError):
         raise
     except EOFError:
@@ -116,10 +120,10 @@ def _unpacked(file: IO[bytes], size: int, archive_size: int | None = None) -> by
         raise HistoryError(f"the compressed file is damaged: {error}") from None
 
 
-def _limited(read_chunk: Callable[[int], bytes], size: int, compressed_size: Callable[[], int]) -> bytes:
+def _read_within_limits(read_chunk: Callable[[int], bytes], size: int, compressed_size: Callable[[], int]) -> bytes:
     """Read `size` bytes, or all if it is negative, checking the size and compression limits after each chunk."""
     buffer = BytesIO()
-    while chunk := read_chunk(_CHUNK if size < 0 else size - buffer.tell()):
+    while chunk := read_chunk(_CHUNK_BYTES if size < 0 else size - buffer.tell()):
         buffer.write(chunk)
         _require_size(buffer.tell())
         archives.require_ratio(buffer.tell(), compressed_size())
@@ -127,16 +131,16 @@ def _limited(read_chunk: Callable[[int], bytes], size: int, compressed_size: Cal
 
 
 def _require_size(size: int) -> None:
-    if size > LARGEST:
-        raise HistoryError(f"larger than {LARGEST >> 30} GiB: split the history by key, and check each part")
+    if size > MAX_FILE_BYTES:
+        raise HistoryError(f"larger than {MAX_FILE_BYTES >> 30} GiB: split the history by key, and check each part")
 
 
-def _is_plain(header: bytes) -> bool:
+def _is_uncompressed(header: bytes) -> bool:
     """Return whether the header rules out compression. A pipe may not have delivered enough bytes to decide."""
-    return len(header) >= _LONGEST and not header.startswith(tuple(_PACKED))
+    return len(header) >= _MAX_MAGIC_BYTES and not header.startswith(tuple(_DECOMPRESSORS))
 
 
-def _unpacker(modules: Sequence[str]) -> Callable[[Any], IO[bytes]]:
+def _decompressor(modules: Sequence[str]) -> Callable[[Any], IO[bytes]]:
     """Return the `open` function of the first module that can be imported."""
     for name in modules:
         with suppress(ImportError):
@@ -149,7 +153,7 @@ def _unpacker(modules: Sequence[str]) -> Callable[[Any], IO[bytes]]:
     )
 
 
-_PACKED: Final = {
+_DECOMPRESSORS: Final = {
     b"\x1f\x8b": ("gzip",),
     b"BZh": ("bz2",),
     b"\xfd7zXZ\0": ("lzma",),
@@ -157,28 +161,28 @@ _PACKED: Final = {
 }
 """The decompression modules for each magic number, in order of preference."""
 
-_LONGEST: Final = max(map(len, _PACKED))
+_MAX_MAGIC_BYTES: Final = max(map(len, _DECOMPRESSORS))
 
 
-class _Rejoined:
+class _PrefixedStream:
     """A stream with its already consumed header put back in front, because a pipe cannot be rewound."""
 
-    def __init__(self, begin: bytes, rest: IO[bytes]) -> None:
-        self._begin = begin
+    def __init__(self, header: bytes, rest: IO[bytes]) -> None:
+        self._header = header
         self._rest = rest
-        self.count = 0
+        self.bytes_read = 0
         """How many bytes were read so far."""
 
     def read(self, size: int = -1) -> bytes:
-        if not self._begin:
+        if not self._header:
             chunk = self._rest.read(size)
         elif size < 0:
-            chunk = self._begin + self._rest.read()
-            self._begin = b""
+            chunk = self._header + self._rest.read()
+            self._header = b""
         else:
-            chunk = self._begin[:size]
-            self._begin = self._begin[size:]
-        self.count += len(chunk)
+            chunk = self._header[:size]
+            self._header = self._header[size:]
+        self.bytes_read += len(chunk)
         return chunk
 
     def readable(self) -> bool:

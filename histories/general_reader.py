@@ -42,18 +42,18 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
 
 def _with_or_without_calls(name: str, data: bytes, format: str, options: Options) -> History:
     try:
-        return _foreign(name, data, format, options)
+        return _read_third_party(name, data, format, options)
     except HistoryError:
         from .formats.excerpts import completions
 
         events = completions.events_in(name, data) if format in ("jepsen", "elle") else None
         if not events:
             raise
-    history = completions.history_of(events, lambda whole: _foreign(name, whole, "elle", options))
+    history = completions.history_of(events, lambda whole: _read_third_party(name, whole, "elle", options))
     return history.with_reader(partial(read, name, data, format, options))
 
 
-def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
+def _read_third_party(name: str, data: bytes, format: str, options: Options) -> History:
     from .formats.inference.infer import infer
     from .formats.mapping.apply import apply  # slow to load
 
@@ -67,16 +67,18 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
     unused_tokens = [key.rpartition(":")[2].strip('"') for flag, key in mapping.unused if flag == "answers"]
     could_infer_fields = mapping.format not in ("records", "jepsen-log", "etcd")
     if could_infer_fields and any(os.fsencode(token) in data for token in unused_tokens):
-        records = records_in(name, data, format, options, constant=False)  # the word may be an outcome or an error
+        records = records_in(
+            name, data, format, options, allow_fixed_mapping=False
+        )  # the word may be an outcome or an error
         mapping = infer(records, options)
     if mapping.format == "etcd":
-        mapping = etcd_report.with_watches(mapping, files.watches(name), options)
+        mapping = etcd_report.with_watches(mapping, files.watch_files(name), options)
     return apply(mapping, records).with_reader(partial(read, name, data, format, options))
 
 
 def _read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
     if not NATIVE or len(data) < MIN_SAMPLED_BYTES or format not in ("records", "paired", "events", "elle"):
         return None
-    from .formats.sampled.reader import try_reading
+    from .formats.sampled.reader import try_read
 
-    return try_reading(name, data, format, options)
+    return try_read(name, data, format, options)

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.support.loading import resolve
 
-from .argument_errors import argument_error, as_history
+from .argument_errors import argument_error, conversion_advice
 from .columns import OUTCOMES, Columns
 from .event import Event, NemesisEvent
-from .field_mapping import FieldMapping, Options, Spelled
+from .field_mapping import FieldMapping, Options, RawOption
 from .labels import NO_LABELS, Labels
 from .operation import Operation, Outcome, Value
 from .pairing import events_of, paired
@@ -69,9 +69,9 @@ class History:
         `call` and `return_` may be any numbers that order the events, such as timestamps. Raises UsageError for an
         argument of the wrong type, and `HistoryError` for inconsistent operations.
         """
-        from .validation import built  # Imported lazily, because loading a file does not need it.
+        from .validation import validated_operations  # Imported lazily, because loading a file does not need it.
 
-        operations, coarse = built(_items("operations", self.operations))
+        operations, coarse = validated_operations(_items("operations", self.operations))
         nemesis = tuple(_items("a list of nemesis events", self.nemesis))
         if not all(isinstance(event, NemesisEvent) for event in nemesis):
             raise HistoryError("nemesis must be a list of splitbrain.NemesisEvent")
@@ -88,7 +88,7 @@ class History:
         string or a list of those; anything that is not a value (see `to_value`).
         """
         if not isinstance(events, Iterable):
-            raise argument_error("History.from_events() takes events", events, as_history(events))
+            raise argument_error("History.from_events() takes events", events, conversion_advice(events))
         operations, nemesis = paired(events)
         return cls._unchecked(operations=operations, nemesis=nemesis, warnings=tuple(warnings))
 
@@ -103,7 +103,7 @@ class History:
         initial: Value = None,
     ) -> "History":
         """Build a history from columns. `Operation` objects are created on first access."""
-        return InColumns._unchecked(
+        return ColumnarHistory._unchecked(
             columns=columns, nemesis=tuple(nemesis), warnings=tuple(warnings), coarse=coarse, initial=initial
         )
 
@@ -248,7 +248,7 @@ class History:
         """
         if keep is not None and not callable(keep):
             raise argument_error("filter() takes a function of an operation, or fields, as in filter(key='x')", keep)
-        criteria = [(name, _wanted(name, value)) for name, value in fields.items()]
+        criteria = [(name, _filter_values(name, value)) for name, value in fields.items()]
         selected = (
             operation
             for operation in self.operations
@@ -270,11 +270,13 @@ class History:
 
     def with_operations(self, operations: Iterable[Operation]) -> "History":
         """Return a copy with a subset or a translation of its operations."""
-        return History._unchecked(**self._facts(), operations=tuple(operations))
+        return History._unchecked(**self._metadata(), operations=tuple(operations))
 
     def with_columns(self, columns: Columns, *warnings: str) -> "History":
         """Return a copy with translated operations and additional warnings."""
-        return InColumns._unchecked(**self._facts(), columns=columns).with_warnings((*self.warnings, *warnings))
+        return ColumnarHistory._unchecked(**self._metadata(), columns=columns).with_warnings(
+            (*self.warnings, *warnings)
+        )
 
     def with_warnings(self, warnings: Iterable[str]) -> "History":
         """Return a copy with its warnings replaced."""
@@ -301,7 +303,7 @@ class History:
         loaded = self.with_columns(self.columns)
         return loaded.with_source(file=File(read, loaded))
 
-    def _facts(self) -> dict[str, object]:
+    def _metadata(self) -> dict[str, object]:
         """All fields but the operations."""
         return {name: getattr(self, name) for name in ("nemesis", "warnings", "coarse", "initial", "labels", "source")}
 
@@ -310,7 +312,7 @@ class History:
         return self._unchecked(**{**vars(self), **fields})
 
     @classmethod
-    def from_records(cls, records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> "History":
+    def from_records(cls, records: Iterable[object], fields: RawOption = "", answers: RawOption = "") -> "History":
         """Build a history from dictionaries, dataclasses or named tuples, one per operation or event.
 
         Example record: `{"client": 0, "op": "write", "value": 3, "start": 0.1, "end": 0.2}`. Field names are inferred
@@ -319,7 +321,7 @@ class History:
         return cast(History, resolve("splitbrain.histories.dictionaries:from_records")(records, fields, answers))
 
     @classmethod
-    def from_pandas(cls, frame: "pd.DataFrame", fields: Spelled = "", answers: Spelled = "") -> "History":
+    def from_pandas(cls, frame: "pd.DataFrame", fields: RawOption = "", answers: RawOption = "") -> "History":
         """Build a history from a DataFrame with one row per operation or event, such as the output of `to_pandas`.
 
         `fields` maps unrecognized columns, as a mapping or as in `"client=worker,input=argument"`.
@@ -345,7 +347,7 @@ class History:
         return {process: tuple(view) for process, view in views.items()}
 
 
-class InColumns(History):
+class ColumnarHistory(History):
     """A history that was loaded into columns."""
 
     @cached_property
@@ -384,7 +386,7 @@ def _count(number: int, what: str) -> str:
     return f"{number:,} {what}{'' if number == 1 else 's'}"
 
 
-def _wanted(name: str, value: object) -> Set[Value]:
+def _filter_values(name: str, value: object) -> Set[Value]:
     """Validate a `filter` argument, and return the set of values that it matches."""
     if name not in Operation.__struct_fields__:
         raise UsageError(f"operations have no field {name!r}: the fields are {', '.join(Operation.__struct_fields__)}")
@@ -408,4 +410,4 @@ def _items(expected: str, argument: Iterable[Any]) -> Iterable[Any]:
         and not hasattr(argument, "itertuples")
     ):
         return argument
-    raise argument_error(f"History() takes {expected}", argument, as_history(argument))
+    raise argument_error(f"History() takes {expected}", argument, conversion_advice(argument))

@@ -26,18 +26,18 @@ def parse(text: str) -> Value:
 
 def as_json(initial: Value) -> str:
     """Format initial values for `--initial`. This is the inverse of `parse`."""
-    return msgspec.json.encode(of_keys(initial) or initial).decode()
+    return msgspec.json.encode(values_by_key(initial) or initial).decode()
 
 
-def of_keys(initial: Value) -> Mapping[str, Value] | None:
+def values_by_key(initial: Value) -> Mapping[str, Value] | None:
     """Return the initial values indexed by `str(key)`, or None if all keys share one value."""
     pairs: Any = initial[1] if isinstance(initial, tuple) and len(initial) == 2 and initial[0] == BY_KEY else None
     return None if pairs is None else {str(key): value for key, value in pairs}
 
 
-def first_of(initial: Value, key: Value) -> Value:
+def initial_value_of(initial: Value, key: Value) -> Value:
     """Return the initial value of one key."""
-    by_key = of_keys(initial)
+    by_key = values_by_key(initial)
     return initial if by_key is None else by_key.get(str(key))
 
 

@@ -16,10 +16,10 @@ from .field_mapping import FieldMapping
 HISTORIES: Final = ("history.edn", "history.txt", "jepsen.log")
 """The files that hold a test's history, best first. The later ones lack timestamps or contain other output."""
 
-_MARKS: Final = frozenset(("results.edn", "test.fressian", "test.jepsen", "jepsen.log"))
+_TEST_FOLDER_FILES: Final = frozenset(("results.edn", "test.fressian", "test.jepsen", "jepsen.log"))
 """Every test folder contains at least one of these files."""
 
-_ENDINGS: Final = (".png", ".svg", ".html", ".fressian", ".jepsen", ".json")
+_JEPSEN_SUFFIXES: Final = (".png", ".svg", ".html", ".fressian", ".jepsen", ".json")
 
 WORKLOADS: Final = (
     "echo",
@@ -35,7 +35,7 @@ WORKLOADS: Final = (
 )
 """The workloads of Maelstrom."""
 
-_BEGINNING: Final = 1 << 20
+_HEAD_BYTES: Final = 1 << 20
 """How many bytes of a file are searched for the options of the test."""
 
 
@@ -62,12 +62,12 @@ def file_of(path: str) -> str:
 def store_of(file: str, mapping: FieldMapping | None) -> Store:
     """Read the metadata for a history file. Its folder is used only if the file has a name from `HISTORIES`."""
     folder, name = os.path.split(file)
-    final = _marked_final(file) if mapping and "final?" in mapping.fields.get("none", ()) else 0
+    final = _count_final_operations(file) if mapping and "final?" in mapping.fields.get("none", ()) else 0
     if not name.startswith(HISTORIES):  # It may have a compression suffix.
         return Store(final=final)
 
-    log = _beginning(folder, "jepsen.log")
-    options = _logged_options(log) or _stored_options(_beginning(folder, "test.jepsen"))
+    log = _read_head(folder, "jepsen.log")
+    options = _logged_options(log) or _stored_options(_read_head(folder, "test.jepsen"))
     is_log_of_test = name.startswith("jepsen.log") and b"Running test:" in log
     return Store(
         workload=_workload(folder, options),
@@ -84,16 +84,16 @@ def _parse_availability(text: str) -> float:
     return float(text) if re.fullmatch(r"[01](\.\d+)?", text) else 0.0
 
 
-def _marked_final(file: str) -> int:
-    if not os.path.isfile(archives.around(file)):
+def _count_final_operations(file: str) -> int:
+    if not os.path.isfile(archives.existing_prefix(file)):
         return 0  # a pipe can be read only once
     marked = re.findall(rb"(?m)^.*:final\?[\s,]+true.*", files.read(file))
     return sum(b":invoke" in line for line in marked)
 
 
-def _beginning(folder: str, name: str) -> bytes:
+def _read_head(folder: str, name: str) -> bytes:
     with suppress(HistoryError):  # Users often keep only some of the files.
-        return files.read(os.path.join(folder, name), _BEGINNING)
+        return files.read(os.path.join(folder, name), _HEAD_BYTES)
     return b""
 
 
@@ -130,7 +130,7 @@ def _workload(folder: str, options: dict[str, list[str]]) -> str | None:
     if options:
         named = "".join(options.get("workload", ()))
         return named if "log-net-send" in options and named in WORKLOADS else None
-    results = _beginning(folder, "results.edn")
+    results = _read_head(folder, "results.edn")
     if results and not re.search(rb":net\s+\{|:msgs-per-op", results):
         return None
     named = os.path.basename(os.path.dirname(os.path.realpath(folder)))
@@ -158,13 +158,13 @@ def histories(paths: Iterable[str]) -> Sequence[str]:
         if any(folder.startswith(os.path.join(test, "")) for test in tests):
             continue
         recorded = next((name for name in HISTORIES if name in names), None)
-        if recorded is None or _MARKS.isdisjoint(names):
+        if recorded is None or _TEST_FOLDER_FILES.isdisjoint(names):
             selected.update(names.values())
             continue
         tests.append(folder)
-        selected.update(file for name, file in names.items() if name == recorded or not _is_of_jepsen(name))
+        selected.update(file for name, file in names.items() if name == recorded or not _is_jepsen_output(name))
     return [file for file in paths if file in selected]
 
 
-def _is_of_jepsen(name: str) -> bool:
-    return name in HISTORIES or name in _MARKS or name.endswith(_ENDINGS)
+def _is_jepsen_output(name: str) -> bool:
+    return name in HISTORIES or name in _TEST_FOLDER_FILES or name.endswith(_JEPSEN_SUFFIXES)

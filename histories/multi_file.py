@@ -31,7 +31,7 @@ class _Part(msgspec.Struct, frozen=True):
     client_field: str | None
     is_sequential: bool
 
-    def meets(self, other: "_Part") -> bool:
+    def overlaps(self, other: "_Part") -> bool:
         """Whether both use a key, and their times overlap."""
         overlaps = self.span[0] <= other.span[1] and other.span[0] <= self.span[1]
         return overlaps and not self.keys.isdisjoint(other.keys)
@@ -39,7 +39,7 @@ class _Part(msgspec.Struct, frozen=True):
     def may_belong_with(self, other: "_Part") -> bool:
         """Files of one named client each need not overlap: a reader may start after the writer has ended."""
         is_per_client = len(self.clients) == len(other.clients) == 1
-        return self.meets(other) or (is_per_client and not self.keys.isdisjoint(other.keys))
+        return self.overlaps(other) or (is_per_client and not self.keys.isdisjoint(other.keys))
 
 
 def likely_parts(paths: Sequence[str], format: str | None, options: Options) -> Iterator[list[str]]:
@@ -63,9 +63,9 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     """
     contents = {path: data for path in paths if (data := files.read(path)).strip()}
     formats = {format or detect(path, data) for path, data in contents.items()}
-    parts = {path: part for path in contents if (part := _part(path, format, options))}
+    parts = {path: part for path in contents if (part := _summarize(path, format, options))}
     share_clients = any(
-        one.clients & other.clients and one.meets(other) for one, other in combinations(parts.values(), 2)
+        one.clients & other.clients and one.overlaps(other) for one, other in combinations(parts.values(), 2)
     )
 
     warnings: list[str] = []
@@ -77,8 +77,8 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
             source = Records(path, data)
             for record in source.as_written():
                 lines.append(msgspec.json.encode(_with_client(record, parts.get(path), share_clients)))
-            if source.torn:  # Another client may have seen the effect of the lost record.
-                raise source.torn
+            if source.truncation_error:  # Another client may have seen the effect of the lost record.
+                raise source.truncation_error
             warnings += [f"{path}: {warning}" for warning in source.warnings]
     else:
         raise HistoryError("--join takes records (JSON, CSV, logs), or EDN files with different processes", name)
@@ -115,7 +115,7 @@ def _candidates(paths: Sequence[str], format: str | None, options: Options) -> l
     """The files that may be parts. A collection of whole histories is recognized early, so that few are read twice."""
     parts: list[_Part] = []
     for path in paths:
-        if (part := _part(path, format, options)) is None:
+        if (part := _summarize(path, format, options)) is None:
             continue
         if parts and len(part.clients & parts[-1].clients) > 1:
             return []
@@ -124,7 +124,7 @@ def _candidates(paths: Sequence[str], format: str | None, options: Options) -> l
     return parts
 
 
-def _part(path: str, format: str | None, options: Options) -> _Part | None:
+def _summarize(path: str, format: str | None, options: Options) -> _Part | None:
     """Summarize a third-party file with timestamped operations.
 
     Return None for other files, and for pipes (read once).

@@ -15,7 +15,7 @@ BY_KEY: Final = "#by-key"
 """Marks per-key initial values: `(BY_KEY, (("x", 5), ("y", 6)))`."""
 
 
-def is_of_lock(f: str) -> bool:
+def is_lock_operation(f: str) -> bool:
     """Return whether `f` acquires or releases a lock.
 
     A lock's holder is identified by its process, so the process keeps its number after an unknown outcome. For other

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from splitbrain.errors import HistoryError
 
 from .event import Completion, Event, Invocation, NemesisEvent
-from .operation import Operation, is_of_lock
+from .operation import Operation, is_lock_operation
 from .value import ATOMS, to_key, to_value
 
 
@@ -102,7 +102,7 @@ class _Pairing:
     def _is_of_lock(self, process: int, event: Invocation) -> bool:
         """Return whether the event and the process's unfinished operation are both lock operations."""
         last = self.position[self.busy[process]]
-        return is_of_lock(event.f) and is_of_lock(self.invocations[last][1].f)
+        return is_lock_operation(event.f) and is_lock_operation(self.invocations[last][1].f)
 
     def _why_busy(self, event: Invocation) -> str:
         last = self.busy[event.process]

@@ -10,11 +10,11 @@ from .field_mapping import NO_OPTIONS
 from .formats.detect import has_operations
 from .store import load_with
 
-BEGINNING: Final = 1 << 20
+HEAD_BYTES: Final = 1 << 20
 """The number of leading bytes used to detect the format."""
 
-_OF_RECORDS: Final = (".csv", ".jsonl", ".ndjson", ".tsv")
-_OF_SQL: Final = frozenset({"begin", "commit", "select", "insert", "update", "delete"})
+_RECORD_SUFFIXES: Final = (".csv", ".jsonl", ".ndjson", ".tsv")
+_SQL_KEYWORDS: Final = frozenset({"begin", "commit", "select", "insert", "update", "delete"})
 
 
 def may_be_history(path: str) -> bool:
@@ -22,7 +22,7 @@ def may_be_history(path: str) -> bool:
 
     Raises `HistoryError` if it cannot be read.
     """
-    head = files.read(path, BEGINNING)
+    head = files.read(path, HEAD_BYTES)
     if head.strip() and has_operations(path, head):
         return True
     return _resembles_history(path, head) or _has_operations_when_loaded(path)
@@ -31,16 +31,16 @@ def may_be_history(path: str) -> bool:
 def _resembles_history(path: str, head: bytes) -> bool:
     """Whether records name operations, or clients and calls; or whether a file that should have records has none."""
     from .formats.field_names import candidate_meanings
-    from .formats.parsers.records import beginning, fields_of
+    from .formats.parsers.records import fields_of, head_records
     from .formats.vocabulary import OPERATIONS, operation
 
-    records = beginning(head)
+    records = head_records(head)
     if not records:
-        return os.path.splitext(path)[1].lower() in _OF_RECORDS
+        return os.path.splitext(path)[1].lower() in _RECORD_SUFFIXES
     fields = [field for record in records for field in fields_of(record)]
     meanings = {meaning for name, _ in fields for meaning in candidate_meanings(name)}
     words = {value.split()[0].lower() for _, value in fields if isinstance(value, str) and value.strip()}
-    names_operations = any(word in _OF_SQL or operation(word) in OPERATIONS for word in words)
+    names_operations = any(word in _SQL_KEYWORDS or operation(word) in OPERATIONS for word in words)
     has_clients = "client" in meanings
     return (names_operations and (has_clients or "f" in meanings)) or (has_clients and "call" in meanings)
 

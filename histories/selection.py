@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Mapping, Set
 from itertools import compress, count
 from typing import Final
 
-from .column_functions import among, distinct, pairs, rows_with
+from .column_functions import count_pairs, distinct, filter_rows, rows_with
 from .history import History
 from .operation import Operation, Value
 
@@ -17,7 +17,7 @@ def sizes(history: History) -> Mapping[Value, int]:
     """Count the operations on each key, in order of first use."""
     columns = history.columns
     totals = dict[Value, int]()
-    for (number, _), size in pairs(columns.key, columns.outcome).items():
+    for (number, _), size in count_pairs(columns.key, columns.outcome).items():
         key = columns.values[number]
         totals[key] = totals.get(key, 0) + size
     return totals
@@ -25,27 +25,27 @@ def sizes(history: History) -> Mapping[Value, int]:
 
 def on_keys(history: History, keys: Collection[Value]) -> Mapping[Value, list[Operation]]:
     """Return the operations on each of these keys, in order of first use."""
-    numbers = _numbers(history, keys)
+    numbers = _key_numbers(history, keys)
     by_key: dict[Value, list[Operation]] = {}
     for operation in history.at(rows_with(history.columns.key, numbers)):
         by_key.setdefault(operation.key, []).append(operation)
     return by_key
 
 
-def given(history: History, value: Value) -> tuple[Operation, ...]:
+def with_input(history: History, value: Value) -> tuple[Operation, ...]:
     """Return the operations, on any key, whose input is the value or a list that contains it."""
     inputs = {number: history.columns.values[number] for number in distinct(history.columns.input)}
     numbers = {number for number, it in inputs.items() if it == value or (isinstance(it, tuple) and value in it)}
     return history.at(rows_with(history.columns.input, numbers))
 
 
-def _numbers(history: History, keys: Iterable[Value]) -> Set[int]:
+def _key_numbers(history: History, keys: Iterable[Value]) -> Set[int]:
     key_set = {*keys}
     return {number for number in distinct(history.columns.key) if history.columns.values[number] in key_set}
 
 
 def concerning(
-    history: History, key: Value, values: Iterable[Value], places: Iterable[int] = ()
+    history: History, key: Value, values: Iterable[Value], extra_indices: Iterable[int] = ()
 ) -> tuple[Operation, ...]:
     """Return the operations on a key whose input or output matches one of the values, plus any at `extra_indices`.
 
@@ -68,6 +68,6 @@ def concerning(
     reads = {number for number in distinct(columns.f) if columns.values[number] in READS}
     read_rows = rows_with(columns.f, reads)
     other_rows = rows_with(columns.f, distinct(columns.f) - reads)
-    rows = among(read_rows, columns.output, matching) + among(read_rows, columns.input, matching - nulls)
-    rows += among(other_rows, columns.input, matching) + among(other_rows, columns.output, matching - nulls)
-    return history.at(sorted({*among(rows, columns.key, _numbers(history, (key,))), *places}))
+    rows = filter_rows(read_rows, columns.output, matching) + filter_rows(read_rows, columns.input, matching - nulls)
+    rows += filter_rows(other_rows, columns.input, matching) + filter_rows(other_rows, columns.output, matching - nulls)
+    return history.at(sorted({*filter_rows(rows, columns.key, _key_numbers(history, (key,))), *extra_indices}))

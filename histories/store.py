@@ -10,8 +10,8 @@ from splitbrain.support import output_file
 from splitbrain.support.loading import resolve
 
 from . import files
-from .argument_errors import argument_error, as_history
-from .field_mapping import OWN_MODEL, Options, Spelled, parse, require_effect
+from .argument_errors import argument_error, conversion_advice
+from .field_mapping import OWN_MODEL, Options, RawOption, parse, require_effect
 from .formats.detect import require_format
 from .general_reader import read
 from .history import History
@@ -29,7 +29,7 @@ WRITERS: Final = {"splitbrain": ".formats.jsonl:write", "jepsen": ".formats.jeps
 
 
 def load(
-    path: str | os.PathLike[str], format: str | None = None, fields: Spelled = "", answers: Spelled = ""
+    path: str | os.PathLike[str], format: str | None = None, fields: RawOption = "", answers: RawOption = ""
 ) -> History:
     """Load a history from a file or a run directory.
 
@@ -63,13 +63,13 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     name = os.fsdecode(path)
     if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):  # no excerpt begins like that
         return load_bytes(name, data, format, options)
-    from .formats.excerpts.detect import unwrapped
+    from .formats.excerpts.detect import extract_excerpt
 
-    excerpt = unwrapped(name, data)
+    excerpt = extract_excerpt(name, data)
     history = load_bytes(name, excerpt.records, format, options)
     if excerpt.warning:
         history = history.with_warnings((excerpt.warning, *history.warnings))
-    return history.with_source(unjudged=excerpt.unjudged) if excerpt.unjudged else history
+    return history.with_source(unjudged=excerpt.inconclusive_reason) if excerpt.inconclusive_reason else history
 
 
 def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> History:
@@ -85,7 +85,7 @@ def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
     """Resolve a run directory or a Jepsen test folder to its history file. Return other paths unchanged."""
     if not isinstance(path, str | bytes | os.PathLike):
-        advice = "this history is already loaded" if isinstance(path, History) else as_history(path)
+        advice = "this history is already loaded" if isinstance(path, History) else conversion_advice(path)
         raise argument_error("load() takes the path of a file", path, advice)
     candidates = (os.path.join(os.fsdecode(path), name) for name in (RECORDED, *HISTORIES))
     return next(filter(os.path.isfile, candidates), path) if os.path.isdir(path) else path
@@ -106,32 +106,34 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     from pathlib import Path
 
     target = Path(path)
-    pack = _PACKERS.get(target.suffix.lower())
+    pack = _COMPRESSORS.get(target.suffix.lower())
     format = format or _format_of(target.with_suffix("") if pack else target)
     if format not in WRITERS:
         raise UsageError(f"cannot write format {format!r}: the writable formats are {', '.join(WRITERS)}")
     content = resolve(WRITERS[format], __package__)(history)
     try:
-        output_file.write(path, [_packed(content, *pack) if pack else content])
+        output_file.write(path, [_compressed(content, *pack) if pack else content])
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise RunDirectoryError(f"{path}: cannot write the history: {reason or error}") from None
 
 
-def _packed(content: bytes, module: str, options: Mapping[str, int]) -> bytes:
+def _compressed(content: bytes, module: str, options: Mapping[str, int]) -> bytes:
     return bytes(import_module(module).compress(content, **options))
 
 
 def _format_of(path: "Path") -> str:
     """Choose the output format from the suffix. Raises UsageError for a table format such as `.csv`."""
-    if path.suffix.lower() in _TABLES:
+    if path.suffix.lower() in _TABLE_SUFFIXES:
         advice = "for other formats, export the data frame from history.to_pandas()"
         raise UsageError(f"{path}: save() writes JSON Lines, and EDN for Jepsen: {advice}")
     return "jepsen" if path.suffix.lower() == ".edn" else "splitbrain"
 
 
-_TABLES: Final = frozenset((".arrow", ".csv", ".feather", ".parquet", ".pickle", ".pkl", ".tsv", ".xls", ".xlsx"))
-_PACKERS: Final[Mapping[str, tuple[str, Mapping[str, int]]]] = {
+_TABLE_SUFFIXES: Final = frozenset(
+    (".arrow", ".csv", ".feather", ".parquet", ".pickle", ".pkl", ".tsv", ".xls", ".xlsx")
+)
+_COMPRESSORS: Final[Mapping[str, tuple[str, Mapping[str, int]]]] = {
     ".gz": ("gzip", {"mtime": 0}),
     ".bz2": ("bz2", {}),
     ".xz": ("lzma", {}),

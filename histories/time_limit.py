@@ -9,10 +9,10 @@ from typing import Final, TypeVar
 
 T = TypeVar("T")
 
-BETWEEN_LOOKS: Final = 1000
+RECORDS_PER_CHECK: Final = 1000
 """The number of records between clock checks. A shorter file never times out."""
 
-_END: Final = ContextVar("end of reading", default=inf)
+_DEADLINE: Final = ContextVar("end of reading", default=inf)
 
 
 class OutOfTimeError(Exception):
@@ -22,22 +22,22 @@ class OutOfTimeError(Exception):
 @contextmanager
 def time_limit(seconds: float | None) -> Iterator[None]:
     """Make readers in this block raise OutOfTimeError after `seconds`."""
-    token = _END.set(inf if seconds is None else monotonic() + seconds)
+    token = _DEADLINE.set(inf if seconds is None else monotonic() + seconds)
     try:
         yield
     finally:
-        _END.reset(token)
+        _DEADLINE.reset(token)
 
 
-def require_time(records: int) -> None:
+def check_deadline(records: int) -> None:
     """Raise OutOfTimeError if the limit has expired, unless the record count is below `RECORDS_PER_CHECK`."""
-    if records >= BETWEEN_LOOKS and monotonic() > _END.get():
+    if records >= RECORDS_PER_CHECK and monotonic() > _DEADLINE.get():
         raise OutOfTimeError
 
 
-def in_time(records: Iterable[T]) -> Iterator[T]:
+def with_deadline_checks(records: Iterable[T]) -> Iterator[T]:
     """Yield the records, checking the time limit periodically."""
     for count, record in enumerate(records):
-        if not count % BETWEEN_LOOKS:
-            require_time(count)
+        if not count % RECORDS_PER_CHECK:
+            check_deadline(count)
         yield record

@@ -15,14 +15,14 @@ from .operation import Operation
 from .value import ATOMS, require_key, to_value
 
 
-def built(given: Iterable[object]) -> tuple[tuple[Operation, ...], bool]:
+def validated_operations(items: Iterable[object]) -> tuple[tuple[Operation, ...], bool]:
     """Return the normalized operations in invocation order, and whether that order is coarse (see `History`).
 
     `call` and `return_` may be any numbers that order the events, such as timestamps. Operations merged from several
     histories have clashing positions, and are ordered by `invoked` and `completed` instead. Raises `HistoryError` for
     an item that is not a consistent operation.
     """
-    operations: Any = tuple(given)
+    operations: Any = tuple(items)
     if not _are_plain(operations):
         operations = tuple(map(_checked, operations))
     for operation in operations:
@@ -67,7 +67,7 @@ _PLAIN: Final[Mapping[str, Set[type]]] = {
 def _checked(operation: object) -> Operation:
     """The operation with plain values in all its fields. Raises `HistoryError` if it holds anything else."""
     if not isinstance(operation, Operation):
-        raise HistoryError(_why_none(operation))
+        raise HistoryError(_wrong_type_message(operation))
     operation = _plain(operation)
     if operation.return_ is None and operation.outcome == "ok":
         raise HistoryError(f"{_name(operation)} is ok but has no return_: set it, or use the outcome info")
@@ -76,7 +76,7 @@ def _checked(operation: object) -> Operation:
     return operation
 
 
-def _why_none(item: object) -> str:
+def _wrong_type_message(item: object) -> str:
     """Return the error message for an item that is not an `Operation`."""
     kind = type(item).__name__
     if isinstance(item, Invocation | Completion | NemesisEvent):
@@ -91,25 +91,25 @@ def _why_none(item: object) -> str:
 def _plain(operation: Operation) -> Operation:
     """Convert the operation's fields to built-in types, such as NumPy integers to `int`, and validate them."""
     fields = {name: to_value(getattr(operation, name)) for name in Operation.__struct_fields__}
-    for name, kind in _KINDS.items():
+    for name, kind in _FIELD_TYPES.items():
         value: Any = fields[name]
         # pandas stores integer columns with gaps as floats.
         if kind is int and type(value) is float and value.is_integer():
             value = fields[name] = int(value)
         if type(value) is not kind and not (value is None and name in _OPTIONAL):
-            raise HistoryError(f"{_name(operation)}: {name} is {value!r}: use {_WORDS[kind]}")
+            raise HistoryError(f"{_name(operation)}: {name} is {value!r}: use {_TYPE_NAMES[kind]}")
     if fields["outcome"] not in OUTCOMES:
         raise HistoryError(f"{_name(operation)}: outcome is {fields['outcome']!r}: use ok, fail or info")
     require_key(fields["key"])
     return replace(operation, **fields)
 
 
-_KINDS: Final[Mapping[str, type]] = {
+_FIELD_TYPES: Final[Mapping[str, type]] = {
     **dict.fromkeys(("index", "process", "call", "return_", "invoked", "completed"), int),
     **dict.fromkeys(("f", "node", "error"), str),
 }
 _OPTIONAL: Final = frozenset(("return_", "completed", "node", "error"))
-_WORDS: Final = {int: "an integer", str: "a string"}
+_TYPE_NAMES: Final = {int: "an integer", str: "a string"}
 
 
 def _name(operation: Operation) -> str:

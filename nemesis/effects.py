@@ -7,35 +7,35 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from .display import format_fault_detail
-from .family import KILLS, PROCESSES, REQUESTS, Family
+from .family import KILLS, REQUESTS, RESOURCE_FAULTS, Family
 from .fault import BETWEEN_WRITES, NO_TARGET, REJECTING_SUFFIX, Effect, Fault, Unit
 from .loss import Loss
 from .topology import Grudge, sides
 
 
-def begin(unit: Unit, now: int) -> Effect:
+def new_effect(unit: Unit, now: int) -> Effect:
     """Create the effect of a fault that starts now. Nodes count at once; traffic and resource faults count later."""
     return Effect(
         unit=unit.fault.unit,
         family=unit.fault.family,
         started=now,
         targets=unit.nodes or tuple(sorted(set().union(*unit.grudge))),
-        count=0 if unit.fault.family in PROCESSES else len(unit.nodes),
+        count=0 if unit.fault.family in RESOURCE_FAULTS else len(unit.nodes),
         downgraded=unit.downgraded,
-        detail=detail(unit),
+        detail=describe_targets(unit),
         writes=unit.writes,
         place=unit.place,
     )
 
 
-def disturbing(faults: Iterable[Fault]) -> list[Fault]:
+def disturbing_faults(faults: Iterable[Fault]) -> list[Fault]:
     """Return the faults that disturb the system during the fault phase. The others test its recovery."""
     return [fault for fault in faults if not fault.after_heal and fault.family != "patient-clients"]
 
 
-def inert(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
+def none_had_effect(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
     """Return whether disturbing faults were scheduled, but none had an effect or was `moot` (nothing to affect)."""
-    counted = {fault.unit for fault in disturbing(faults)}
+    counted = {fault.unit for fault in disturbing_faults(faults)}
     others = {fault.unit for fault in faults} - counted
     return bool(counted) and not any(effect.count or effect.moot for effect in effects if effect.unit not in others)
 
@@ -50,28 +50,30 @@ def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:
     effect.losses += tuple(losses)
 
 
-def detail(unit: Unit) -> str:
+def describe_targets(unit: Unit) -> str:
     """Describe a fault's targets, as in `s1 | s2 s3 (halves)`. The history stores this text (see display.py)."""
     fault = unit.fault
     if unit.operation:
-        return f"{unit.operation} {in_words(unit.input)}" if unit.input is not None else NO_TARGET
+        return f"{unit.operation} {format_input(unit.input)}" if unit.input is not None else NO_TARGET
     if unit.amounts:
-        errors = [by(amount, fault.family) for amount in unit.amounts]
+        errors = [format_clock_error(amount, fault.family) for amount in unit.amounts]
         return ", ".join(f"{name} {amount}" for name, amount in zip(unit.nodes, errors, strict=True))
     if unit.nodes and unit.writes and fault.family in KILLS:
         return f"{' '.join(unit.nodes)} {BETWEEN_WRITES} ({unit.writes})"
     if fault.family == "idle":
         return f"{fault.delay / SECOND / 3600:.3g} hours"
     if fault.family == "patient-clients":
-        return f"every second client, for {milliseconds(fault.timeout)}" if fault.timeout else "without a timeout"
+        return (
+            f"every second client, for {format_milliseconds(fault.timeout)}" if fault.timeout else "without a timeout"
+        )
     if unit.nodes:
         return " ".join(unit.nodes) + (f" for {fault.rate:.0%} of the time" if fault.family == "cpu.slow" else "")
     if fault.family == "clients.timeout":
-        return f"after {milliseconds(fault.client_timeout)}"
+        return f"after {format_milliseconds(fault.client_timeout)}"
     if not unit.grudge:
         return NO_TARGET
     if fault.family in REQUESTS:
-        return _caught(fault)
+        return _describe_request_fault(fault)
     return _describe_link_fault(unit)
 
 
@@ -80,49 +82,51 @@ def _describe_link_fault(unit: Unit) -> str:
     if fault.family == "links.hold":
         share = f", {fault.rate:.0%} of the connections" if fault.rate else ""
         pace = f", released at {fault.bandwidth / 1000:,.1f} kB/s" if fault.bandwidth else ""
-        return cut(unit.grudge) + share + pace
+        return describe_cut(unit.grudge) + share + pace
     if fault.family == "partition":
-        return f"{cut(unit.grudge)} ({fault.shape or 'one way'})" + (REJECTING_SUFFIX if fault.reject else "")
+        return f"{describe_cut(unit.grudge)} ({fault.shape or 'one way'})" + (REJECTING_SUFFIX if fault.reject else "")
     links = "all" if fault.on == "all" else len(unit.grudge)
     shape = "messages between servers" if fault.shape == "servers" else fault.shape
     message_filter = f" of {' '.join(filter(None, (fault.type, shape)))}" if fault.type or shape else ""
     if fault.bandwidth:
         return f"{fault.bandwidth / 1000:,.1f} kB/s{message_filter} on {links} links"
     if fault.jitter:
-        return f"{milliseconds(fault.delay)} ± {milliseconds(fault.jitter)}{message_filter} on {links} links"
+        return (
+            f"{format_milliseconds(fault.delay)} ± {format_milliseconds(fault.jitter)}{message_filter} on {links} links"
+        )
     rate = f"{fault.rate:.1%}" if fault.rate else "all"
-    max_delay = f" by up to {milliseconds(fault.delay)}" if fault.delay else ""
+    max_delay = f" by up to {format_milliseconds(fault.delay)}" if fault.delay else ""
     return f"{rate}{message_filter}{max_delay} on {links} links"
 
 
-def _caught(fault: Fault) -> str:
+def _describe_request_fault(fault: Fault) -> str:
     """Describe a request fault: the share and type of the requests or responses that it affects, and its delay."""
     noun = "answer" if fault.shape == "replies" else "request"
     share = f"{fault.rate:.0%} of the {noun}s" if fault.rate else f"one {noun}"
     preposition = " to" if fault.shape == "replies" else ""
     kind = f"{preposition} `{fault.type}`" if fault.type else ""
-    return share + kind + (f", by {milliseconds(fault.delay)}" if fault.delay else "")
+    return share + kind + (f", by {format_milliseconds(fault.delay)}" if fault.delay else "")
 
 
-def by(amount: int, family: Family) -> str:
+def format_clock_error(amount: int, family: Family) -> str:
     """Format a clock's drift or jump, as in `+0.50%` or `-20 ms`."""
     if family == "clock.drift":
         return f"{amount / SECOND:+.2%}"
-    return ("+" if amount > 0 else "-") + milliseconds(abs(amount))
+    return ("+" if amount > 0 else "-") + format_milliseconds(abs(amount))
 
 
-def milliseconds(time: int) -> str:
+def format_milliseconds(time: int) -> str:
     """Format a duration in nanoseconds, as in `3.7 ms`."""
     return f"{time / MILLISECOND:.1f}".removesuffix(".0") + " ms"
 
 
-def in_words(given: Value) -> str:
+def format_input(value: Value) -> str:
     """Format an operation's input. A tuple becomes `s1 s2`."""
-    return " ".join(map(str, given)) if isinstance(given, tuple) else str(given)
+    return " ".join(map(str, value)) if isinstance(value, tuple) else str(value)
 
 
 @lru_cache(64)
-def cut(links: Grudge) -> str:
+def describe_cut(links: Grudge) -> str:
     """Summarize cut links: `s1 | s2 s3` for a partition, `s2 s3 → s1` for a one-way cut, or else as pairs."""
     components = sides(links)
     if components:
@@ -136,7 +140,7 @@ def cut(links: Grudge) -> str:
     return ", ".join((*bidirectional, *unidirectional))
 
 
-def sentence(effect: Effect) -> str:
+def describe_effect(effect: Effect) -> str:
     """Summarize an effect, as in `partition {s1} / {s2, s3} from 1.200 s to 1.900 s: 34 messages dropped`."""
     if effect.started is None:
         return f"{effect.family}: never fired"

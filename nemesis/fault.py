@@ -17,13 +17,13 @@ TriggerEvent = Literal[
     "writes", "served", "outage", "failover", "return", "point", "caught", "first_start",
 ]  # fmt: skip
 
-OF_OUTAGE: Final = ("outage", "failover", "return")
+OUTAGE_EVENTS: Final = ("outage", "failover", "return")
 """The trigger events that occur during an outage."""
 
 UNNUMBERED: Final = -1
 """The `unit` of a fault until a test numbers it."""
-TIMES: Final = ("at", "lasts", "delay", "jitter", "by", "linger", "timeout")
-TRIGGER_TIMES: Final = ("after", "wait")
+TIME_FIELDS: Final = ("at", "lasts", "delay", "jitter", "by", "linger", "timeout")
+TRIGGER_TIME_FIELDS: Final = ("after", "wait")
 """The fields of `Fault` and of `Trigger` that hold times."""
 
 
@@ -62,7 +62,7 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
 
     def __post_init__(self) -> None:
         if not type(self.after) is type(self.wait) is int:
-            _convert(self, TRIGGER_TIMES)
+            _convert_times(self, TRIGGER_TIME_FIELDS)
 
 
 class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
@@ -136,9 +136,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         """
         times = (self.begins, self.lasts, self.delay, self.jitter, self.by, self.linger, self.timeout)
         if self.unit == UNNUMBERED or {*map(type, times)} != {int}:
-            _convert(self, TIMES)
+            _convert_times(self, TIME_FIELDS)
             if self.until is not None:
-                _convert(self.until, TRIGGER_TIMES)
+                _convert_times(self.until, TRIGGER_TIME_FIELDS)
 
     @property
     def begins(self) -> int:
@@ -180,7 +180,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     @property
     def in_outage(self) -> bool:
         """Whether an outage's start, failover or end triggers it."""
-        return isinstance(self.at, Trigger) and self.at.moment in OF_OUTAGE
+        return isinstance(self.at, Trigger) and self.at.moment in OUTAGE_EVENTS
 
     @property
     def blocks_writes(self) -> bool:
@@ -206,12 +206,12 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         return {unit for unit in units if unit is not None}
 
 
-def _convert(part: Fault | Trigger, names: tuple[str, ...]) -> None:
+def _convert_times(part: Fault | Trigger, names: tuple[str, ...]) -> None:
     """Convert the named fields to nanoseconds, in place."""
     for name in names:
         value = getattr(part, name)
         if isinstance(value, Trigger):
-            _convert(value, TRIGGER_TIMES)
+            _convert_times(value, TRIGGER_TIME_FIELDS)
         else:
             force_setattr(part, name, length_of(name, value))
 
@@ -295,7 +295,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
             return "no effect"
         if self.seen:
             return self.seen
-        label = FAMILIES[self.family].counts[self.count != 1]
+        label = FAMILIES[self.family].count_labels[self.count != 1]
         return f"{self.count:,} {label.replace('message', 'packet') if self.packets else label}"
 
 

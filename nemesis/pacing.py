@@ -4,9 +4,9 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND
 
-SILENCE: Final = 500 * MILLISECOND
+MAX_SILENCE_NS: Final = 500 * MILLISECOND
 """Clients count as unserved after this long without a successful operation."""
-TYPICAL: Final = 10
+MAX_SILENT_INTERVALS: Final = 10
 """The same threshold in invocation intervals. It applies if it is longer, as it is when operations are rare."""
 
 
@@ -24,34 +24,34 @@ class FaultPacer:
         self.waiting = True
         """Whether new faults must wait. Initially, they wait until clients are served."""
         self._expected = expected
-        self._silence = max(SILENCE, TYPICAL * interval)
+        self._silence = max(MAX_SILENCE_NS, MAX_SILENT_INTERVALS * interval)
         self._recovery = expected // 6
-        self._served = 0
-        self._last = 0
-        self._ended: int | None = None
+        self._served_time = 0
+        self._last_success_at = 0
+        self._faults_ended_at: int | None = None
 
-    def expect(self, recovery: int) -> None:
+    def expect_recovery(self, recovery: int) -> None:
         """Raise the estimated recovery time to at least `recovery`."""
         self._recovery = max(self._recovery, recovery)
 
-    def success(self, now: int) -> None:
+    def record_success(self, now: int) -> None:
         """Record a successful operation."""
-        if now - self._last <= self._silence:
-            self._served += now - self._last
-        elif self._ended is not None:
-            self._recovery = max(self._recovery, now - self._ended)
-        self._last = now
-        self._ended = None
-        if self.waiting and 2 * self._served >= now:
+        if now - self._last_success_at <= self._silence:
+            self._served_time += now - self._last_success_at
+        elif self._faults_ended_at is not None:
+            self._recovery = max(self._recovery, now - self._faults_ended_at)
+        self._last_success_at = now
+        self._faults_ended_at = None
+        if self.waiting and 2 * self._served_time >= now:
             self.waiting = False
 
     @property
-    def until(self) -> int:
+    def deadline(self) -> int:
         """The time at which the faults must end, unless an operation succeeds first."""
         margin = max(self._expected // 20, self._expected // 3 - self._recovery)
-        return max(self._last + self._silence, 2 * self._served + margin)
+        return max(self._last_success_at + self._silence, 2 * self._served_time + margin)
 
     def end(self, now: int) -> None:
         """Record that all faults were ended, so that clients can be served."""
         self.waiting = True
-        self._ended = now
+        self._faults_ended_at = now

@@ -10,7 +10,7 @@ from random import Random
 
 from msgspec import Struct
 
-from .topology import Grudge, one_way, split
+from .topology import Grudge, directed_cut, split
 
 
 class Nodes(Struct, frozen=True):
@@ -37,10 +37,10 @@ class Shape:
     """
 
     summary: str
-    draw: Callable[[Nodes, Random], Grudge]
+    generate: Callable[[Nodes, Random], Grudge]
     servers: int
     clients: bool
-    aimed: bool
+    targeted: bool
 
 
 def halves(nodes: Nodes, random: Random) -> Grudge:
@@ -90,7 +90,7 @@ def isolate_fully(nodes: Nodes, random: Random) -> Grudge:
 def sides(nodes: Nodes, random: Random) -> Grudge:
     """Separate the chosen nodes and some clients from all other nodes. With two clients or more, each side gets one."""
     free = tuple(name for name in nodes.clients if name not in nodes.chosen)
-    with_them = _some(free, random, keep=1)
+    with_them = _random_subset(free, random, keep=1)
     return split((*nodes.chosen, *with_them), (*nodes.others, *(name for name in free if name not in with_them)))
 
 
@@ -101,12 +101,12 @@ def link(nodes: Nodes, random: Random) -> Grudge:
 
 def deaf(nodes: Nodes, random: Random) -> Grudge:
     """Drop the messages from other servers to the chosen nodes."""
-    return one_way(nodes.chosen, nodes.others)
+    return directed_cut(nodes.chosen, nodes.others)
 
 
 def deaf_fully(nodes: Nodes, random: Random) -> Grudge:
     """Drop the messages from all other nodes, including clients, to the chosen nodes."""
-    return one_way(nodes.chosen, (*nodes.others, *(name for name in nodes.clients if name not in nodes.chosen)))
+    return directed_cut(nodes.chosen, (*nodes.others, *(name for name in nodes.clients if name not in nodes.chosen)))
 
 
 def thirds(nodes: Nodes, random: Random) -> Grudge:
@@ -124,7 +124,7 @@ def with_one(nodes: Nodes, random: Random) -> Grudge:
 def mute(nodes: Nodes, random: Random) -> Grudge:
     """Drop the messages from the chosen nodes to all other nodes, including clients."""
     listeners = (*nodes.others, *(name for name in nodes.clients if name not in nodes.chosen))
-    return one_way(listeners, nodes.chosen)
+    return directed_cut(listeners, nodes.chosen)
 
 
 def clients(nodes: Nodes, random: Random) -> Grudge:
@@ -134,35 +134,39 @@ def clients(nodes: Nodes, random: Random) -> Grudge:
 
 def deaf_clients(nodes: Nodes, random: Random) -> Grudge:
     """Like `clients`, but one way: requests arrive, and responses are dropped."""
-    return one_way(*_clients_and_servers(nodes, random))
+    return directed_cut(*_clients_and_servers(nodes, random))
 
 
 SHAPES: Mapping[str, Shape] = {
-    "halves": Shape("between the first and the second half of the servers", halves, 2, clients=False, aimed=False),
-    "random-halves": Shape("between two random halves of the servers", random_halves, 2, clients=False, aimed=False),
+    "halves": Shape("between the first and the second half of the servers", halves, 2, clients=False, targeted=False),
+    "random-halves": Shape("between two random halves of the servers", random_halves, 2, clients=False, targeted=False),
     "majorities-ring": Shape(
-        "each server still reaches a majority, but a different one", majorities_ring, 3, clients=False, aimed=False
+        "each server still reaches a majority, but a different one", majorities_ring, 3, clients=False, targeted=False
     ),
     "bridge": Shape(
-        "between two halves, except for one server that reaches both", bridge, 3, clients=False, aimed=False
+        "between two halves, except for one server that reaches both", bridge, 3, clients=False, targeted=False
     ),
     "isolate": Shape(
-        "between the targets and the other servers; clients are unaffected", isolate, 2, clients=False, aimed=True
+        "between the targets and the other servers; clients are unaffected", isolate, 2, clients=False, targeted=True
     ),
     "isolate-fully": Shape(
-        "between the targets and all other nodes, including clients", isolate_fully, 1, clients=True, aimed=True
+        "between the targets and all other nodes, including clients", isolate_fully, 1, clients=True, targeted=True
     ),
-    "sides": Shape("between the targets plus some clients and all other nodes", sides, 1, clients=True, aimed=True),
-    "link": Shape("between the targets and one other server", link, 2, clients=False, aimed=True),
-    "deaf": Shape("inbound only: from the other servers to the targets", deaf, 2, clients=False, aimed=True),
-    "mute": Shape("outbound only: from the targets to all other nodes", mute, 1, clients=True, aimed=True),
-    "clients": Shape("between the targets and some clients", clients, 1, clients=True, aimed=True),
-    "deaf-clients": Shape("outbound only: from the targets to some clients", deaf_clients, 1, clients=True, aimed=True),
-    "thirds": Shape("between three random groups of servers", thirds, 2, clients=False, aimed=False),
+    "sides": Shape("between the targets plus some clients and all other nodes", sides, 1, clients=True, targeted=True),
+    "link": Shape("between the targets and one other server", link, 2, clients=False, targeted=True),
+    "deaf": Shape("inbound only: from the other servers to the targets", deaf, 2, clients=False, targeted=True),
+    "mute": Shape("outbound only: from the targets to all other nodes", mute, 1, clients=True, targeted=True),
+    "clients": Shape("between the targets and some clients", clients, 1, clients=True, targeted=True),
+    "deaf-clients": Shape(
+        "outbound only: from the targets to some clients", deaf_clients, 1, clients=True, targeted=True
+    ),
+    "thirds": Shape("between three random groups of servers", thirds, 2, clients=False, targeted=False),
     "with-one": Shape(
-        "between the targets plus one other server and the remaining servers", with_one, 3, clients=False, aimed=True
+        "between the targets plus one other server and the remaining servers", with_one, 3, clients=False, targeted=True
     ),
-    "deaf-fully": Shape("inbound only: from all other nodes to the targets", deaf_fully, 1, clients=True, aimed=True),
+    "deaf-fully": Shape(
+        "inbound only: from all other nodes to the targets", deaf_fully, 1, clients=True, targeted=True
+    ),
 }
 
 
@@ -170,7 +174,7 @@ def _shuffled(names: Sequence[str], random: Random) -> list[str]:
     return random.sample(names, len(names))
 
 
-def _some(names: Sequence[str], random: Random, keep: int = 0) -> tuple[str, ...]:
+def _random_subset(names: Sequence[str], random: Random, keep: int = 0) -> tuple[str, ...]:
     """Return a sorted random subset with at least one name, if there is one. Leave out `keep` or more if possible."""
     if not names:
         return ()
@@ -181,4 +185,6 @@ def _some(names: Sequence[str], random: Random, keep: int = 0) -> tuple[str, ...
 def _clients_and_servers(nodes: Nodes, random: Random) -> tuple[tuple[str, ...], tuple[str, ...]]:
     chosen_clients = tuple(name for name in nodes.chosen if name in nodes.clients)
     chosen_servers = tuple(name for name in nodes.chosen if name in nodes.servers)
-    return chosen_clients or _some(nodes.clients, random), chosen_servers or _some(nodes.servers, random)
+    return chosen_clients or _random_subset(nodes.clients, random), chosen_servers or _random_subset(
+        nodes.servers, random
+    )

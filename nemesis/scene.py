@@ -7,7 +7,7 @@ from msgspec.structs import force_setattr
 
 from splitbrain.errors import UsageError
 
-Way = Literal["partition", "kill", "pause"]
+DepartureFault = Literal["partition", "kill", "pause"]
 Restarted = Literal["nobody", "survivor", "absent", "all"]
 Ending = Literal["packets", "response", "broadcast"]
 Rule = Literal["none", "restart", "redeliver", "admin"]
@@ -54,7 +54,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     writes: int = 0
     packets: int = 1
     leaves: Literal["leader", "follower"] = "leader"
-    by: Way = "partition"
+    by: DepartureFault = "partition"
     stranded: int = 0
     restarts: Restarted = "nobody"
     loses_power: bool = False
@@ -75,7 +75,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
         for name, minimum in (("writes", 0), ("packets", 1), ("stranded", 0), ("reply_class", 0)):
             if type(value := getattr(self, name)) is not int or value < minimum:
                 raise UsageError(f"Scene: {name} is {value!r}: expected an integer of at least {minimum}")
-        for name, choices in _WORDS.items():
+        for name, choices in _FIELD_CHOICES.items():
             if (value := getattr(self, name)) not in choices:
                 raise UsageError(f"Scene: {name} is {value!r}: choose from {', '.join(choices)}")
         faults = self.message_faults
@@ -92,4 +92,4 @@ def node_only_fields(scene: Scene) -> list[str]:
     return [name for name in names if getattr(scene, name) != getattr(default, name)]
 
 
-_WORDS = {name: get_args(hint) for name, hint in get_type_hints(Scene).items() if get_origin(hint) is Literal}
+_FIELD_CHOICES = {name: get_args(hint) for name, hint in get_type_hints(Scene).items() if get_origin(hint) is Literal}

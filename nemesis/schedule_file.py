@@ -11,12 +11,12 @@ from splitbrain.histories import files
 from splitbrain.support.units import length_of
 
 from .family import FAMILIES
-from .fault import TIMES, TRIGGER_TIMES, Fault
-from .schedule_validation import require_family, require_sense
+from .fault import TIME_FIELDS, TRIGGER_TIME_FIELDS, Fault
+from .schedule_validation import require_family, validate_schedule
 from .selection import NONE, PATTERNS, SWARM
 
 
-def is_plan(faults: str) -> bool:
+def is_schedule_file(faults: str) -> bool:
     """Return whether a `--faults` value names a schedule file rather than fault types."""
     first = faults.partition(",")[0].partition(".")[0]
     families = {name.partition(".")[0] for name in (*FAMILIES, *PATTERNS, SWARM, NONE)}
@@ -43,20 +43,24 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
     except msgspec.DecodeError as error:
         raise UsageError(f"{path}: not a JSON list of faults: {error}") from None
     entries = [_in_nanoseconds(path, position, entry) for position, entry in enumerate(entries)]
-    repeated = (repetition for position, entry in enumerate(entries) for repetition in _repeated(path, position, entry))
-    faults = tuple(_fault(path, position, entry) for position, entry in enumerate(repeated))
-    require_sense(faults, nodes, str(path))
+    repeated = (
+        repetition
+        for position, entry in enumerate(entries)
+        for repetition in _expand_repetitions(path, position, entry)
+    )
+    faults = tuple(_parse_fault(path, position, entry) for position, entry in enumerate(repeated))
+    validate_schedule(faults, nodes, str(path))
     return faults
 
 
 def _in_nanoseconds(path: Path, position: int, entry: dict[str, Any]) -> dict[str, Any]:
     """Convert an entry's times to nanoseconds. As in `Fault`, a numbered entry with integer times is unchanged."""
-    is_recorded = "unit" in entry and not any(isinstance(entry.get(name), str | float) for name in TIMES)
+    is_recorded = "unit" in entry and not any(isinstance(entry.get(name), str | float) for name in TIME_FIELDS)
 
     def converted(name: str, raw: Any) -> Any:
         if isinstance(raw, dict) and name in ("at", "until"):
             return {inner: converted(inner, value) for inner, value in raw.items()}
-        if name not in (*TIMES, *TRIGGER_TIMES, "every"):
+        if name not in (*TIME_FIELDS, *TRIGGER_TIME_FIELDS, "every"):
             return raw
         if type(raw) is int and (is_recorded or raw < 0):  # Validation reports a negative time later.
             return raw
@@ -68,7 +72,7 @@ def _in_nanoseconds(path: Path, position: int, entry: dict[str, Any]) -> dict[st
         raise UsageError(f"{path}: fault {position}: {error}") from None
 
 
-def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict[str, Any]]:
+def _expand_repetitions(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict[str, Any]]:
     """Expand an entry's `times` and `every` into one entry per repetition."""
     times, every = entry.pop("times", None), entry.pop("every", None)
     if times is None and every is None:
@@ -87,7 +91,7 @@ def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict
         yield {**entry, "at": entry["at"] + number * every}
 
 
-def _fault(path: Path, position: int, entry: dict[str, Any]) -> Fault:
+def _parse_fault(path: Path, position: int, entry: dict[str, Any]) -> Fault:
     require_family(str(path), position, entry.get("family"))
     try:
         return msgspec.convert({"unit": position, **entry}, Fault)

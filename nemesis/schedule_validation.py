@@ -9,26 +9,26 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.support.units import SHORTEST
+from splitbrain.support.units import MIN_DURATION_NS
 
-from .family import CLOCKS, DISKS, FAMILIES, PACKETS, REQUESTS, Family
-from .fault import OF_OUTAGE, Fault, Trigger
+from .family import CLOCKS, FAMILIES, FILE_ERRORS, PACKETS, REQUESTS, Family
+from .fault import OUTAGE_EVENTS, Fault, Trigger
 from .injection.point_kinds import kind_of
-from .injection.targets import BY_SUCCESSION, DIRECTIONS, MESSAGES
+from .injection.targets import CLOCK_SHAPES, MESSAGE_SHAPES, SUCCESSION_SELECTORS
 from .partitions import SHAPES
-from .selectors import REFERRING, reference_in
+from .selectors import REFERENCE_KINDS, reference_in
 
-SELECTORS = ("one", "minority", "majority", "primaries", "all", "group", "trigger", *BY_SUCCESSION)
-RATED: Sequence[Family] = (
+SELECTORS = ("one", "minority", "majority", "primaries", "all", "group", "trigger", *SUCCESSION_SELECTORS)
+WITH_PROBABILITY: Sequence[Family] = (
     *(family for family in FAMILIES if family.startswith("messages.")),
     *(family for family in PACKETS if family not in ("packets.delay", "packets.bandwidth")),
-    *DISKS,
+    *FILE_ERRORS,
     "old-messages",
 )
 """Families with a probability for each message, packet or call."""
-SHARES: Sequence[Family] = ("clock.drift", "cpu.slow")
+WITH_FRACTION: Sequence[Family] = ("clock.drift", "cpu.slow")
 """Families whose `rate` is below 1."""
-DELAYED: Sequence[Family] = (
+WITH_DELAY: Sequence[Family] = (
     "messages.delay",
     "clock.jump",
     "packets.delay",
@@ -38,17 +38,17 @@ DELAYED: Sequence[Family] = (
     "idle",
 )
 """Families that must have a `delay`."""
-AMOUNTS: Mapping[str, Sequence[Family]] = {
-    "rate": (*RATED, *SHARES, *REQUESTS, "links.hold", "power"),
-    "delay": (*DELAYED, "messages.duplicate", "requests.delay", "old-messages"),
+FAMILIES_BY_FIELD: Mapping[str, Sequence[Family]] = {
+    "rate": (*WITH_PROBABILITY, *WITH_FRACTION, *REQUESTS, "links.hold", "power"),
+    "delay": (*WITH_DELAY, "messages.duplicate", "requests.delay", "old-messages"),
     "jitter": ("packets.delay",),
     "bandwidth": ("packets.bandwidth", "links.hold"),
 }
 """The fault types that accept each numeric field."""
-ON_LINKS = ("messages.", "packets.", "links.", "old-messages")
+LINK_FAULT_PREFIXES = ("messages.", "packets.", "links.", "old-messages")
 
 
-def require_sense(
+def validate_schedule(
     faults: Sequence[Fault], nodes: Collection[str] | None, where: str, only: Collection[int] | None = None
 ) -> None:
     """Validate a schedule. Raise UsageError for the first invalid fault, with `where` as the message's prefix.
@@ -65,7 +65,7 @@ def require_sense(
             msgspec.convert(msgspec.to_builtins(fault), Fault)
         except msgspec.ValidationError as error:
             raise UsageError(f"{where}: fault {position}: {error}") from None
-        if problem := next(_complaints(fault, nodes, units), None):
+        if problem := next(_fault_errors(fault, nodes, units), None):
             raise UsageError(f"{where}: fault {position}: {problem}")
         if fault.in_outage and isinstance(fault.at, Trigger) and fault.at.follows in non_outages:
             advice = "set its `outage` field, or use the moments `start` and `stop`"
@@ -79,25 +79,25 @@ def require_family(where: str, position: int, family: object) -> None:
         raise UsageError(f"{where}: fault {position}: unknown family {family!r}; use one of {', '.join(FAMILIES)}")
 
 
-def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
-    yield from _aim(fault, nodes, units)
+def _fault_errors(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
+    yield from _target_errors(fault, nodes, units)
 
     if isinstance(fault.at, Trigger):
-        yield from _moment(fault.at, nodes, units)
+        yield from _trigger_errors(fault.at, nodes, units)
     elif fault.at < 0:
         yield "begins before time 0"
     if fault.until is not None:
-        yield from _moment(fault.until, nodes, units)
+        yield from _trigger_errors(fault.until, nodes, units)
 
     yield from _event_errors(fault)
     yield from _option_errors(fault)
-    yield from _shape(fault)
-    yield from _amounts(fault)
+    yield from _shape_errors(fault)
+    yield from _amount_errors(fault)
 
     accepts_type = fault.family.startswith("messages.") or fault.family in ("admin", "old-messages", *REQUESTS)
     if fault.type and not accepts_type:
         yield f"a {fault.family} has no `type`"
-    if isinstance(fault.at, int) and 1 < fault.at + fault.lasts < SHORTEST:  # A recorded fault may last 1 ns.
+    if isinstance(fault.at, int) and 1 < fault.at + fault.lasts < MIN_DURATION_NS:  # A recorded fault may last 1 ns.
         yield f'lasts is {fault.lasts} ns: expected a duration with a unit, such as "{fault.lasts}s"'
 
 
@@ -111,7 +111,7 @@ def _event_errors(fault: Fault) -> Iterator[str]:
         yield "only a fault that begins at the moment `served` can end at it"
     if fault.until is not None and fault.until.moment in ("writes", "point"):
         yield f"a fault cannot end at the moment `{fault.until.moment}`: choose another `until`"
-    if fault.until is not None and fault.until.moment in OF_OUTAGE:
+    if fault.until is not None and fault.until.moment in OUTAGE_EVENTS:
         yield f"a fault cannot end at the moment `{fault.until.moment}`: use `stop`, or `role` for a failover"
     if fault.outage and isinstance(fault.at, Trigger) and fault.at.moment in ("outage", "failover"):
         yield "outages cannot overlap: start this one at the other's `return`, or remove `outage`"
@@ -144,53 +144,55 @@ def _is_at_stall_point(fault: Fault) -> bool:
     return is_at_once and fault.on == "trigger"
 
 
-def _amounts(fault: Fault) -> Iterator[str]:
+def _amount_errors(fault: Fault) -> Iterator[str]:
     """Yield error messages for `rate`, `delay`, `jitter` and `bandwidth`."""
     family = fault.family
     has_optional_probability = family in ("links.hold", *REQUESTS) and fault.rate
-    if (family in RATED or has_optional_probability) and not 0 < fault.rate <= 1:
+    if (family in WITH_PROBABILITY or has_optional_probability) and not 0 < fault.rate <= 1:
         yield "`rate` must be above 0 and at most 1"
     if family == "power" and fault.rate not in (0, 1):
         yield "the `rate` of a power failure must be 1 (lose all unsynced data) or omitted"
-    if family in SHARES and not 0 < fault.rate < 1:
+    if family in WITH_FRACTION and not 0 < fault.rate < 1:
         yield "`rate` must be above 0 and below 1"
-    if fault.delay < 0 or (family in DELAYED and not fault.delay):
+    if fault.delay < 0 or (family in WITH_DELAY and not fault.delay):
         yield '`delay` must be a positive duration, such as "50ms"'
     if not 0 <= fault.jitter <= fault.delay:
         yield "`jitter` must be between 0 and `delay`"
     if fault.bandwidth < 0 or (family == "packets.bandwidth" and not fault.bandwidth):
         yield "`bandwidth` must be a positive number of bytes per second"
-    for name, families in AMOUNTS.items():
+    for name, families in FAMILIES_BY_FIELD.items():
         if getattr(fault, name) and family not in families:
             yield f"a {family} has no `{name}`"
 
 
-def _aim(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
+def _target_errors(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
     if "trigger" in fault.ends and not isinstance(fault.at, Trigger):
         yield "`on` is trigger, but `at` is a time; use a trigger for `at`, or choose a different target"
     for selector in fault.ends:
         if selector not in SELECTORS:
-            yield from _names(selector, nodes, units, SELECTORS)
+            yield from _selector_errors(selector, nodes, units, SELECTORS)
 
 
-def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
+def _trigger_errors(trigger: Trigger, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
     if trigger.after < 0 or trigger.wait < 0:
         yield "begins before time 0"
     if trigger.n < 1:
         yield "`n` counts from 1"
     if trigger.node not in ("", "primaries", "followers"):
-        yield from _names(trigger.node, nodes, units, ("primaries", "followers"))
+        yield from _selector_errors(trigger.node, nodes, units, ("primaries", "followers"))
     if trigger.follows is not None and trigger.follows not in units:
         yield f"follows unit {trigger.follows}, which does not exist"
     if trigger.moment in ("start", "stop") and trigger.follows is None:
         yield f"`{trigger.moment}` needs `follows`, the ID of the fault that starts or stops"
     if trigger.moment == "caught" and trigger.follows is None:
         yield "`caught` needs `follows`, the ID of a requests.delay or requests.loss fault"
-    if trigger.moment in OF_OUTAGE and trigger.follows is None:
+    if trigger.moment in OUTAGE_EVENTS and trigger.follows is None:
         yield f"`{trigger.moment}` needs `follows`, the ID of the outage"
 
 
-def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selectors: Collection[str]) -> Iterator[str]:
+def _selector_errors(
+    on: str, nodes: Collection[str] | None, units: Collection[int], selectors: Collection[str]
+) -> Iterator[str]:
     """Yield an error message if a selector refers to an unknown node or fault."""
     reference = reference_in(on)
     if reference.kind:
@@ -199,16 +201,16 @@ def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selec
         return
     unknown = [name.strip() for name in on.split(",") if nodes is not None and name.strip() not in nodes]
     if unknown:
-        references = ", ".join(f"{kind}:…" for kind in REFERRING)
+        references = ", ".join(f"{kind}:…" for kind in REFERENCE_KINDS)
         yield f"no node {unknown[0]!r}; use {', '.join(selectors)}, {references}, or {', '.join(nodes or ())}"
 
 
-def _shape(fault: Fault) -> Iterator[str]:
+def _shape_errors(fault: Fault) -> Iterator[str]:
     if fault.family in REQUESTS:
         if fault.shape not in ("", "requests", "replies"):
             yield f"the `shape` of {fault.family} must be requests or replies, not {fault.shape!r}"
     elif len(fault.ends) > 1:
-        if not fault.family.startswith(("partition", *ON_LINKS)):
+        if not fault.family.startswith(("partition", *LINK_FAULT_PREFIXES)):
             yield f"a {fault.family} does not act on links; `on` must be a single selector, without >"
         if fault.shape:
             yield "`on` already selects the links; remove `shape`"
@@ -216,11 +218,11 @@ def _shape(fault: Fault) -> Iterator[str]:
         if fault.shape not in SHAPES:
             problem = f"no partition shape {fault.shape!r}" if fault.shape else "a partition needs a `shape`"
             yield f"{problem}; use one of {', '.join(SHAPES)}"
-    elif fault.family.startswith(ON_LINKS):
-        if fault.shape not in MESSAGES:
-            yield f"unknown message shape {fault.shape!r}; use one of {', '.join(filter(None, MESSAGES))}, or omit it"
+    elif fault.family.startswith(LINK_FAULT_PREFIXES):
+        if fault.shape not in MESSAGE_SHAPES:
+            yield f"unknown message shape {fault.shape!r}; use one of {', '.join(filter(None, MESSAGE_SHAPES))}, or omit it"
     elif fault.family in CLOCKS:
-        if fault.shape not in DIRECTIONS:
+        if fault.shape not in CLOCK_SHAPES:
             yield f"unknown clock direction {fault.shape!r}; use ahead or behind, or omit `shape`"
     elif fault.shape:
         yield f"a {fault.family} has no `shape`"

@@ -11,23 +11,23 @@ from splitbrain.support.units import MILLISECOND, SECOND
 
 from .family import Family
 from .plan import Move
-from .scene import Ending, MessageFault, Restarted, Rule, Way
+from .scene import DepartureFault, Ending, MessageFault, Restarted, Rule
 
 # Dividing the work (bench/search/scheduler.py)
 
 SHARES: Final = {"aimed": 1, "drawn": 1, "walk": 2, "stall": 1.5}
 """The relative work per run type. Most storage bugs show in the first few runs; an election bug takes 100 steps."""
-WITHOUT_NEW_SITES: Final = 3
+NO_NEW_SITES_COST: Final = 3
 """The cost factor of a crash-point run with few new points. Retrying a point finds much less than the first try."""
-FOR_UNTRIED_SITES: Final = 6
+UNTRIED_SITE_RUNS: Final = 6
 """While a known point is untried, this many initial runs are exempt from that factor. Their move order varies."""
-AIMED_IN_APPLICATIONS: Final = 7
+APPLICATION_CRASH_POINT_COST: Final = 7
 """The cost factor of an application's crash-point runs, because its files mostly belong to a well-tested database."""
-WITHOUT_SITES: Final = 2
+MAX_RUNS_WITHOUT_SITES: Final = 2
 """Crash-point injection stops if this many runs have changed no file."""
 WORK_OF_START, WORK_OF_SECOND = 25, 4
 """The cost of a server start and of one virtual second, in operations. It fits servers written in C and Go."""
-OVERLAP, LEAST_OVERLAP = 4, 2
+OVERLAP, MIN_OVERLAP = 4, 2
 """A run ignores the latest 1/OVERLAP of the earlier runs, and at least MIN_OVERLAP. They may still be running."""
 FIRST_INDEPENDENT, INDEPENDENT_EVERY = 40, 16
 """From this run on, one in this many needs no earlier results. More could exceed the share of random faults."""
@@ -37,24 +37,24 @@ FIRST_INDEPENDENT, INDEPENDENT_EVERY = 40, 16
 FIRST_OPERATIONS: Final = 400
 FIRST_SCENES: Final = 14
 """The length of the first random-fault run and churn run. The n-th is n times as long: common bugs show early."""
-MOST_SCENES: Final = 70
+MAX_SCENES: Final = 70
 """A longer churn run would save few server starts, and make each rerun of a failure more expensive."""
-KEYS: Final = 16
+CHURN_KEYS: Final = 16
 """The number of keys in a churn run. A step writes three, so a key is not reused before an absent server returns."""
 MORE_SERVERS: Final = 5
-SMALL_WALKS, LARGER_WALKS = 5, 3
+SMALL_CHURN_RUNS, LARGE_CHURN_EVERY = 5, 3
 """After SMALL_CHURN_RUNS churn runs, one in LARGE_CHURN_EVERY has MORE_SERVERS. Some bugs need two absent servers, but
 most take longer to find in a larger cluster.
 """
 
 # Planning a crash-point run (bench/search/crash_points/planning.py, coverage_table.py)
 
-MOST: Final = 16
+MAX_CRASH_POINT_FAULTS: Final = 16
 """The maximum crash-point faults per run. More would save server starts, but delay the verdict and localization."""
 SMALL_RUNS, LARGE_RUNS = 2, 1 / 2
 """After this many runs, this share uses large values. They cost more, but reach compactions and file rotation."""
-ORDER: Final[tuple[Move, ...]] = ("depose", "idle", "burst", "restart", "lag", "blackout", "depend")
-LATER: Final = ("blackout", "depend")
+MOVE_ORDER: Final[tuple[Move, ...]] = ("depose", "idle", "burst", "restart", "lag", "blackout", "depend")
+EXPENSIVE_MOVES: Final = ("blackout", "depend")
 """The expensive moves that reveal few new crash points. The first run of a search skips them."""
 MAY_REST: Final = ("partition", "power")
 RESTING_RUNS: Final = 3
@@ -65,24 +65,24 @@ A server with a stale read after every partition would otherwise fail in every r
 
 # Rerunning a failure (bench/search/risky_settings.py, churn/run.py, churn/localization.py)
 
-LEAST_OPERATIONS: Final = 40
+MIN_CONTROL_OPERATIONS: Final = 40
 """A control run with large values has as many operations as the failed run, and at least this many."""
 OTHER_SEEDS: Final = 2
 """A run without the move may pass by chance, so this many more seeds are tried before the verdict is unknown."""
-CONTROL_OF_SIZES: Final = 200
+SIZE_CONTROL_OPERATIONS: Final = 200
 """The operations of a fault-free control run with a churn run's sizes. They reach each key several times."""
-BLAMED_TAILS: Final = (2, 4, 8)
-BLAMED_SEEDS: Final = 2
+LOCALIZATION_TAILS: Final = (2, 4, 8)
+LOCALIZATION_SEEDS: Final = 2
 """A failed churn run is rerun with only this many final steps, each with this many seeds. Damage shows quickly."""
-BLAMED_WRITES: Final = (1, 10)
+LOCALIZATION_WRITES: Final = (1, 10)
 """A short churn run is rerun with at most this many writes per step."""
-BLAMED_SCENES, SCENES_OF_START = 100, 4
+LOCALIZATION_SCENES, SCENES_OF_START = 100, 4
 """The total budget of these reruns, and the startup cost of each, both in steps."""
 
 # Churn steps (bench/search/churn/planning.py). A *style* picks one value from each tuple. A step is *cut short* if it
 # does not wait until clients are served.
 
-STYLE: Final = 8
+STEPS_PER_STYLE: Final = 8
 """The number of consecutive steps in one style. A bug often needs the same type of step twice."""
 CUTS_SHORT: Final = (0.4, 0.6, 0.85)
 """The probability that a step is cut short after a leader has left. Only election bugs need such steps."""
@@ -101,7 +101,11 @@ POWER_FAILURES: Final = 1 / 3
 """The share of restarts that lose unsynced writes. Peers notice them late, because no connection is closed."""
 LEADER_LEAVES: Final = 0.85
 """The probability that the leader leaves instead of the follower. Only that causes an election."""
-WAYS: Final[tuple[dict[Way, int], ...]] = ({"partition": 1}, {"partition": 1}, {"partition": 2, "kill": 1, "pause": 1})
+DEPARTURE_WEIGHTS: Final[tuple[dict[DepartureFault, int], ...]] = (
+    {"partition": 1},
+    {"partition": 1},
+    {"partition": 2, "kill": 1, "pause": 1},
+)
 """Weights for the fault that removes a server. Only a partition allows a concurrent restart, and stranded writes."""
 ELECTION_PACKETS, WRITE_PACKETS = 10, 5
 """The approximate number of packets between two servers for an election with its first entry, and for a write."""
@@ -132,12 +136,12 @@ TRIGGERED_STRANDED: Final = (2, 16)
 
 RANDOM_RUNS_FIRST: Final = 20
 """A search starts with this many random-fault runs. They find shallow bugs, and a seed alone reproduces them."""
-NODE_WALK_EVERY: Final = 8
+NODE_CHURN_EVERY: Final = 8
 """After those, at most one run in this many is a churn run, because it costs as much as many random-fault runs."""
 NODE_SERVERS: Final = (3, 5, 3, 4)
 NODE_KEYS, NODE_CLIENTS = 32, 10
 """The cluster sizes used in rotation, and the numbers of keys and clients. A stranded write occupies one of each."""
-NODE_STYLE: Final = 15
+NODE_STEPS_PER_STYLE: Final = 15
 PLAIN_STYLES: Final = 0.6
 """The number of consecutive steps in one style, and the share of styles in which only leaders leave, by partitions."""
 SERVED_SCENES: Final = (0.1, 0.25, 0.5)
@@ -168,23 +172,23 @@ WORKLOADS: Final = ("register", "kv", "kv")
 
 # Thread suspension (bench/search/suspension/planning.py, suspension/localization.py)
 
-SHORTEST_STALL, LONGEST_STALL = 20 * MILLISECOND, 400 * MILLISECOND
+MIN_STALL_NS, MAX_STALL_NS = 20 * MILLISECOND, 400 * MILLISECOND
 """Other requests must arrive during a stall. A longer one would cause elections, which pauses already test."""
-OF_TIMEOUT: Final = 1 / 3
+MAX_TIMEOUT_SHARE: Final = 1 / 3
 """A stall takes at most this share of a client's timeout, so that its request still succeeds."""
 WITHOUT_KILLS: Final = 2
 """In one run out of this many, stalls do not end in kills, which would erase a race's in-memory damage.
 
 These runs reach checkpoints, and kill a server only after one.
 """
-RIDING_SHARE: Final = 1 / 10
+BACKGROUND_STALL_SHARE: Final = 1 / 10
 PLAIN_RUNS: Final = 2
 """The share of time with stalls in a random-fault run. The first PLAIN_RUNS runs, and every second one, have none."""
 FIRST_SUSPECTS, LAST_SUSPECTS = 3, 3
 """The number of points that localization tries individually, before and after it drops stalls that came too late."""
-BEHIND_LOCKS: Final = 8
+LOCK_SEARCH_RUNS: Final = 8
 """The number of extra runs that look for the racing thread, if the suspended one only blocked other threads."""
-BEHIND_WRITE: Final = 20 * MILLISECOND
+FOLLOWER_LAG_NS: Final = 20 * MILLISECOND
 """A follower may apply a write this long after the client received the response."""
 KILLS_AT_SUSPECT: Final = 6
 """The maximum number of stalls per suspected point, if each may end in a kill."""
@@ -192,44 +196,44 @@ KILLS_AT_SUSPECT: Final = 6
 # The remaining constants affect how a given plan executes. Changing one needs a field in `CompatFlags`, or stored runs
 # will replay differently.
 
-PATIENCE: Final = 20 * SECOND
+RECOVERY_TIMEOUT_NS: Final = 20 * SECOND
 """The time that a system gets to elect a leader or to serve again, unless it declares a different one."""
-AT_ONCE: Final = 1000
+INSTANT_NS: Final = 1000
 """Shorter than any step of a server. A power failure has this delay, so the sync that it interrupts does not end."""
 
 # Executing a churn run (bench/runner/controllers/churn.py)
 
-QUICK_RESTART: Final = 10 * MILLISECOND
+QUICK_RESTART_NS: Final = 10 * MILLISECOND
 """How long a server stays down. It should be back before the next election begins."""
-PROBE_GAP: Final = 150 * MILLISECOND
+PROBE_GAP_NS: Final = 150 * MILLISECOND
 PROBE_GROWTH: Final = 0.15
 """The time between two probes for a leader: at least PROBE_GAP_NS, or this fraction of the time waited so far."""
-ECHO: Final = 60 * MILLISECOND
+BACKLOG_DRAIN_NS: Final = 60 * MILLISECOND
 """The time in which servers respond to the packets that a partition held back. An election begins later."""
-REACTION_TIME: Final = 20 * MILLISECOND
+REACTION_TIME_NS: Final = 20 * MILLISECOND
 """A server reacts to a packet within this time, including a few syncs. Heartbeats are usually further apart."""
-OLD_ROLE: Final = 450 * MILLISECOND
+MAX_ROLE_AGE_NS: Final = 450 * MILLISECOND
 """The time within which the runtime polls each server's role."""
-LEAST_ELECTION: Final = 2 * SECOND
+MIN_ELECTION_NS: Final = 2 * SECOND
 """The minimum time allowed for an election. The elections so far may have been unusually fast."""
-LEAST_TIMEOUT: Final = 5 * MILLISECOND
+MIN_TIMEOUT_NS: Final = 5 * MILLISECOND
 """The time that a client needs to connect and to send."""
-SLACK: Final = 10
+LATENCY_TIMEOUT_FACTOR: Final = 10
 """A request times out after this multiple of its usual latency. Waiting costs CPU time, since servers run timers."""
 KEYS_AFTER_RESTART: Final = 2
 """The number of recent keys that are reread on a restarted server. A restart damages the end of a log."""
-MOST_STALLS: Final = 3
+MAX_UNSERVED_MAJORITIES: Final = 3
 """A churn run ends once a majority has failed to serve this many times. Such a system needs all its servers."""
 
 # Executing a churn run of nodes or services (bench/runner/controllers/node_churn.py)
 
-MOST_OWED_READS: Final = 12
+MAX_READS_PER_STEP: Final = 12
 """A step reads at most this many keys, the most recently written. Reads are most of a churn run's cost."""
 WRITE_ATTEMPTS: Final = 8
 """A step waits one failover time for its end, and checks this many times that a write is in flight."""
 SPARE_CLIENTS: Final = 2
 """Stranded writes leave this many clients free for reads."""
-BEFORE_HIDING: Final = 15 * MILLISECOND
+BEFORE_HIDING_NS: Final = 15 * MILLISECOND
 """The time in which stranded writes reach an isolated server, and its last responses reach their clients."""
 RARE_WRITES: Final = 10
 """Only this many occurrences of a write sequence are interrupted. Otherwise log appends would take all the kills."""
@@ -257,51 +261,51 @@ MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
 
 # Executing a crash-point run (injection/crash_point_selector.py, bench/runner/controllers/crash_points.py)
 
-DOWN: Final = 100 * MILLISECOND
+DOWNTIME_NS: Final = 100 * MILLISECOND
 """How long a server stays down. It usually repeats its operation after the restart, and gets one step further."""
-TO_BEGIN: Final = 10 * MILLISECOND
+FAULT_START_WINDOW_NS: Final = 10 * MILLISECOND
 """The time within which a chosen fault begins. No other is chosen meanwhile."""
-SLOW: Final = SECOND // 8
-FAST: Final = SECOND // 100
+REQUEST_INTERVAL_NS: Final = SECOND // 8
+BURST_INTERVAL_NS: Final = SECOND // 100
 """The mean time between two requests, and the same in a burst. Operations cost CPU time, and virtual time does not."""
-FURTHER_TRY: Final = 1 / 2
+RETRY_PROBABILITY: Final = 1 / 2
 """The probability of retrying a crash point at a visit. With 1, it would hit the same server in the same phase."""
-ROUNDS: Final = 3
+MAX_MOVE_ROUNDS: Final = 3
 """The maximum number of rounds through a run's moves. Another round seldom reaches a new crash point."""
-FEW: Final = 4
+MIN_FAULTS_PER_ROUND: Final = 4
 """After a round with fewer faults than this, the run also tries the next level (see `CrashPointSelector`)."""
-STALL: Final = 5 * SECOND
+STUCK_AFTER_NS: Final = 5 * SECOND
 """Clients count as stuck if they are not served for this long after the last fault."""
-REJOIN: Final = 3 * SECOND
+REJOIN_NS: Final = 3 * SECOND
 """The time within which a restarted server resumes the interrupted operation, if it does so at all."""
-IDLE: Final = 30 * 3600 * SECOND
+TIME_SKIP_NS: Final = 30 * 3600 * SECOND
 """The length of a time skip: more than a day, so that daily timers expire too."""
-BURST: Final = 100
+BURST_OPERATIONS: Final = 100
 """The number of successful operations in a burst. With large values, they fill a file of most servers."""
 
 # Executing a run with stalls (injection/thread_suspender.py, bench/runner/requests/suspension.py).
 # injection/suspension_sampling.py defines rests, phases and open points.
 
-TOGETHER: Final = 3
+MAX_SUSPENDED_THREADS: Final = 3
 """The maximum number of suspended threads per server. With more, no client would be left to overtake them."""
-BETWEEN_VISITS: Final = 5 * MILLISECOND
+VISIT_INTERVAL_NS: Final = 5 * MILLISECOND
 """The mean time between two sampled visits to a server's points. Each costs a stop and a query from the tracer."""
-FIRST_REST: Final = SECOND
-AT_FIRST_VISIT: Final = 1 / 16
+MAX_FIRST_REST_NS: Final = SECOND
+FIRST_VISIT_CHANCE: Final = 1 / 16
 """The longest rest and the chance of a stall at a point's first visit. The first request passes hundreds of points."""
-PLAIN_POINT: Final = 1 / 4
+PLAIN_POINT_WEIGHT: Final = 1 / 4
 """The weight of a point that is not known to synchronize, or lies in the standard library."""
-PHASE: Final = SECOND
+PHASE_NS: Final = SECOND
 POINTS_OF_PHASE: Final = (1, 1 / 4, 1 / 16)
-LEAST_POINTS: Final = 12
+MIN_POINTS: Final = 12
 """Each phase of this length enables one of these fractions of the points, but at least about MIN_POINTS."""
-CYCLE, OPEN_PHASES = 8, 4
+PHASES_PER_CYCLE, OPEN_PHASES = 8, 4
 """In each cycle of phases, the last OPEN_PHASES use only open points. The others discover which points are open."""
 BETWEEN_OPEN: Final = 0.37
 """The interval between stalls at open points, in stall lengths. With 1/3, a resumed thread would stall again."""
 SYNCS_OF_CHECKPOINT: Final = 16
 """Renaming, truncating or removing a file counts as a checkpoint after this many syncs without such a call."""
-AFTER_END: Final = 10 * MILLISECOND
+KILL_DELAY_NS: Final = 10 * MILLISECOND
 """The delay from the end of a stall to the kill after a checkpoint. The thread has then responded to its client."""
 COMPARED_VISITS: Final = 64
 FAR_BEHIND, CREDIT_OF_RARE = 2 / 3, 4
@@ -310,17 +314,17 @@ FAR_BEHIND, CREDIT_OF_RARE = 2 / 3, 4
 It may suspend one thread more than `MAX_SUSPENDED_THREADS`, and exceed the time budget by CREDIT_OF_RARE times the
 longest stall.
 """
-BEFORE_END: Final = 2 * MILLISECOND
+KILL_LEAD_NS: Final = 2 * MILLISECOND
 """How long before the end of a stall its kill comes. The thread's clock may be one time slice ahead."""
 EXPLAINED_SITES: Final = 4
 """A plan with stalls at more points than this is still being shrunk, so their source lines are not looked up."""
-AFTER_LAST_STALL: Final = SECOND
+AFTER_LAST_STALL_NS: Final = SECOND
 """How long requests continue after the last stall, to expose its damage."""
-WITHOUT_POINTS: Final = 30
+MAX_REQUESTS_WITHOUT_POINTS: Final = 30
 """A server that serves this many requests without reaching a stall point is assumed to be single-threaded."""
 
 # The reads after a fault (bench/runner/requests/key_guard.py)
 
-READ_GAP: Final = 100 * MILLISECOND
+READ_GAP_NS: Final = 100 * MILLISECOND
 READ_TRIES: Final = 6
 """The initial retry delay, which doubles, and the number of attempts. Some servers respond only while they lead."""

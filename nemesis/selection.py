@@ -6,7 +6,7 @@ from itertools import chain
 from splitbrain.errors import UsageError
 from splitbrain.systems.system import FaultModel, Share, Tolerance
 
-from .family import BY_NAME, DISKS, FAMILIES, LOSSY, OF_APPLICATIONS, STOPS, Family
+from .family import APPLICATION_FAULTS, FAMILIES, FILE_ERRORS, LOSSY, OPT_IN_FAULTS, STOPS, Family
 from .name_hints import closest_fault
 
 KINDS: Mapping[str, str] = {
@@ -63,7 +63,7 @@ def allowed(model: FaultModel) -> tuple[str, ...]:
         "kinds": messages,
         "late-answers": model.leaders and "links.hold" in families and "pause" in families,
         "between-writes": "kill" in families and not model.foreign,
-        "away": model.liveness is not None and not model.foreign and any(map(away, groups)),
+        "away": model.liveness is not None and not model.foreign and any(map(max_unavailable, groups)),
     }
     return (*families, *(name for name in PATTERNS if patterns[name]))
 
@@ -72,14 +72,14 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     """Return whether a group tolerates this fault type on at least one node."""
     if family == "idle":
         return False  # Only an explicit schedule or crash-point injection uses it.
-    if family in OF_APPLICATIONS and not (model.application and model.traced):
+    if family in APPLICATION_FAULTS and not (model.application and model.traced):
         return False
     if family == "admin":
         return bool(model.admin)
     if family == "clients.timeout":
         return tolerance.cut
     if family == "patient-clients":
-        return model.sockets or promises_answers(model)
+        return model.sockets or guarantees_responses(model)
     if family == "old-messages":
         return tolerance.cut and (model.sockets or not (model.foreign or model.reliable or model.fifo))
     if family == "links.hold":
@@ -94,7 +94,7 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
         return limit("pause", tolerance) > 0
     if family == "files.limit":
         return not model.reliable and (tolerance.cut or model.foreign)
-    if family in DISKS:
+    if family in FILE_ERRORS:
         return False
     if family == "clock.drift":
         return tolerance.drift > 0
@@ -105,7 +105,7 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     return tolerance.cut and not (model.reliable and family in LOSSY)
 
 
-def promises_answers(model: FaultModel) -> bool:
+def guarantees_responses(model: FaultModel) -> bool:
     """Return whether every operation is guaranteed an eventual response, even one invoked during faults."""
     return model.retries and model.liveness is not None
 
@@ -131,7 +131,7 @@ def limit(family: Family, tolerance: Tolerance) -> int:
     }.get(family, 0)
 
 
-def away(tolerance: Tolerance) -> int:
+def max_unavailable(tolerance: Tolerance) -> int:
     """Return how many of a group's servers may be unavailable while the system still guarantees to serve."""
     return max(_number(tolerance.away), limit("crash", tolerance))
 
@@ -150,11 +150,13 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
     """
     if faults == NONE:
         return ()
-    permitted = _offered(model) if beyond_tolerance else allowed(model)
+    permitted = _injectable(model) if beyond_tolerance else allowed(model)
     parts = [part.strip() for part in faults.split(",")]
-    named = {name for part in parts if part != SWARM for name in _meant(part, model, permitted)}
+    named = {name for part in parts if part != SWARM for name in _expand_name(part, model, permitted)}
     requested = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
-    errors = chain(_impossible(requested, model), _unpromised(requested, model, permitted, beyond_tolerance))
+    errors = chain(
+        _unsupported_errors(requested, model), _beyond_model_errors(requested, model, permitted, beyond_tolerance)
+    )
     if error := next(errors, None):
         raise UsageError(f"faults: {error}")
     swarm = _swarm(model, permitted, beyond_tolerance) if SWARM in parts else ()
@@ -163,7 +165,7 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
 
 def families_named(name: str, model: FaultModel) -> Sequence[str]:
     """Return the fault types and patterns that one name in --faults can mean, regardless of the model's limits."""
-    families = _meant(name, model, within=())
+    families = _expand_name(name, model, within=())
     return (*families, "corruption") if name == "disk" else families
 
 
@@ -172,20 +174,20 @@ def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) 
     if not is_swarm(faults):
         return tuple(name for name in parse(faults, model, beyond_tolerance=beyond_tolerance) if name in DEMANDS)
     names = (name for name in allowed(model) if name in DEMANDS and (name in model.swarm or not model.swarm))
-    return tuple(name for name in names if not (beyond_tolerance and name in _PROMISES))
+    return tuple(name for name in names if not (beyond_tolerance and name in _GUARANTEES))
 
 
-_OF_PACKETS = ("packets.loss", "packets.delay", "packets.reset")
+_PORTABLE_PACKET_FAULTS = ("packets.loss", "packets.delay", "packets.reset")
 """The packet faults that both the simulator and network namespaces support."""
 
-_PROMISES: Mapping[str, str] = {
+_GUARANTEES: Mapping[str, str] = {
     "away": "a guarantee that needs `liveness` with `away` or `crash`, and applies only to Python nodes and "
     "simulated services within their fault model",
     "patient-clients": "a guarantee that needs `liveness` with `retries`, and applies only within the fault model",
 }
 
 
-def _offered(model: FaultModel) -> tuple[str, ...]:
+def _injectable(model: FaultModel) -> tuple[str, ...]:
     """Return the fault types and patterns that are available with `beyond_tolerance`."""
     impossible = ["idle"]
     if not model.admin:
@@ -197,7 +199,7 @@ def _offered(model: FaultModel) -> tuple[str, ...]:
 
 def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool) -> tuple[str, ...]:
     """Return the fault types and patterns from which the default faults are sampled."""
-    left_out: list[str] = [*BY_NAME, *DEMANDS]
+    left_out: list[str] = [*OPT_IN_FAULTS, *DEMANDS]
     if not (model.leaders and model.holds):
         left_out.append("late-answers")
     if model.foreign and not beyond_tolerance:
@@ -208,14 +210,14 @@ def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool) -> 
     return names
 
 
-def _impossible(requested: Sequence[str], model: FaultModel) -> Iterator[str]:
+def _unsupported_errors(requested: Sequence[str], model: FaultModel) -> Iterator[str]:
     """Yield an error message for the requested faults that cannot be injected, even beyond the fault model."""
     if model.reliable and (lossy := [name for name in LOSSY if name in requested]):
         yield (
             f"{', '.join(lossy)}: the system's connections are reliable, like TCP, and never lose or duplicate "
             "messages; use partition, messages.delay or messages.hold"
         )
-    unsupported = [name for name in OF_APPLICATIONS if name in requested]
+    unsupported = [name for name in APPLICATION_FAULTS if name in requested]
     if unsupported and not (model.application and model.traced):
         yield f"{', '.join(unsupported)}: only supported for applications with --mode simulated"
     if "idle" in requested:
@@ -230,14 +232,14 @@ def _impossible(requested: Sequence[str], model: FaultModel) -> Iterator[str]:
         )
 
 
-def _unpromised(
+def _beyond_model_errors(
     requested: Sequence[str], model: FaultModel, within: Sequence[str], beyond_tolerance: bool
 ) -> Iterator[str]:
     """Yield error messages for the requested faults that are beyond the fault model, most helpful first."""
     torn = [name for name in ("disk.reorder", "disk.torn") if name in requested and name not in within]
     if torn and "power" in within:
         yield f"{', '.join(torn)} is not in this system's `Tolerance`: use power, which tears simulated writes too"
-    for name, promise in _PROMISES.items():
+    for name, promise in _GUARANTEES.items():
         if name in requested and (beyond_tolerance or name not in within):
             yield f"{name} tests {promise}: remove it"
     if "leaders" in requested and "leaders" not in within:
@@ -253,19 +255,19 @@ def _unpromised(
         )
 
 
-def _meant(name: str, model: FaultModel, within: Sequence[str]) -> Sequence[str]:
+def _expand_name(name: str, model: FaultModel, within: Sequence[str]) -> Sequence[str]:
     """Expand one name. A name in KINDS expands only to the types that are in `within`, if there are any."""
     if name == "network":
-        families = _OF_PACKETS if model.foreign else _named("messages")
+        families = _PORTABLE_PACKET_FAULTS if model.foreign else _matching_names("messages")
     else:
-        families = _named(name)
+        families = _matching_names(name)
     tolerated = [family for family in families if family in within]
     if name == "disk" and not tolerated and "corruption" in within:
         return ("corruption",)
     return tolerated if tolerated and name in KINDS else families
 
 
-def _named(name: str) -> Sequence[str]:
+def _matching_names(name: str) -> Sequence[str]:
     if name == NONE:
         raise UsageError("faults: none cannot be combined with other faults: remove it, or pass it alone")
     names = (*FAMILIES, *PATTERNS)

@@ -2,9 +2,9 @@
 
 from typing import Final, NamedTuple
 
-OF_UNITS: Final = ("unit", "others", "rest")
+FAULT_REFERENCE_KINDS: Final = ("unit", "others", "rest")
 """These select a fault's targets, all other servers, and all but one of its targets."""
-REFERRING: Final = ("role", *OF_UNITS)
+REFERENCE_KINDS: Final = ("role", *FAULT_REFERENCE_KINDS)
 
 
 class Reference(NamedTuple):
@@ -16,9 +16,9 @@ class Reference(NamedTuple):
     @property
     def unit(self) -> int | None:
         """The id of the fault to which it refers, if any."""
-        return int(self.name) if self.kind in OF_UNITS and self.name.isdecimal() else None
+        return int(self.name) if self.kind in FAULT_REFERENCE_KINDS and self.name.isdecimal() else None
 
 
 def reference_in(selector: str) -> Reference:
     kind, _, name = selector.partition(":")
-    return Reference(kind, name) if kind in REFERRING and name else Reference("", "")
+    return Reference(kind, name) if kind in REFERENCE_KINDS and name else Reference("", "")

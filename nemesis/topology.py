@@ -17,7 +17,7 @@ def split(*sides: Iterable[str]) -> Grudge:
     return tuple(sorted((src, dst) for here, there in pairs for src in here for dst in there))
 
 
-def one_way(deaf: Iterable[str], senders: Sequence[str]) -> Grudge:
+def directed_cut(deaf: Iterable[str], senders: Sequence[str]) -> Grudge:
     """Return the grudge that cuts only the links from `senders` to `deaf`."""
     return tuple(sorted((src, dst) for dst in deaf for src in senders if src != dst))
 

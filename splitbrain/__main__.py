@@ -10,19 +10,19 @@ def main() -> None:
         from .support.garbage_collection import loading_modules
 
         with loading_modules():
-            from .bench.cli.hash_seed import SIMULATING, fix_hashes
+            from .bench.cli.hash_seed import SIMULATING_COMMANDS, fix_hashes
 
             fix_hashes(sys.argv[1:])
             from .bench.cli.main import run
-            from .bench.cli.output import unless_lost
-            from .support.standard_output import keep_output
+            from .bench.cli.output import with_output_status
+            from .support.standard_output import ignore_output_errors
 
-        keep_output()
-        if sys.argv[1:2] and sys.argv[1] in SIMULATING:
+        ignore_output_errors()
+        if sys.argv[1:2] and sys.argv[1] in SIMULATING_COMMANDS:
             from .bench.cli.handler_watchdog import watch_handlers
 
             watch_handlers()
-        code = unless_lost(run(sys.argv[1:]))
+        code = with_output_status(run(sys.argv[1:]))
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # A late Ctrl-C must not change the exit code.
         exec("")  # `python -m` ends with SIGINT if Ctrl-C has interrupted the last `exec`, for example of a dataclass.
         sys.exit(code)

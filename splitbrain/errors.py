@@ -53,7 +53,7 @@ class OperationError(HistoryError):
         return type(self)(self.reason, self.operation, path, line)
 
 
-class AnswerError(OperationError):
+class InvalidResponseError(OperationError):
     """An operation has an output that its kind can never return.
 
     Either the system or the recorder is wrong; only the caller can know which.
@@ -64,11 +64,11 @@ class ContractError(SplitbrainError):
     """The system under test, its adapter or its workload violated the interface that Splitbrain expects."""
 
 
-class WorldError(SplitbrainError):
+class BenchError(SplitbrainError):
     """Something that a run needs has failed, through no fault of the system under test."""
 
 
-class OverloadError(WorldError):
+class OverloadError(BenchError):
     """A simulated server did far more work than a real one could. The verdict is unknown, and a search continues."""
 
 
@@ -76,13 +76,13 @@ class RunDirectoryError(SplitbrainError):
     """A run directory cannot be created, written or read."""
 
 
-_LONGEST = 500
+_MAX_REASON_LENGTH = 500
 """How many characters a reason may have."""
 
 
 def _one_line(text: str) -> str:
-    if len(text) > _LONGEST:
-        text = f"{text[: _LONGEST - 1]}…"
+    if len(text) > _MAX_REASON_LENGTH:
+        text = f"{text[: _MAX_REASON_LENGTH - 1]}…"
     if text.isprintable():
         return text
     return "".join(each if each.isprintable() else each.encode("unicode_escape").decode() for each in text)

@@ -9,7 +9,7 @@ import msgspec
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
 
-SHORTEST_SECRET: Final = 4
+MIN_SECRET_LENGTH: Final = 4
 
 
 class Address(msgspec.Struct, frozen=True):
@@ -126,7 +126,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
         names = " ".join((self.client, *self.nodes, self.settings.get("user", ""), self.settings.get("database", "")))
         longest_first = sorted(self._placeholders().items(), key=lambda pair: -len(pair[1]))
         for placeholder, secret in longest_first:
-            if len(secret) >= SHORTEST_SECRET and secret not in names and secret not in placeholder:
+            if len(secret) >= MIN_SECRET_LENGTH and secret not in names and secret not in placeholder:
                 text = text.replace(secret, placeholder)
         return text
 
@@ -140,7 +140,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
         return plain | {f"{{{name}:url}}": quote(secret, safe="") for name, secret in self.secrets.items()}
 
 
-def address_of(text: str, port: int) -> Address:
+def parse_address(text: str, port: int) -> Address:
     """Parse `host:port`, or `host` with the default `port`. Raise UsageError, which does not quote the input."""
     try:
         parts = urlsplit(f"//{text}")

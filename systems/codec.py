@@ -15,12 +15,12 @@ from .node import ClientNode, Message, Node
 
 _SCALARS = frozenset((int, float, bool, type(None), str, bytes))
 _ALLOWED = "int, float, bool, None, str, bytes, tuples of these, and other messages"
-_LARGEST = 1 << 63
-_VALUE = ("Value", Value)
+_INT64_LIMIT = 1 << 63
+_VALUE_REFERENCES = ("Value", Value)
 
 
 _handlers: dict[type[Node], dict[type[Message], str]] = {}
-_sound: set[type[Message]] = set()
+_validated_classes: set[type[Message]] = set()
 
 
 def handlers_of(node: type[Node]) -> dict[type[Message], str]:
@@ -34,10 +34,10 @@ def handlers_of(node: type[Node]) -> dict[type[Message], str]:
     handlers: dict[type[Message], str] = {}
     for name in dir(node):
         if name.startswith("on_") or name in ("start", "role"):
-            _require_plain(node, name)
+            _require_plain_function(node, name)
         if not name.startswith("on_") or name.startswith("on_timer_") or _is_invoke(node, name):
             continue
-        message = _message_taken(node, name)
+        message = _handled_message_class(node, name)
         check_message(message)
         handlers[message] = name
     _handlers[node] = handlers
@@ -46,7 +46,7 @@ def handlers_of(node: type[Node]) -> dict[type[Message], str]:
 
 def check_message(message: type[Message]) -> None:
     """Raise ContractError, naming class and field, if a field of the message class is of a type that is not allowed."""
-    if message in _sound:
+    if message in _validated_classes:
         return
     try:
         hints = _hints(message)
@@ -54,12 +54,12 @@ def check_message(message: type[Message]) -> None:
         raise ContractError(f"{message.__qualname__}: cannot read its annotations: {error}") from error
     if not message.__struct_config__.frozen:
         raise ContractError(f"{message.__qualname__} is not frozen, so one node could modify another node's copy")
-    _sound.add(message)  # add it first, because its fields may refer to the same class
+    _validated_classes.add(message)  # add it first, because its fields may refer to the same class
     try:
         for name in message.__struct_fields__:
             _check_annotation(hints[name], f"{message.__qualname__}.{name}")
     except ContractError:
-        _sound.discard(message)
+        _validated_classes.discard(message)
         raise
 
 
@@ -67,7 +67,7 @@ def check_value(value: object, what: str) -> None:
     """Raise ContractError if the value is not a valid message field. `what` names it in the error."""
     kind = type(value)
     if kind is int:
-        if not -_LARGEST <= value < 2 * _LARGEST:  # type: ignore[operator]
+        if not -_INT64_LIMIT <= value < 2 * _INT64_LIMIT:  # type: ignore[operator]
             raise ContractError(f"{what} is {value}, which does not fit into 64 bits")
     elif kind is tuple:
         for item in value:  # type: ignore[attr-defined]
@@ -128,7 +128,7 @@ class _Envelope(msgspec.Struct, array_like=True):
     payload: msgspec.Raw
 
 
-def _require_plain(node: type[Node], name: str) -> None:
+def _require_plain_function(node: type[Node], name: str) -> None:
     """Raise ContractError if calling the method would not run it."""
     method = getattr(node, name)
     if inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method):
@@ -146,7 +146,7 @@ def _is_invoke(node: type[Node], name: str) -> bool:
     return name == "on_invoke" and issubclass(node, ClientNode)
 
 
-def _message_taken(node: type[Node], name: str) -> type[Message]:
+def _handled_message_class(node: type[Node], name: str) -> type[Message]:
     where = f"{node.__qualname__}.{name}"
     try:
         parameters = list(inspect.signature(getattr(node, name)).parameters.values())
@@ -180,9 +180,11 @@ def _hints(message: type[Message]) -> dict[str, object]:
         return get_type_hints(message, localns={"Value": Value})
 
 
-def _is_open(annotation: object) -> bool:
+def _is_polymorphic(annotation: object) -> bool:
     """Return whether the annotation is the base class `Message`, or the recursive reference inside `Value`."""
-    return annotation is Message or (isinstance(annotation, ForwardRef) and annotation.__forward_arg__ in _VALUE)
+    return annotation is Message or (
+        isinstance(annotation, ForwardRef) and annotation.__forward_arg__ in _VALUE_REFERENCES
+    )
 
 
 @cache
@@ -192,7 +194,7 @@ def _is_typed(message: type[Message]) -> bool:
     for annotation in annotations:
         inner = _hints(annotation).values() if _is_message(annotation) else get_args(annotation)
         annotations += [part for part in inner if part not in annotations]
-    return not any(map(_is_open, annotations))
+    return not any(map(_is_polymorphic, annotations))
 
 
 def _labelled(value: object) -> object:
@@ -213,11 +215,11 @@ def _unlabelled(data: Any) -> Any:
         check_value(data, "a field")
         return data
     [(name, fields)] = data.items()
-    return _class_tagged(name)(*_unlabelled(fields))
+    return _class_with_tag(name)(*_unlabelled(fields))
 
 
 @cache
-def _class_tagged(name: str) -> type[Message]:
+def _class_with_tag(name: str) -> type[Message]:
     classes = [Message]
     for message_class in classes:
         classes += message_class.__subclasses__()
@@ -237,7 +239,7 @@ def _decode_labelled(payload: msgspec.Raw) -> Message:
 def _check_annotation(annotation: object, where: str) -> None:
     origin = get_origin(annotation)
     arguments: tuple[object, ...]
-    if annotation in _SCALARS or _is_open(annotation):
+    if annotation in _SCALARS or _is_polymorphic(annotation):
         arguments = ()
     elif _is_message(annotation):
         check_message(annotation)

@@ -28,7 +28,7 @@ def defines(database: Adapter, method: str) -> bool:
     return getattr(type(database), method) is not getattr(Adapter, method)
 
 
-def tells_roles(database: Adapter) -> bool:
+def reports_roles(database: Adapter) -> bool:
     """Return whether the adapter, or any group's adapter, implements `role`."""
     group_adapters = (group.database for group in database.groups.values())
     return any(defines(each, "role") for each in (database, *group_adapters) if isinstance(each, Adapter))

@@ -18,8 +18,8 @@ OPTION: Final = "values"
 SIZES: Final = ("small", "large")
 WORKLOADS: Final = ("register", "readers", "read_write")
 """The workloads whose values are opaque to the server."""
-LENGTH: Final = 100_000
-QUOTED: Final = 20
+PADDING_CHARACTERS: Final = 100_000
+QUOTED_CHARACTERS: Final = 20
 """The number of characters that the history keeps of a damaged value."""
 
 
@@ -31,13 +31,13 @@ def small_value(output: Value) -> Value:
     """Convert a padded value back to its number. A damaged value becomes a short string that was never written."""
     if not isinstance(output, str):
         return output
-    number = output[:QUOTED].partition(" ")[0]
+    number = output[:QUOTED_CHARACTERS].partition(" ")[0]
     if number.isdecimal() and output == _padded(int(number)):
         return int(number)
-    return f"{output[:QUOTED]}… (damaged, {len(output):,} characters)"
+    return f"{output[:QUOTED_CHARACTERS]}… (damaged, {len(output):,} characters)"
 
 
 def _padded(value: Value) -> Value:
     if isinstance(value, tuple):
         return tuple(map(_padded, value))
-    return value if value is None else f"{value} {shake_128(str(value).encode()).hexdigest(LENGTH // 2)}"
+    return value if value is None else f"{value} {shake_128(str(value).encode()).hexdigest(PADDING_CHARACTERS // 2)}"

@@ -79,34 +79,34 @@ def nanoseconds(time: str) -> int:
     return round(number * unit_ns)
 
 
-def settle(options: Iterable[tuple[str, str]]) -> int:
+def settle_time_ns(options: Iterable[tuple[str, str]]) -> int:
     """Return the time between the last fault and the final reads, in nanoseconds."""
     return nanoseconds(dict(options).get("settle", OPTIONS["settle"][0]))
 
 
-def own_name(system: str, workload: str) -> str:
+def canonical_workload_name(system: str, workload: str) -> str:
     """Return Splitbrain's name for a workload. Maelstrom systems also accept Maelstrom's names."""
-    return WORKLOADS.get(workload.replace("_", "-"), workload) if speaks(system) else workload
+    return WORKLOADS.get(workload.replace("_", "-"), workload) if is_maelstrom(system) else workload
 
 
-def names_of(servers: int) -> tuple[str, ...]:
+def node_names(servers: int) -> tuple[str, ...]:
     """n0, n1, …, as Maelstrom calls them."""
     return tuple(f"n{number}" for number in range(servers))
 
 
-def impatient(workload: str | None) -> Mapping[str, int]:
+def timeout_override(workload: str | None) -> Mapping[str, int]:
     """Return a shorter timeout for `lin-kv`, where a waiting client sends no other requests. Otherwise return {}."""
     return {"timeout": SECOND} if workload in ("lin-kv", "lin_kv") else {}
 
 
-def speaks(system: str) -> bool:
+def is_maelstrom(system: str) -> bool:
     """Return whether the named system speaks Maelstrom's protocol."""
     return system.replace("-", "_") in SYSTEMS
 
 
 def deploy(servers: int, bug: str | None) -> Deployment:
     """Return a deployment of placeholder nodes, because the servers are external programs."""
-    names = names_of(servers)
+    names = node_names(servers)
     return Deployment(servers=dict.fromkeys(names, Node), groups=dict.fromkeys(names, "server"), client=ClientNode)
 
 

@@ -102,7 +102,7 @@ class Disk:
         """Simulate a kill that keeps only the first `keep_prefix` unsynced writes."""
         self.crash_keeping([number < keep_prefix for number in range(len(self._unsynced))])
 
-    def crash_keeping(self, kept: Sequence[bool], torn: float | None = None) -> None:
+    def crash_keeping(self, survives: Sequence[bool], torn: float | None = None) -> None:
         """Simulate a kill that keeps a subset of the unsynced writes. `survives` has one flag per write, in order.
 
         Syncs that started before the last kept write count as finished, so their writes are kept too.
@@ -110,7 +110,7 @@ class Disk:
         With `torn`, the last kept write is truncated to that fraction of its length if it is a str, bytes or tuple. A
         torn write of any other type is lost.
         """
-        chosen = {number for number, is_survivor in zip(self._unsynced, kept, strict=True) if is_survivor}
+        chosen = {number for number, is_survivor in zip(self._unsynced, survives, strict=True) if is_survivor}
         last = max(chosen, default=0)
         for mark, keys in self._syncs.items():
             if mark < last:

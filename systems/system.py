@@ -20,7 +20,7 @@ from .node import ClientNode, Context, Message, Node
 TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
 """The workloads of a system that runs `txn` operations on lists and registers."""
 
-Draw: TypeAlias = Callable[[Mapping[str, Any], Random], Value]
+AdminInputGenerator: TypeAlias = Callable[[Mapping[str, Any], Random], Value]
 """Generates an administrative operation's input from the running servers, or None to skip the operation."""
 
 
@@ -165,7 +165,7 @@ class FaultModel:
     spare_disk: Callable[[Mapping[str, Any], str], bool] | None = None
     reliable: bool = False
     leaders: bool = False
-    admin: Mapping[str, Draw] = field(default_factory=dict)
+    admin: Mapping[str, AdminInputGenerator] = field(default_factory=dict)
     foreign: bool = False
     tempo: float = 1.0
     excerpt: Callable[[Node], Any] | None = None
@@ -192,9 +192,9 @@ class FaultModel:
         for name in ("liveness", "interval", "repair", "failover"):
             if isinstance(duration := getattr(self, name), str | timedelta):
                 object.__setattr__(self, name, length_of(name, duration))
-        if self.liveness is not None and (type(self.liveness) is not int or self.liveness < _SHORTEST):
+        if self.liveness is not None and (type(self.liveness) is not int or self.liveness < _MIN_DURATION_NS):
             raise UsageError(f'liveness is {self.liveness!r}: expected a duration with a unit, such as "5s", or None')
-        if self.failover not in (None, 0) and (type(self.failover) is not int or self.failover < _SHORTEST):
+        if self.failover not in (None, 0) and (type(self.failover) is not int or self.failover < _MIN_DURATION_NS):
             raise UsageError(
                 f'failover is {self.failover!r}: expected a duration such as "30s", 0 for no failover, or None'
             )
@@ -210,7 +210,7 @@ class FaultModel:
 
 
 _ONLY_CUTS: Final = Tolerance()
-_SHORTEST: Final = 1_000_000
+_MIN_DURATION_NS: Final = 1_000_000
 """The minimum `liveness` and `failover` (nanoseconds). A smaller value suggests a mistaken unit."""
 
 

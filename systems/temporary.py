@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from splitbrain.errors import RunDirectoryError, WorldError
+from splitbrain.errors import BenchError, RunDirectoryError
 
 MARKER: Final = ".splitbrain"
 """A marker file, whose absence shows that the directory was emptied."""
@@ -35,7 +35,7 @@ class TemporaryDirectory:
         damage = "" if self._lock is None else self._damage()
         self.remove()
         if damage:
-            raise WorldError(
+            raise BenchError(
                 f"the run was not checked, because its temporary directory {self.path} {damage}: rerun it, with a "
                 "different TMPDIR if necessary"
             )

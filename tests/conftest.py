@@ -77,9 +77,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_unconfigure() -> None:
     """End the programs that an interrupted test has left. Some of them would run on for a minute."""
-    from splitbrain.bench.runtimes.processes.throttling import tree
+    from splitbrain.bench.runtimes.processes.throttling import process_tree
 
-    for process in tree(os.getpid())[1:]:
+    for process in process_tree(os.getpid())[1:]:
         with suppress(ProcessLookupError):
             os.kill(process.pid, signal.SIGKILL)
 
@@ -97,7 +97,7 @@ def brief(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(
-    params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=[pytest.mark.slow, pytest.mark.long])]
+    params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=[pytest.mark.throttle, pytest.mark.long])]
 )
 def share(request: pytest.FixtureRequest) -> float:
     """How many of its random inputs a test tries: a tenth by default, and all as a long test."""

@@ -19,7 +19,7 @@ from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import TriggerEvent
-from splitbrain.nemesis.injection.targets import MESSAGES
+from splitbrain.nemesis.injection.targets import MESSAGE_SHAPES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.schedule_file import load_schedule
 from splitbrain.nemesis.selection import PATTERNS
@@ -73,7 +73,7 @@ def test_the_source_names_only_pages_that_exist() -> None:
 
 def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> None:
     text = (ROOT / "docs/reference/faults.md").read_text()
-    for name in (*FAMILIES, *PATTERNS, *SHAPES, *filter(None, MESSAGES), *get_args(TriggerEvent)):
+    for name in (*FAMILIES, *PATTERNS, *SHAPES, *filter(None, MESSAGE_SHAPES), *get_args(TriggerEvent)):
         assert f"`{name}`" in text, name
     schedules = re.findall(r"```json\n(.*?)```", text + (ROOT / "nemesis/README.md").read_text(), flags=re.DOTALL)
     for schedule, faults in zip(schedules, (1, 1, 3, 3), strict=True):
@@ -194,7 +194,7 @@ def test_every_system_has_a_place_in_its_overview() -> None:
         assert ".external." not in where or f"\n| `{name}` |" in databases, name
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("repository", ["", "https://example.org/somebody/splitbrain"])
 def test_links_work_from_a_package_index(repository: str, monkeypatch: pytest.MonkeyPatch) -> None:
     given: dict[str, Any] = {}

@@ -11,7 +11,7 @@ from pathlib import Path
 import networkx
 import pytest
 
-from splitbrain.bench.runtimes.ssh.upload import PARTS
+from splitbrain.bench.runtimes.ssh.upload import SUBPACKAGES
 from splitbrain.support.loading import resolve
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -236,7 +236,7 @@ def test_every_layer_is_shipped() -> None:
 
 def test_every_subpackage_is_installed_and_uploaded() -> None:
     subpackages = {path.parent.name for path in (ROOT / "splitbrain").glob("*/__init__.py")}
-    assert subpackages == set(PARTS) == {folder.name for folder in FOLDERS}
+    assert subpackages == set(SUBPACKAGES) == {folder.name for folder in FOLDERS}
     for name in subpackages.difference(LAYERS):
         assert f'"splitbrain.{name}": "splitbrain/{name}"' in (ROOT / "setup.py").read_text()
 

@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.cli.new import TEMPLATES
-from splitbrain.bench.runtimes.tracer.self_test import obstacle
+from splitbrain.bench.runtimes.tracer.self_test import tracer_unavailable_reason
 
 DOCS = Path(__file__).parents[1] / "docs"
 TRANSCRIPTS = runpy.run_path(str(DOCS / "transcripts.py"))
@@ -35,13 +35,13 @@ def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
     assert (tmp_path / "nodes.py").read_text() == (TEMPLATES / "nodes/nodes.py").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", TRANSCRIPTS["SESSIONS"])
 def test_the_commands_print_what_the_pages_show(name: str, tmp_path: Path) -> None:
     session = TRANSCRIPTS["SESSIONS"][name]
-    if session.has_servers and (obstacle() or not shutil.which("cc")):
-        pytest.skip(obstacle() or "there is no C compiler")
+    if session.has_servers and (tracer_unavailable_reason() or not shutil.which("cc")):
+        pytest.skip(tracer_unavailable_reason() or "there is no C compiler")
     for page, text in TRANSCRIPTS["current"](session, tmp_path).items():
         assert page.read_text() == text, f"if the new output is right, run python docs/transcripts.py {name}"
 
@@ -80,7 +80,7 @@ def test_transcripts_support_the_text_around_them(page: str, lines: tuple[str, .
     assert re.search("(?s:.*)".join(f"^{line}" for line in lines), shown, re.MULTILINE)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_bug_of_the_service_is_the_one_that_its_page_names(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -17,27 +17,27 @@ from splitbrain.systems.database import Check, Connection, Database, Group, Prog
 
 from ..runtimes.adapters.application_contract import JOB_FILE, QUIET_FILE
 from ..runtimes.assertions.files import folder_of
-from ..runtimes.assertions.lines import SETUP
+from ..runtimes.assertions.lines import SETUP_KEY
 from ..runtimes.tracer.simulation import WORKSPACE
-from .container import Container, mark
-from .execution import OUTPUT_FOLDER, Ending, execute
-from .service import HEALTH_TIME
-from .templates import ANYTIME, EVENTUALLY, FINALLY, FIRST, ON_THIS_MACHINE, PARALLEL, Template, named
+from .container import Container, marker_file
+from .execution import OUTPUT_FOLDER_VARIABLE, ProgramResult, execute
+from .service import HEALTHCHECK_TIMEOUT_SECONDS
+from .templates import ANYTIME, EVENTUALLY, FINALLY, FIRST, HOST_SERVICE, PARALLEL, Template, names_with_prefix
 
-HEALTH_PAUSE: Final = 0.5
+POLL_INTERVAL_SECONDS: Final = 0.5
 """Seconds between two health checks."""
-PORT_TIME: Final = 10.0
+PORT_TIMEOUT_SECONDS: Final = 10.0
 """Seconds to wait for a healthy service to listen. A service may never open a declared port."""
-SHARE: Final = 0.9
+TIMEOUT_FRACTION: Final = 0.9
 """The fraction of the caller's timeout that a program gets, which leaves time to read its output if it hangs."""
-SETUP_TIME: Final = 60.0
+SETUP_TIMEOUT_SECONDS: Final = 60.0
 """Seconds for which tests wait for the SDKs' `setup_complete`."""
 STOP_FAULTS: Final = WORKSPACE / "containers" / "stop-faults"
 STOP_FAULTS_SCRIPT: Final = f"""#!/bin/sh
 echo "${{1:?pass the length of the quiet period in seconds}}" >> {WORKSPACE / QUIET_FILE} && sleep 1
 """
 """Requests a period without faults. The runtime ends the active faults during the one-second sleep."""
-BY_NAME: Final = " (a test reaches a service by its name and its own port, not at localhost)"
+LOCALHOST_HINT: Final = " (a test reaches a service by its name and its own port, not at localhost)"
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,7 @@ class DeployedService:
     ports: Sequence[int] = ()
     group: str = ""
     """The group of its servers. A job has none."""
-    is_repeated: bool = False
+    is_retried: bool = False
     """For a job: whether it runs again after a failure."""
     may_be_killed: bool = False
     """For a job: whether a fault may interrupt it."""
@@ -67,11 +67,11 @@ class Application(Database):
         check_timeout: The timeout of the final checks, in seconds.
     """
 
-    parts: Mapping[str, DeployedService]
+    services: Mapping[str, DeployedService]
     jobs: Mapping[str, Sequence[str]]
     disks: Mapping[str, str]
     template: Template
-    within: float
+    check_timeout: float
     groups: Mapping[str, Group] = field(default_factory=dict)
     programs: Mapping[str, Program] = field(default_factory=dict)
     starts_within: Duration = Database.starts_within
@@ -86,14 +86,14 @@ class Application(Database):
         """Return a copy that behaves as in release 0.6, for replaying its runs."""
         parts = {
             name: replace(service, container=replace(service.container, readonly=()), may_be_killed=False)
-            for name, service in self.parts.items()
+            for name, service in self.services.items()
         }
         groups = {name: replace(group, hostname="") for name, group in self.groups.items()}
-        return replace(self, parts=parts, groups=groups, follows_antithesis=False)
+        return replace(self, services=parts, groups=groups, follows_antithesis=False)
 
     def prepare(self, site: Site) -> None:
         if site.first:
-            for service in self.parts.values():
+            for service in self.services.values():
                 for name in service.names:
                     service.container.create(name, self.disks)
             if self.follows_antithesis:
@@ -104,22 +104,22 @@ class Application(Database):
         self._run_jobs(site.group, site)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        container = self._part(site).container
-        container.forget(site.name)
-        return [container.server_words(site.name)]
+        container = self._service_of(site).container
+        container.clear_tmpfs(site.name)
+        return [container.server_command(site.name)]
 
     def environment(self, site: Site) -> Mapping[str, str]:
-        variables = self._variables(self._part(site), site.name, site)
-        return {**variables, OUTPUT_FOLDER: str(folder_of(site.name, WORKSPACE))}
+        variables = self._variables(self._service_of(site), site.name, site)
+        return {**variables, OUTPUT_FOLDER_VARIABLE: str(folder_of(site.name, WORKSPACE))}
 
     def ready(self, site: Site) -> bool:
         """Check the first start only. The test programs verify recovery from faults."""
-        service = self._part(site)
-        ready_marker = mark(site.name, "ready")
+        service = self._service_of(site)
+        ready_marker = marker_file(site.name, "ready")
         if ready_marker.exists():
             return True
         # The health check of a database may pass while its entry point sets it up, and it has no port yet.
-        may_lack_port = bool(service.container.health) and self._healthy_for(service, site) > PORT_TIME
+        may_lack_port = bool(service.container.health) and self._healthy_for(service, site) > PORT_TIMEOUT_SECONDS
         if service.ports and not may_lack_port and not any(_listens(site, port) for port in service.ports):
             raise Unknown(f"nothing listens at its port {service.ports[0]}")
         ready_marker.touch()
@@ -127,12 +127,12 @@ class Application(Database):
 
     def set_up(self, site: Site) -> None:
         self._run_jobs("", site)
-        if any(program.service != ON_THIS_MACHINE for program in self.template.values()):
+        if any(program.service != HOST_SERVICE for program in self.template.values()):
             _wait_for_setup()
-        if names := named(self.template, FIRST):
+        if names := names_with_prefix(self.template, FIRST):
             name = random.SystemRandom().choice(names)  # In the simulator, the seed decides this too.
             if (ending := self.run_test(name, 0, site)).code != 0:
-                raise ContractError(f"{name} failed before any fault: {ending.sentence}")
+                raise ContractError(f"{name} failed before any fault: {ending.summary}")
 
     def connect(self, site: Site) -> Connection:
         return Driver(self, site)
@@ -140,84 +140,84 @@ class Application(Database):
     def checks(self) -> Sequence[Check]:
         def check(name: str) -> Check:
             is_retried = name.startswith(EVENTUALLY) and not self._is_for_antithesis(name)
-            within = f"{self.within if is_retried else 0}s"
-            timeout = f"{self.within}s"
+            within = f"{self.check_timeout if is_retried else 0}s"
+            timeout = f"{self.check_timeout}s"
             return Check(name, partial(self._check, name), within, timeout, name.startswith(FINALLY))
 
-        return [check(name) for name in named(self.template, EVENTUALLY, FINALLY)]
+        return [check(name) for name in names_with_prefix(self.template, EVENTUALLY, FINALLY)]
 
-    def run_test(self, name: str, number: object, site: Site, seconds: float | None = None) -> Ending:
+    def run_test(self, name: str, number: object, site: Site, seconds: float | None = None) -> ProgramResult:
         """Run a test program, with this number in `$ID`."""
         program = self.template[name]
-        service = self.parts[program.service]
+        service = self.services[program.service]
         variables = {**self._variables(service, service.names[0], site), "ID": str(number)}
-        command = service.container.words(service.names[0], [program.path])
-        seconds = SHARE * site.timeout if seconds is None else seconds
+        command = service.container.wrap_command(service.names[0], [program.path])
+        seconds = TIMEOUT_FRACTION * site.timeout if seconds is None else seconds
         must_pass = name.startswith(ANYTIME) and self._is_for_antithesis(name)
-        return _logged(name, execute(name, command, variables, seconds, must_pass=must_pass))
+        return _log_output(name, execute(name, command, variables, seconds, must_pass=must_pass))
 
     def _is_for_antithesis(self, name: str) -> bool:
         """Return whether the test follows the Antithesis convention of handling faults and retries itself."""
-        return self.follows_antithesis and self.template[name].service != ON_THIS_MACHINE
+        return self.follows_antithesis and self.template[name].service != HOST_SERVICE
 
     def _variables(self, service: DeployedService, name: str, site: Site) -> dict[str, str]:
         hostname = (service.group and self.groups[service.group].hostname) or name
         quiet = {"ANTITHESIS_STOP_FAULTS": str(STOP_FAULTS)} if self.follows_antithesis else {}
         return service.container.variables(hostname, site.binaries) | quiet
 
-    def _part(self, site: Site) -> DeployedService:
-        return next(service for service in self.parts.values() if service.group == site.group)
+    def _service_of(self, site: Site) -> DeployedService:
+        return next(service for service in self.services.values() if service.group == site.group)
 
     def _check(self, name: str, site: Site) -> str:
         """Run a final test program. Return its error, or "" if it passes."""
         result = self.run_test(name, 0, site)
-        if result.missing:
-            raise ContractError(f"missing program: {result.missing}")
+        if result.launch_error:
+            raise ContractError(f"missing program: {result.launch_error}")
         if result.code == 0:
             return ""
         if result.code is None:
-            return result.sentence
-        return result.output.strip() or result.sentence
+            return result.summary
+        return result.output.strip() or result.summary
 
     def _healthy_for(self, service: DeployedService, site: Site) -> float:
         """Return the seconds since the health check first passed. Raises Unknown until it passes."""
         container = service.container
-        healthy_marker = mark(site.name, "healthy")
+        healthy_marker = marker_file(site.name, "healthy")
         if not healthy_marker.exists():
-            words = container.words(site.name, container.health)
+            words = container.wrap_command(site.name, container.health)
             variables = self._variables(service, site.name, site)
-            if (ending := execute("healthcheck", words, variables, HEALTH_TIME)).code != 0:
-                time.sleep(HEALTH_PAUSE)
-                raise Unknown(f"its healthcheck fails: {ending.sentence}")
+            if (ending := execute("healthcheck", words, variables, HEALTHCHECK_TIMEOUT_SECONDS)).code != 0:
+                time.sleep(POLL_INTERVAL_SECONDS)
+                raise Unknown(f"its healthcheck fails: {ending.summary}")
             healthy_marker.touch()
         return time.time() - healthy_marker.stat().st_mtime
 
     def _run_jobs(self, group: str, site: Site) -> None:
         for job in self.jobs.get(group, ()):
-            for replica in self.parts[job].names:
-                done_marker = mark(replica, "done")
+            for replica in self.services[job].names:
+                done_marker = marker_file(replica, "done")
                 if not done_marker.exists():
                     self._run_job(job, replica, site)
                     done_marker.touch()
 
     def _run_job(self, job: str, replica: str, site: Site) -> None:
         """Run one replica of a job. A fault kills it by deleting the `lifeline` file."""
-        service = self.parts[job]
-        command = service.container.words(replica, service.container.command)
+        service = self.services[job]
+        command = service.container.wrap_command(replica, service.container.command)
         lifeline = WORKSPACE / JOB_FILE if service.may_be_killed else None
         if lifeline is not None:
             lifeline.write_text(job)
 
         variables = self._variables(service, replica, site)
-        result = _logged(job, execute(job, command, variables, site.timeout, lifeline=lifeline))
+        result = _log_output(job, execute(job, command, variables, site.timeout, lifeline=lifeline))
 
         if lifeline is not None:
             if not lifeline.exists():
                 raise Unknown(f"a fault has killed {job}")
             lifeline.unlink()
         if result.code != 0:
-            error_type = Unknown if service.is_repeated else ContractError
-            raise error_type(f"{job} failed: {result.sentence}")
+            error_type = Unknown if service.is_retried else ContractError
+            raise error_type(f"{job} failed: {result.summary}")
 
 
 class Driver:
@@ -230,21 +230,21 @@ class Driver:
         self._site = site
 
     def invoke(self, op: Invocation) -> None:
-        deadline = time.monotonic() + SHARE * self._site.timeout
-        with _turn(op.f):
+        deadline = time.monotonic() + TIMEOUT_FRACTION * self._site.timeout
+        with _driver_lock(op.f):
             result = self._application.run_test(op.f, op.input, self._site, deadline - time.monotonic())
-        if result.code != 0 or result.missing:
-            advice = BY_NAME if re.search(r"localhost|127\.0\.0\.1", result.output) else ""
+        if result.code != 0 or result.launch_error:
+            advice = LOCALHOST_HINT if re.search(r"localhost|127\.0\.0\.1", result.output) else ""
             if result.code is None and self._application.follows_antithesis:
                 advice += " (raise --timeout)"
-            raise Unknown(f"{result.missing or result.sentence}{advice}")
+            raise Unknown(f"{result.launch_error or result.summary}{advice}")
 
     def close(self) -> None:
         """Do nothing: no resources are held between operations."""
 
 
 @contextmanager
-def _turn(name: str) -> Iterator[None]:
+def _driver_lock(name: str) -> Iterator[None]:
     """Hold the driver lock, which only parallel drivers share. Locking enforces this in shrunk runs too."""
     with ExitStack() as stack:
         if not name.startswith(ANYTIME):
@@ -263,15 +263,15 @@ def _listens(site: Site, port: int) -> bool:
 
 def _wait_for_setup() -> None:
     """Wait until a service reports `setup_complete`, as Antithesis tests expect, or until the timeout."""
-    end = time.monotonic() + SETUP_TIME
+    end = time.monotonic() + SETUP_TIMEOUT_SECONDS
     while time.monotonic() < end:
         files = WORKSPACE.glob(f"{folder_of('', WORKSPACE).name}*/*")
-        if any(SETUP.encode() in file.read_bytes() for file in files):
+        if any(SETUP_KEY.encode() in file.read_bytes() for file in files):
             return
-        time.sleep(HEALTH_PAUSE)
+        time.sleep(POLL_INTERVAL_SECONDS)
 
 
-def _logged(name: str, ending: Ending) -> Ending:
+def _log_output(name: str, ending: ProgramResult) -> ProgramResult:
     """Print the program's output, which the worker writes to adapter.log."""
     for line in ending.output.strip().splitlines():
         print(f"{name}: {line}")  # noqa: T201

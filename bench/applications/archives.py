@@ -9,11 +9,11 @@ from typing import IO, Final, TypeVar
 import msgspec
 
 T = TypeVar("T")
-NAMES: Final = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
+NAME_ANNOTATIONS: Final = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 """The annotations that name an image."""
 
 
-class Entry(msgspec.Struct, rename="pascal"):
+class ImageEntry(msgspec.Struct, rename="pascal"):
     """An image: the paths of its files in the archive, and its names. A digest is the name `@sha256:…`."""
 
     config: str
@@ -39,31 +39,31 @@ class _Manifest(msgspec.Struct):
     layers: list[_Descriptor] = []
 
 
-def entries_of(archive: tarfile.TarFile) -> dict[str, Entry]:
+def entries_of(archive: tarfile.TarFile) -> dict[str, ImageEntry]:
     """Return the images by config digest. Archives from Docker 25 and later list them in both formats."""
-    listed: list[Entry] = []
-    has_index = _has(archive, "index.json")
-    if _has(archive, "manifest.json") or not has_index:
-        listed += _decoded(archive, "manifest.json", list[Entry])
+    listed: list[ImageEntry] = []
+    has_index = _has_member(archive, "index.json")
+    if _has_member(archive, "manifest.json") or not has_index:
+        listed += _read_json(archive, "manifest.json", list[ImageEntry])
     if has_index:
-        listed += _indexed(archive, "index.json", [])
+        listed += _read_oci_index(archive, "index.json", [])
 
-    entries: dict[str, Entry] = {}
+    entries: dict[str, ImageEntry] = {}
     for entry in listed:
-        digest = hashlib.sha256(file_in(archive, entry.config).read()).hexdigest()
+        digest = hashlib.sha256(open_member(archive, entry.config).read()).hexdigest()
         merged = entries.setdefault(digest, entry)
         merged.repo_tags = [*(merged.repo_tags or ()), *(entry.repo_tags or ())]
     return entries
 
 
-def spellings_of(name: str) -> list[str]:
+def normalized_names(name: str) -> list[str]:
     """Return the normalized digest and tag of an image name: `docker.io/library/redis` gives `["redis:latest"]`."""
     name, sign, digest = re.sub(r"^(docker\.io/|localhost/)?(library/)?", "", name).partition("@")
     tagged = [name] if ":" in name.rpartition("/")[2] else []
     return [sign + digest, *tagged] if digest else tagged or [f"{name}:latest"]
 
 
-def file_in(archive: tarfile.TarFile, name: str) -> IO[bytes]:
+def open_member(archive: tarfile.TarFile, name: str) -> IO[bytes]:
     """Open a member of the archive. Raises KeyError if it is missing."""
     file = archive.extractfile(name if name in archive.getnames() else f"./{name}")
     if file is None:
@@ -71,21 +71,21 @@ def file_in(archive: tarfile.TarFile, name: str) -> IO[bytes]:
     return file
 
 
-def _has(archive: tarfile.TarFile, name: str) -> bool:
+def _has_member(archive: tarfile.TarFile, name: str) -> bool:
     return not {name, f"./{name}"}.isdisjoint(archive.getnames())
 
 
-def _decoded(archive: tarfile.TarFile, name: str, form: type[T]) -> T:
-    return msgspec.json.decode(file_in(archive, name).read(), type=form)
+def _read_json(archive: tarfile.TarFile, name: str, form: type[T]) -> T:
+    return msgspec.json.decode(open_member(archive, name).read(), type=form)
 
 
-def _indexed(archive: tarfile.TarFile, path: str, names: list[str]) -> Iterator[Entry]:
+def _read_oci_index(archive: tarfile.TarFile, path: str, names: list[str]) -> Iterator[ImageEntry]:
     """Yield the images of an OCI index. It may list attestations and other platforms that the archive omits."""
-    manifest = _decoded(archive, path, _Manifest)
-    if manifest.config is not None and _has(archive, manifest.config.path):
-        yield Entry(manifest.config.path, [descriptor.path for descriptor in manifest.layers], names)
-    present = [descriptor for descriptor in manifest.manifests if _has(archive, descriptor.path)]
+    manifest = _read_json(archive, path, _Manifest)
+    if manifest.config is not None and _has_member(archive, manifest.config.path):
+        yield ImageEntry(manifest.config.path, [descriptor.path for descriptor in manifest.layers], names)
+    present = [descriptor for descriptor in manifest.manifests if _has_member(archive, descriptor.path)]
     runnable = [descriptor for descriptor in present if descriptor.platform.get("architecture", "amd64") == "amd64"]
     for descriptor in runnable or present[:1]:
-        annotated_name = [descriptor.annotations[key] for key in NAMES if key in descriptor.annotations][:1]
-        yield from _indexed(archive, descriptor.path, [*names, *annotated_name, f"@{descriptor.digest}"])
+        annotated_name = [descriptor.annotations[key] for key in NAME_ANNOTATIONS if key in descriptor.annotations][:1]
+        yield from _read_oci_index(archive, descriptor.path, [*names, *annotated_name, f"@{descriptor.digest}"])

@@ -39,7 +39,7 @@ class WithBundledClient(Application):
     def _for_client(self, site: Site) -> Site:
         client = client_named(self.client)
         targets = [server for server in site.servers() if self.groups[server.group].clients]
-        parts = {server.name: self._part(server) for server in targets}
+        parts = {server.name: self._service_of(server) for server in targets}
         ports = {
             name: client.port if client.port in service.ports else next(iter(service.ports), client.port)
             for name, service in parts.items()

@@ -23,8 +23,8 @@ from splitbrain.systems.running.settings import read_text
 from .compose_merge import documents_in, files_of, merged
 from .keys import ONLY_BY_COMPOSE, Variables, converted
 from .service import Service, environment_of, service_of
-from .setup_errors import WITHOUT, Obstacles
-from .variables import defined_in, filled
+from .setup_errors import WITHOUT_OPTION, SetupErrors
+from .variables import interpolate, read_env_file
 
 CLUSTER_KEYS: Final = "splitbrain.systems.running.description:known_keys"
 PROJECT_NAME: Final = "COMPOSE_PROJECT_NAME"
@@ -51,7 +51,7 @@ class Project:
     settings: Settings
     environment: Mapping[str, str]
     files: Sequence[Path]
-    obstacles: Obstacles = field(repr=False, compare=False)
+    setup_errors: SetupErrors = field(repr=False, compare=False)
     """Setup errors. If there are any, `services` may be incomplete."""
 
     @property
@@ -73,19 +73,21 @@ def read(path: Path, options: Mapping[str, str]) -> Project:
 
     declared = _settings_of(data).options
     variables = _variables(folder, {name: options.get(name, values[0]) for name, values in declared.items() if values})
-    default_name = filled(data.get("name"), variables) or re.sub(r"[^a-z0-9_-]", "", folder.name.lower()).lstrip("_-")
+    default_name = interpolate(data.get("name"), variables) or re.sub(r"[^a-z0-9_-]", "", folder.name.lower()).lstrip(
+        "_-"
+    )
     name = str(variables.get(PROJECT_NAME) or default_name)
 
-    if compose := _compose(os.environ.get("PATH")):
-        data = merged(documents_in(_config(compose, texts, tuple(variables.items()))))
+    if compose := _find_compose_command(os.environ.get("PATH")):
+        data = merged(documents_in(_run_compose_config(compose, texts, tuple(variables.items()))))
     variables[PROJECT_NAME] = name
-    data = filled(data, variables)
+    data = interpolate(data, variables)
     _check_top_level_keys(data)
 
     settings = _settings_of(data)
-    excluded = [service.strip() for service in options.get(WITHOUT, "").split(",") if service.strip()]
-    errors = Obstacles(excluded)
-    services = _in_order(_with_jobs(_services(data, folder, variables, errors)))
+    excluded = [service.strip() for service in options.get(WITHOUT_OPTION, "").split(",") if service.strip()]
+    errors = SetupErrors(excluded)
+    services = _in_start_order(_identify_jobs(_services(data, folder, variables, errors)))
     return Project(name, folder, services, settings, environment_of(settings.environment, variables), files, errors)
 
 
@@ -108,7 +110,7 @@ def _check_top_level_keys(data: Mapping[str, Any]) -> None:
 
 def _variables(folder: Path, chosen: Mapping[str, str]) -> dict[str, str]:
     overrides = {**os.environ, **chosen}
-    return defined_in(folder / ".env", overrides) | overrides if (folder / ".env").is_file() else overrides
+    return read_env_file(folder / ".env", overrides) | overrides if (folder / ".env").is_file() else overrides
 
 
 def _documents(texts: Sequence[tuple[Path, str]], named: Path) -> Iterator[dict[str, Any]]:
@@ -126,7 +128,7 @@ def _settings_of(data: Mapping[str, Any]) -> Settings:
 
 
 @lru_cache
-def _compose(search_path: str | None) -> tuple[str, ...]:
+def _find_compose_command(search_path: str | None) -> tuple[str, ...]:
     """The command of Docker Compose; () if it is not installed."""
     for command in (("docker", "compose"), ("docker-compose",)):
         is_there = shutil.which(command[0], path=search_path)
@@ -136,7 +138,7 @@ def _compose(search_path: str | None) -> tuple[str, ...]:
 
 
 @lru_cache(maxsize=16)
-def _config(
+def _run_compose_config(
     compose: tuple[str, ...], texts: tuple[tuple[Path, str], ...], variables: tuple[tuple[str, str], ...]
 ) -> str:
     """Return the output of `docker compose config`. The file contents are part of the cache key."""
@@ -144,7 +146,7 @@ def _config(
 
 
 def _services(
-    data: Mapping[str, Any], folder: Path, variables: Mapping[str, str], errors: Obstacles
+    data: Mapping[str, Any], folder: Path, variables: Mapping[str, str], errors: SetupErrors
 ) -> dict[str, Service]:
     """Return the services that `docker compose up` would start.
 
@@ -153,33 +155,37 @@ def _services(
     active_profiles = set(variables.get("COMPOSE_PROFILES", "").split(","))
     with at_key("services"):
         definitions = converted(data.get("services") or {}, dict[str, dict[str, Any]])
-    if unknown := [name for name in errors.left_out if name not in definitions]:
-        raise UsageError(f"-o {WITHOUT}: unknown service {unknown[0]}: choose from {', '.join(sorted(definitions))}")
+    if unknown := [name for name in errors.excluded if name not in definitions]:
+        raise UsageError(
+            f"-o {WITHOUT_OPTION}: unknown service {unknown[0]}: choose from {', '.join(sorted(definitions))}"
+        )
 
     services = {}
     excluded = set(definitions)
-    for name in sorted(definitions.keys() - errors.left_out):
-        with errors.of(name):
+    for name in sorted(definitions.keys() - errors.excluded):
+        with errors.collecting(name):
             profiles = converted(definitions[name].get("profiles") or [], list[str])
             if not profiles or active_profiles & {"*", *profiles}:
                 service = service_of(name, definitions[name], data, folder, variables)
                 if service.replicas:
                     services[name] = service
-                    errors.add(name, *service.obstacles)
+                    errors.add(name, *service.setup_errors)
             excluded.remove(name)
 
     if not services:
-        errors.require_none()
-    return {name: _without(service, excluded) for name, service in services.items()}
+        errors.raise_if_any()
+    return {name: _without_dependencies(service, excluded) for name, service in services.items()}
 
 
-def _without(service: Service, gone: set[str]) -> Service:
-    return replace(service, needs={name: need for name, need in service.needs.items() if name not in gone})
+def _without_dependencies(service: Service, gone: set[str]) -> Service:
+    return replace(
+        service, dependencies={name: need for name, need in service.dependencies.items() if name not in gone}
+    )
 
 
-def _with_jobs(services: Mapping[str, Service]) -> dict[str, Service]:
+def _identify_jobs(services: Mapping[str, Service]) -> dict[str, Service]:
     """Mark each service as a job if it runs once or another service waits for its completion."""
-    needs = [(name, need.condition) for service in services.values() for name, need in service.needs.items()]
+    needs = [(name, need.condition) for service in services.values() for name, need in service.dependencies.items()]
     awaited = {name for name, condition in needs if condition == "service_completed_successfully"}
     return {
         name: _as_job(service) if service.runs_once or name in awaited else service
@@ -193,12 +199,12 @@ def _as_job(service: Service) -> Service:
     return replace(service, runs_once=True, not_applied=not_applied)
 
 
-def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
+def _in_start_order(services: Mapping[str, Service]) -> dict[str, Service]:
     """Sort services by dependency. Jobs come early, because other services may not become ready without them."""
     if not services:
         raise UsageError("services: no service to start: add one, or choose profiles with COMPOSE_PROFILES")
     for name, service in services.items():
-        for needed, need in service.needs.items():
+        for needed, need in service.dependencies.items():
             if needed not in services and need.required:
                 raise UsageError(
                     f"services.{name}: depends_on: service {needed} is undefined or disabled: check its name and "
@@ -206,7 +212,7 @@ def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
                 )
 
     needs = {
-        name: [dependency for dependency in service.needs if dependency in services]
+        name: [dependency for dependency in service.dependencies if dependency in services]
         for name, service in services.items()
     }
     sorter = TopologicalSorter(needs)

@@ -9,15 +9,15 @@ import yaml
 
 from splitbrain.errors import UsageError
 
-USUAL_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
-OVERRIDES: Final = (
+DEFAULT_FILE_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+OVERRIDE_FILE_NAMES: Final = (
     "compose.override.yml",
     "compose.override.yaml",
     "docker-compose.override.yml",
     "docker-compose.override.yaml",
 )
 """Compose adds the first of these that exists to a file with a usual name."""
-REPLACED: Final = ("command", "entrypoint", "test")
+REPLACED_LISTS: Final = ("command", "entrypoint", "test")
 """A later file replaces these lists. It adds to all others."""
 RESET, OVERRIDE = "!reset", "!override"
 
@@ -55,7 +55,9 @@ def files_of(path: Path, variables: Mapping[str, str]) -> list[Path]:
     for base in (folder, Path.cwd()):
         if path.resolve() in [(base / name).resolve() for name in names]:
             return [base / name for name in names if name]
-    overrides = [folder / name for name in OVERRIDES if path.name in USUAL_NAMES and (folder / name).is_file()]
+    overrides = [
+        folder / name for name in OVERRIDE_FILE_NAMES if path.name in DEFAULT_FILE_NAMES and (folder / name).is_file()
+    ]
     return [path, *overrides[:1]]
 
 
@@ -85,7 +87,7 @@ def _merge(old: Any, new: Any, path: tuple[str, ...]) -> Any:
         return _merge(None, new.value, path)
     if new is None:
         is_variable = path[-2:-1] == ("environment",)
-        return None if path[-1] in REPLACED or is_variable else old
+        return None if path[-1] in REPLACED_LISTS or is_variable else old
 
     is_service_key = len(path) == 3 and path[0] == "services"
     if old is not None and is_service_key:
@@ -96,7 +98,7 @@ def _merge(old: Any, new: Any, path: tuple[str, ...]) -> Any:
         whole = earlier | {key: _merge(earlier.get(key), value, (*path, key)) for key, value in new.items()}
         return {key: value for key, value in whole.items() if not _is_reset(new.get(key))}
     if isinstance(new, list):
-        inherited = old if isinstance(old, list) and path[-1] not in REPLACED else []
+        inherited = old if isinstance(old, list) and path[-1] not in REPLACED_LISTS else []
         return inherited + [_merge(None, item, path) for item in new if not _is_reset(item)]
     return new
 

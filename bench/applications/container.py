@@ -10,17 +10,17 @@ from typing import Final
 
 from splitbrain.errors import ContractError, UsageError
 
-from ..runtimes.tracer.environment import FIXED, SEARCH_PATHS, of_program
+from ..runtimes.tracer.environment import FIXED_VARIABLES, SEARCH_PATHS, program_environment
 from ..runtimes.tracer.simulation import WORKSPACE
 from .image import Image
-from .layers import inside
-from .mounts import OWN, Mount, file_name, mounts_of
+from .layers import resolve_in_root
+from .mounts import PRIVATE, Mount, file_name, mounts_of
 from .service import Service
 
-USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-IN_IMAGES: Final = {**FIXED, "PATH": USUAL_PATH, "PYTHONDONTWRITEBYTECODE": ""}
+DEFAULT_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+IMAGE_ENVIRONMENT: Final = {**FIXED_VARIABLES, "PATH": DEFAULT_PATH, "PYTHONDONTWRITEBYTECODE": ""}
 """Official Python images contain no bytecode. Writing it is safe, because each run starts from a fresh copy."""
-NOBODY: Final = 65534
+NOBODY_ID: Final = 65534
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ class Container:
         fields: list[str] = []
         created: dict[str, Path] = {}
         for mount in self.mounts:
-            path = _place(name, mount, disks)
+            path = _storage_path(name, mount, disks)
             if mount.kind == "link":
                 home = max(
                     (target for target in created if PurePosixPath(mount.target).is_relative_to(target)), key=len
@@ -56,32 +56,36 @@ class Container:
             elif mount.kind in ("bind", "readonly", "copy", "folder"):
                 fields += (mount.kind, mount.name or f"{name} {mount.source}", mount.source, mount.target)
             else:
-                _make(mount, path)
+                _create_files(mount, path)
                 created[mount.target] = path
                 fields += ("bind", "", str(path), mount.target)
         for target in self.readonly:  # last, because other mounts may need folders in them
             fields += ("sealed", "", "", target)
         (_home(name) / "mounts").write_text("".join(f"{text}\0" for text in fields))
 
-    def forget(self, name: str) -> None:
+    def clear_tmpfs(self, name: str) -> None:
         for mount in self.mounts:
             if mount.kind != "memory":
                 continue
-            for entry in sorted(_place(name, mount, {}).iterdir()):
+            for entry in sorted(_storage_path(name, mount, {}).iterdir()):
                 with suppress(OSError):  # The entry may be a mount point.
                     if entry.is_dir() and not entry.is_symlink():
                         shutil.rmtree(entry)
                     else:
                         entry.unlink()
 
-    def words(self, name: str, command: Sequence[str]) -> list[str]:
+    def wrap_command(self, name: str, command: Sequence[str]) -> list[str]:
         """Wrap `command` so that it runs in the container."""
         return [*self.entry, f"--root={_home(name) / 'mounts'}", "--", *command]
 
-    def server_words(self, name: str) -> list[str]:
+    def server_command(self, name: str) -> list[str]:
         """Return the server's command line. `env` removes the host search paths that the tracer adds."""
         foreign = sorted({variable for names in SEARCH_PATHS.values() for variable in names} - set(self.environment))
-        return ["/usr/bin/env", *(f"--unset={variable}" for variable in foreign), *self.words(name, self.command)]
+        return [
+            "/usr/bin/env",
+            *(f"--unset={variable}" for variable in foreign),
+            *self.wrap_command(name, self.command),
+        ]
 
     def variables(self, name: str, binaries: Mapping[str, str]) -> dict[str, str]:
         """The environment of the programs in the container."""
@@ -98,7 +102,7 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
     default_command = image.command if service.entrypoint is None else ()
     working_dir = os.path.normpath(os.path.join("/", service.working_dir or image.working_dir))
     user, group, home = _account(image, service.user or image.user)
-    base = {**IN_IMAGES, "HOME": home} if image.root else of_program(os.environ, ["sh"])
+    base = {**IMAGE_ENVIRONMENT, "HOME": home} if image.root else program_environment(os.environ, ["sh"])
     environment = {**base, **image.environment, **service.environment}
 
     try:
@@ -110,13 +114,13 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
         health=image.health if service.health is None else service.health,
         environment=environment,
         mounts=mounts,
-        entry=(_unshare(), "--map-root-user", f"--wd={working_dir}", f"--setuid={user}", f"--setgid={group}"),
+        entry=(_find_unshare(), "--map-root-user", f"--wd={working_dir}", f"--setuid={user}", f"--setgid={group}"),
         server=image.server,
         readonly=[volume.target for volume in service.volumes if volume.is_readonly],
     )
 
 
-def mark(name: str, step: str) -> Path:
+def marker_file(name: str, step: str) -> Path:
     """Return the marker file that records that a container has completed `step`."""
     return _home(name) / step
 
@@ -125,15 +129,15 @@ def _home(name: str) -> Path:
     return WORKSPACE / "containers" / name
 
 
-def _place(name: str, mount: Mount, disks: Mapping[str, str]) -> Path:
+def _storage_path(name: str, mount: Mount, disks: Mapping[str, str]) -> Path:
     """Return the workspace path of a mount's files. A server's directory is its simulated disk."""
-    if mount.name == OWN:
+    if mount.name == PRIVATE:
         basename = file_name(mount.target)
         return WORKSPACE / name / basename if mount.kind == "disk" else _home(name) / f"at-{basename}"
     return WORKSPACE / disks.get(mount.name, "shared-volumes") / file_name(mount.name)
 
 
-def _make(mount: Mount, path: Path) -> None:
+def _create_files(mount: Mount, path: Path) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     try:
         if mount.kind == "text":
@@ -148,8 +152,8 @@ def _make(mount: Mount, path: Path) -> None:
         raise ContractError(f"the files for {mount.target} cannot be copied: {error}") from None
 
 
-def _unshare() -> str:
-    if found := shutil.which("unshare", path=f"{USUAL_PATH}:{os.environ.get('PATH', '')}"):
+def _find_unshare() -> str:
+    if found := shutil.which("unshare", path=f"{DEFAULT_PATH}:{os.environ.get('PATH', '')}"):
         return found
     raise UsageError("unshare not found: install util-linux")
 
@@ -158,23 +162,23 @@ def _account(image: Image, spec: str) -> tuple[int, int, str]:
     """Resolve a `USER` value such as `redis`, `1000` or `app:staff` to (uid, gid, home folder)."""
     user, _, group = spec.partition(":")
     uid, gid, home = user or "0", "0", "/"
-    if entry := _row(image, "passwd", uid):  # name:password:uid:gid:comment:home:shell
+    if entry := _account_entry(image, "passwd", uid):  # name:password:uid:gid:comment:home:shell
         uid, gid = entry[2:4]
         home = entry[5] if len(entry) > 5 else ""
     if group:
-        entry = _row(image, "group", group)  # name:password:gid:members
+        entry = _account_entry(image, "group", group)  # name:password:gid:members
         gid = entry[2] if entry else group
 
     if image.root and not (uid.isdecimal() and gid.isdecimal()):
         raise UsageError(f"user: the image has no user {spec}: use a numeric user ID")
-    user_id, group_id = (int(text) if text.isdecimal() else NOBODY for text in (uid, gid))
+    user_id, group_id = (int(text) if text.isdecimal() else NOBODY_ID for text in (uid, gid))
     return user_id, group_id, home
 
 
-def _row(image: Image, table: str, name_or_id: str) -> list[str]:
+def _account_entry(image: Image, table: str, name_or_id: str) -> list[str]:
     """The row of /etc/passwd or /etc/group with this name or number; [] if there is none."""
     with suppress(OSError):
-        for line in inside(Path(image.root or "/"), f"/etc/{table}").read_text(errors="replace").splitlines():
+        for line in resolve_in_root(Path(image.root or "/"), f"/etc/{table}").read_text(errors="replace").splitlines():
             if len(row := line.split(":")) > 3 and name_or_id in (row[0], row[2]):
                 return row
     return []

@@ -18,37 +18,37 @@ from splitbrain.systems.system import System, Tolerance
 from ..definition.catalogue import INCLUDED, TESTS
 from ..runtimes.adapters.backend import CLIENTS
 from .application import Application, DeployedService
-from .archives import spellings_of
+from .archives import normalized_names
 from .bundled_client import WithBundledClient, client_for
 from .compose_file import Project, at_key, read
-from .compose_merge import OVERRIDES
+from .compose_merge import OVERRIDE_FILE_NAMES
 from .container import Container, container_of
 from .image import Image
-from .image_fallbacks import program_of, stand_in
-from .image_store import stored
+from .image_fallbacks import fallback_image, program_of
+from .image_store import find_image
 from .mounts import bound_below, disks_of
 from .service import Service
-from .setup_errors import WITHOUT
+from .setup_errors import WITHOUT_OPTION
 from .templates import (
     EVENTUALLY,
     FINALLY,
-    ON_THIS_MACHINE,
+    HOST_SERVICE,
     UNDER_FAULTS,
     Template,
-    named,
-    strays_in,
+    names_with_prefix,
     templates_of,
+    unprefixed_programs,
 )
 from .workload import workload_of
 
 DEFAULTS: Final = {"rate": 2, "clients": 3, "timeout": 600 * SECOND}
 """Each operation starts a program, so a run has few of them. The timeout only ends a program that hangs."""
-TEMPLATE: Final = "template"
+TEMPLATE_OPTION: Final = "template"
 """The option that chooses among several templates."""
 
 
 @dataclass(frozen=True)
-class _Found:
+class _LoadedProject:
     """A project, with the image and the container of each service, and its templates."""
 
     project: Project
@@ -61,15 +61,15 @@ def system_of(name: str, options: Mapping[str, str], workload: str | None) -> Sy
     """Return the system of a compose file for these options and this workload. Raises UsageError."""
     path, _, choice = name.partition("#")
     with at_key(path):
-        found = _find(Path(path), options)
+        found = _load(Path(path), options)
         if workload in (None, TESTS) or ":" in workload:
-            return _with_tests(found, options.get(TEMPLATE, ""))
+            return _with_tests(found, options.get(TEMPLATE_OPTION, ""))
         return _with_bundled_client(found, workload, choice)
 
 
 def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
     """Return short hashes of the test programs, images and service settings, keyed by description."""
-    found = _find(Path(name.partition("#")[0]), options)
+    found = _load(Path(name.partition("#")[0]), options)
     programs = {name: program.file for template in found.templates.values() for name, program in template.items()}
     hashes = {name: _hash(file.read_bytes()) for name, file in programs.items()}
     for name, service in found.project.services.items():
@@ -83,16 +83,16 @@ def _hash(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()[:16]
 
 
-def _find(path: Path, options: Mapping[str, str]) -> _Found:
+def _load(path: Path, options: Mapping[str, str]) -> _LoadedProject:
     project = read(path, options)
     images, containers = {}, {}
     for name, service in project.services.items():
-        with project.obstacles.of(name):
+        with project.setup_errors.collecting(name):
             images[name] = _image_of(service, project)
             containers[name] = container_of(service, images[name])
             if not containers[name].command:
                 raise UsageError("neither the service nor its image has a command: add `command`")
-    project.obstacles.require_none()
+    project.setup_errors.raise_if_any()
 
     if project.settings.tests and not project.tests.is_dir():
         raise UsageError(f"x-splitbrain.tests: {project.settings.tests} is not a directory")
@@ -101,19 +101,19 @@ def _find(path: Path, options: Mapping[str, str]) -> _Found:
     home = str(project.folder)
     mounts = [mount for container in containers.values() for mount in container.mounts]
     here = Image(origin="", working_dir=home, copies={home: home})
-    tests = Service(ON_THIS_MACHINE, environment=project.environment)
-    containers[ON_THIS_MACHINE] = container_of(tests, here, bound_below(home, mounts))
-    return _Found(project, images, containers, templates)
+    tests = Service(HOST_SERVICE, environment=project.environment)
+    containers[HOST_SERVICE] = container_of(tests, here, bound_below(home, mounts))
+    return _LoadedProject(project, images, containers, templates)
 
 
 def _image_of(service: Service, project: Project) -> Image:
     paths = project.settings.images
     archives = [project.folder / path for path in ([paths] if isinstance(paths, str) else paths)]
     names = _names_of_image(service, project)
-    if image := next(filter(None, (stored(name, archives) for name in names)), None):
+    if image := next(filter(None, (find_image(name, archives) for name in names)), None):
         return image
     builders = (other for other in project.services.values() if other.build and _share_image(other, service, project))
-    return stand_in(replace(service, build=service.build or next(builders, service).build))
+    return fallback_image(replace(service, build=service.build or next(builders, service).build))
 
 
 def _names_of_image(service: Service, project: Project) -> list[str]:
@@ -121,11 +121,13 @@ def _names_of_image(service: Service, project: Project) -> list[str]:
 
 
 def _share_image(builder: Service, service: Service, project: Project) -> bool:
-    return spellings_of(service.image) in map(spellings_of, _names_of_image(builder, project))
+    return normalized_names(service.image) in map(normalized_names, _names_of_image(builder, project))
 
 
-def _with_tests(found: _Found, chosen: str) -> System:
-    templates = {name: template for name, template in found.templates.items() if named(template, *UNDER_FAULTS)}
+def _with_tests(found: _LoadedProject, chosen: str) -> System:
+    templates = {
+        name: template for name, template in found.templates.items() if names_with_prefix(template, *UNDER_FAULTS)
+    }
     if not templates:
         raise UsageError(
             "no test program drives the services: add an executable file such as tests/parallel_driver_order "
@@ -133,20 +135,20 @@ def _with_tests(found: _Found, chosen: str) -> System:
         )
     chosen = chosen if chosen in templates else next(iter(templates))
     template = templates[chosen]
-    options = {**_options_of(found), **({TEMPLATE: tuple(templates)} if len(templates) > 1 else {})}
+    options = {**_options_of(found), **({TEMPLATE_OPTION: tuple(templates)} if len(templates) > 1 else {})}
     application = _application(found, template)
     workloads = (workload_of(template),)
     return _system(
-        found, application, _untested(found, chosen), workloads=workloads, options=options, defaults=DEFAULTS
+        found, application, _skipped_test_notes(found, chosen), workloads=workloads, options=options, defaults=DEFAULTS
     )
 
 
-def _with_bundled_client(found: _Found, workload: str, choice: str) -> System:
+def _with_bundled_client(found: _LoadedProject, workload: str, choice: str) -> System:
     served = next((name for name, included in INCLUDED.items() if workload in included), workload)
     client, targets = client_for(served, found.project.services, choice)
     plain = _application(found, {})
     bundled = client_named(client)
-    servers = {plain.parts[name].group for name in targets}
+    servers = {plain.services[name].group for name in targets}
     groups = {name: replace(group, clients=name in servers) for name, group in plain.groups.items()}
     application = WithBundledClient(**vars(replace(plain, groups=groups)), client=client)
     options = {**_options_of(found), **{name: bundled.system.options[name] for name in bundled.options}}
@@ -156,26 +158,26 @@ def _with_bundled_client(found: _Found, workload: str, choice: str) -> System:
     return replace(system, isolation=bundled.system.isolation)
 
 
-def _options_of(found: _Found) -> dict[str, tuple[str, ...]]:
+def _options_of(found: _LoadedProject) -> dict[str, tuple[str, ...]]:
     declared = {name: tuple(values) for name, values in found.project.settings.options.items() if values}
-    left_out = found.project.obstacles.left_out
-    return declared | ({WITHOUT: (",".join(left_out),)} if left_out else {})
+    left_out = found.project.setup_errors.excluded
+    return declared | ({WITHOUT_OPTION: (",".join(left_out),)} if left_out else {})
 
 
-def _system(found: _Found, application: Application, notes: Iterable[str] = (), **rest: Any) -> System:
+def _system(found: _LoadedProject, application: Application, notes: Iterable[str] = (), **rest: Any) -> System:
     return external(
         found.project.name,
         "the services of a compose file",
         application,
-        note="; ".join((*_limits(found), *notes)),
-        liveness=f"{application.within}s",
+        note="; ".join((*_limitation_notes(found), *notes)),
+        liveness=f"{application.check_timeout}s",
         failover=0,
         **rest,
     )
 
 
-def _application(found: _Found, template: Template) -> Application:
-    services = {ON_THIS_MACHINE: DeployedService(found.containers[ON_THIS_MACHINE], ["tests+"])}
+def _application(found: _LoadedProject, template: Template) -> Application:
+    services = {HOST_SERVICE: DeployedService(found.containers[HOST_SERVICE], ["tests+"])}
     services |= {name: _deploy(found, name) for name in found.project.services}
     groups, jobs = _plan_startup(found, services)
     if not groups:
@@ -196,7 +198,7 @@ def _application(found: _Found, template: Template) -> Application:
     return application
 
 
-def _deploy(found: _Found, name: str) -> DeployedService:
+def _deploy(found: _LoadedProject, name: str) -> DeployedService:
     services = found.project.services
     service = services[name]
     container = found.containers[name]
@@ -204,12 +206,12 @@ def _deploy(found: _Found, name: str) -> DeployedService:
     if service.runs_once:
         names = [f"{name}+{number}" for number in numbers]
         return DeployedService(
-            container, names, is_repeated=service.restart != "no", may_be_killed="kill" in service.faults
+            container, names, is_retried=service.restart != "no", may_be_killed="kill" in service.faults
         )
 
     # An image may expose ports that this service never opens, for example if it is a worker.
     image = found.images[name]
-    is_dependency = any(name in other.needs for other in services.values())
+    is_dependency = any(name in other.dependencies for other in services.values())
     is_server = image.server or (is_dependency and service.build is None)
     ports = service.ports or (image.ports if is_server else ())
     group = _group_name(name, services)
@@ -217,7 +219,7 @@ def _deploy(found: _Found, name: str) -> DeployedService:
 
 
 def _plan_startup(
-    found: _Found, deployed: Mapping[str, DeployedService]
+    found: _LoadedProject, deployed: Mapping[str, DeployedService]
 ) -> tuple[dict[str, Group], dict[str, list[str]]]:
     """Return the server groups in start order, and the jobs that run before each. See `Application.jobs`."""
     groups: dict[str, Group] = {}
@@ -228,7 +230,7 @@ def _plan_startup(
         if service.runs_once:
             pending_jobs.append(name)
             continue
-        waits = bool(pending_jobs) or any(other in service.needs for other in batch)
+        waits = bool(pending_jobs) or any(other in service.dependencies for other in batch)
         batch = [name] if waits else [*batch, name]
         group = deployed[name].group
         groups[group] = _group(service, found.images[name], waits)
@@ -270,7 +272,7 @@ def _group(service: Service, image: Image, waits: bool) -> Group:
     )
 
 
-def _limits(found: _Found) -> Iterator[str]:
+def _limitation_notes(found: _LoadedProject) -> Iterator[str]:
     """Yield notes on how the run differs from `docker compose up`."""
     services = found.project.services
     by_origin: dict[str, list[str]] = {}
@@ -290,23 +292,23 @@ def _limits(found: _Found) -> Iterator[str]:
 
     if len(files := found.project.files) > 1:
         yield f"merged compose files: {', '.join(file.name for file in files)}"
-    for file in (found.project.folder / name for name in OVERRIDES):
+    for file in (found.project.folder / name for name in OVERRIDE_FILE_NAMES):
         if file.is_file() and file not in files:
             yield f"{file.name} is ignored: list the files in COMPOSE_FILE"
-    if left_out := found.project.obstacles.left_out:
+    if left_out := found.project.setup_errors.excluded:
         yield f"excluded services: {', '.join(left_out)}"
 
 
-def _untested(found: _Found, chosen: str) -> Iterator[str]:
+def _skipped_test_notes(found: _LoadedProject, chosen: str) -> Iterator[str]:
     """Yield notes on tests that the user may expect to run, but that do not."""
-    if strays := strays_in(found.project.tests):
+    if strays := unprefixed_programs(found.project.tests):
         yield f"not run, because the name has no prefix such as {EVENTUALLY}: {', '.join(strays)}"
     for name, template in found.templates.items():
-        if not named(template, *UNDER_FAULTS):
+        if not names_with_prefix(template, *UNDER_FAULTS):
             yield f"not run, because the template {name} has no driver: {', '.join(template)}"
         elif name != chosen:
-            yield f"not run without -o {TEMPLATE}={name}: {', '.join(template)}"
-    if not named(found.templates[chosen], EVENTUALLY, FINALLY):
+            yield f"not run without -o {TEMPLATE_OPTION}={name}: {', '.join(template)}"
+    if not names_with_prefix(found.templates[chosen], EVENTUALLY, FINALLY):
         yield (
             f"no test name starts with {EVENTUALLY} or {FINALLY}, so only assertions, crashes and recovery are checked"
         )

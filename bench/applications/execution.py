@@ -16,53 +16,53 @@ from typing import Final
 
 from splitbrain.support.linux import pidfd_open
 
-from ..runtimes.adapters.application_contract import CUT_SHORT
-from ..runtimes.assertions.files import VARIABLE
-from ..runtimes.assertions.lines import ASSERTION
+from ..runtimes.adapters.application_contract import ABORTED_ERROR_TEXT
+from ..runtimes.assertions.files import OUTPUT_VARIABLE
+from ..runtimes.assertions.lines import ASSERTION_KEY
 from ..runtimes.tracer.simulation import WORKSPACE
 
-OUTPUT_FOLDER: Final = "ANTITHESIS_OUTPUT_DIR"
+OUTPUT_FOLDER_VARIABLE: Final = "ANTITHESIS_OUTPUT_DIR"
 """Programs without an SDK write their assertions to the file sdk.jsonl in this folder."""
 VIOLATION: Final = "VIOLATION"
-LOOK: Final = 0.1
+POLL_INTERVAL_SECONDS: Final = 0.1
 """Seconds between checks that the `lifeline` file still exists."""
-LONGEST: Final = 1 << 16
+MAX_OUTPUT_LENGTH: Final = 1 << 16
 """Longer output is truncated at the start."""
 _NOT_FOUND: Final = re.compile(r"^\S+: (line )?\d+: \S+: (command )?not found$", re.MULTILINE)
 """The shell's error for a missing program. In a pipeline, the exit code may not reveal it."""
 
 
 @dataclass(frozen=True)
-class Ending:
+class ProgramResult:
     """A program's exit code (None if it was killed before it finished) and the tail of its output."""
 
     code: int | None
     output: str
 
     @property
-    def missing(self) -> str:
+    def launch_error(self) -> str:
         """The error message if a program could not be started, or ""."""
         if found := _NOT_FOUND.search(self.output):
             return found[0]
-        return self.sentence if self.code in (126, 127) else ""
+        return self.summary if self.code in (126, 127) else ""
 
     @property
-    def sentence(self) -> str:
+    def summary(self) -> str:
         """The exit status and the last lines of output."""
-        status = CUT_SHORT if self.code is None else f"exit code {self.code}"
+        status = ABORTED_ERROR_TEXT if self.code is None else f"exit code {self.code}"
         tail = " | ".join(self.output.strip().splitlines()[-3:])[-300:]
         return f"{status}: {tail}" if tail else status
 
 
 def execute(
     name: str,
-    words: Sequence[str],
+    command: Sequence[str],
     variables: Mapping[str, str],
     seconds: float,
     *,
     must_pass: bool = False,
     lifeline: Path | None = None,
-) -> Ending:
+) -> ProgramResult:
     """Run a program for at most `seconds`. It is also killed when the file `lifeline` is deleted.
 
     Each output line that starts with VIOLATION counts as a failed assertion. With `must_pass`, so does a nonzero exit
@@ -70,21 +70,21 @@ def execute(
     """
     folder = WORKSPACE / "containers" / f"output.{os.getpid()}"
     folder.mkdir(exist_ok=True)
-    files = {VARIABLE: str(folder / "local.jsonl"), OUTPUT_FOLDER: str(folder)}
-    code, output = _run(words, {**variables, **files}, seconds, lifeline)
+    files = {OUTPUT_VARIABLE: str(folder / "local.jsonl"), OUTPUT_FOLDER_VARIABLE: str(folder)}
+    code, output = _run(command, {**variables, **files}, seconds, lifeline)
     lines = [line for file in sorted(folder.glob("*")) for line in _whole_lines(file)]
     shutil.rmtree(folder)
 
-    result = Ending(code, output[-LONGEST:])
-    failure = [f"{VIOLATION} {result.sentence}"] if must_pass and code and not result.missing else []
+    result = ProgramResult(code, output[-MAX_OUTPUT_LENGTH:])
+    failure = [f"{VIOLATION} {result.summary}"] if must_pass and code and not result.launch_error else []
     for line in (*output.splitlines(), *failure):
         if line.startswith(VIOLATION):
             details = line.removeprefix(VIOLATION).strip(": ")
             assertion = {"assert_type": "always", "message": name, "condition": False, "details": details}
-            lines.append(json.dumps({ASSERTION: assertion}).encode() + b"\n")
+            lines.append(json.dumps({ASSERTION_KEY: assertion}).encode() + b"\n")
 
     if lines:
-        with open(os.environ[VARIABLE], "ab", buffering=0) as file:
+        with open(os.environ[OUTPUT_VARIABLE], "ab", buffering=0) as file:
             file.write(b"".join(lines))
     return result
 
@@ -109,8 +109,8 @@ def _run(
     deadline = time.monotonic() + seconds
     watched = [pipe, pidfd]
     with process:
-        while pipe in (ready := _ready(watched, deadline, lifeline)):
-            data = os.read(pipe, LONGEST)
+        while pipe in (ready := _wait_readable(watched, deadline, lifeline)):
+            data = os.read(pipe, MAX_OUTPUT_LENGTH)
             output += data
             if not data:
                 watched.remove(pipe)
@@ -123,11 +123,11 @@ def _run(
     return process.returncode if pidfd in ready else None, output.decode(errors="replace")
 
 
-def _ready(watched: list[int], deadline: float, lifeline: Path | None) -> list[int]:
+def _wait_readable(watched: list[int], deadline: float, lifeline: Path | None) -> list[int]:
     """Wait for readable descriptors. Return [] on timeout or if `lifeline` was deleted."""
     while lifeline is None or lifeline.exists():
         remaining = max(0.0, deadline - time.monotonic())
-        wait = remaining if lifeline is None else min(remaining, LOOK)
+        wait = remaining if lifeline is None else min(remaining, POLL_INTERVAL_SECONDS)
         if (ready := select.select(watched, [], [], wait)[0]) or wait == remaining:
             return ready
     return []

@@ -13,11 +13,11 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import Program
 
-from ..runtimes.tracer.environment import LINKED
+from ..runtimes.tracer.environment import LINKED_PATHS
 from .image import Image
 from .keys import Build
 from .service import Service, signal_of
-from .variables import filled
+from .variables import interpolate
 
 ENTRY_POINTS: Final = Path(__file__).parent / "entry_points"
 RUNTIMES: Final = re.compile(r"alpine|bash|busybox|curl|debian|golang|node|openjdk|perl|php|python|ruby|ubuntu")
@@ -35,10 +35,10 @@ _PUBLISHERS: Final = re.compile(r"(docker\.io/)?(library/|valkey/)?|quay\.io/cor
 """Official publishers. Images such as bitnami/redis have the same name but different settings."""
 
 
-def stand_in(service: Service) -> Image:
+def fallback_image(service: Service) -> Image:
     """Return the fallback for a service's image. Raises UsageError if there is none."""
     if service.build is not None:
-        return _project(service.build, service.working_dir)
+        return _from_dockerfile(service.build, service.working_dir)
 
     publisher, slash, name = service.image.partition("@")[0].rpartition("/")
     name = name.partition(":")[0]
@@ -68,7 +68,7 @@ def program_of(server: str) -> Program:
     return Program(install="install it, or get its image with `docker compose pull`", places=paths)
 
 
-def _project(build: Build, working_dir: str) -> Image:
+def _from_dockerfile(build: Build, working_dir: str) -> Image:
     """Approximate an image without building it: copy the build context, and read settings from the Dockerfile."""
     if not os.path.isdir(build.context):
         raise UsageError(
@@ -89,7 +89,7 @@ def _project(build: Build, working_dir: str) -> Image:
             image = stages.get(parent, base)
             stage = "".join(others[1:])
         else:
-            image = stages[stage] = _after(image, instruction, argument, build.context)
+            image = stages[stage] = _apply_instruction(image, instruction, argument, build.context)
 
     home = next((folder for folder in (image.working_dir, working_dir) if folder not in ("", "/")), build.context)
     copies = {home: build.context, **image.copies, build.context: build.context}
@@ -102,8 +102,8 @@ def _instructions(text: str) -> Iterator[tuple[str, str]]:
         yield instruction.upper(), argument
 
 
-def _after(image: Image, instruction: str, argument: str, context: str) -> Image:
-    known = {**LINKED, **image.environment}
+def _apply_instruction(image: Image, instruction: str, argument: str, context: str) -> Image:
+    known = {**LINKED_PATHS, **image.environment}
     try:
         match instruction:
             case "CMD":
@@ -113,12 +113,14 @@ def _after(image: Image, instruction: str, argument: str, context: str) -> Image
             case "STOPSIGNAL":
                 return replace(image, stop_signal=signal_of(argument))
             case "WORKDIR":
-                folder = posixpath.join("/", image.working_dir, filled(argument, known).strip('"'))
+                folder = posixpath.join("/", image.working_dir, interpolate(argument, known).strip('"'))
                 return replace(image, working_dir=posixpath.normpath(folder))
             case "COPY" if "--from" not in argument:
-                return replace(image, copies={**image.copies, **dict(_copies(image, filled(argument, known), context))})
+                return replace(
+                    image, copies={**image.copies, **dict(_copies(image, interpolate(argument, known), context))}
+                )
             case "ENV":
-                return replace(image, environment={**image.environment, **filled(_parse_env(argument), known)})
+                return replace(image, environment={**image.environment, **interpolate(_parse_env(argument), known)})
     except ValueError as error:
         raise UsageError(f"build: `{instruction} {argument}` cannot be read ({error}): build the image") from None
     return image

@@ -19,12 +19,20 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.engine import output_of
 
-from .archives import entries_of, file_in, spellings_of
+from .archives import entries_of, normalized_names, open_member
 from .image import Image
 from .layers import unpack
 from .service import health_command, signal_of, tcp_ports
 
-_DAMAGE: Final = (OSError, EOFError, KeyError, tarfile.TarError, RecursionError, zlib.error, msgspec.DecodeError)
+_ARCHIVE_ERRORS: Final = (
+    OSError,
+    EOFError,
+    KeyError,
+    tarfile.TarError,
+    RecursionError,
+    zlib.error,
+    msgspec.DecodeError,
+)
 
 
 class _Health(msgspec.Struct, rename="pascal"):
@@ -49,33 +57,33 @@ class _Description(msgspec.Struct):
     config: _Config | None = None
 
 
-def stored(name: str, archives: Sequence[Path]) -> Image | None:
+def find_image(name: str, archives: Sequence[Path]) -> Image | None:
     """The image from the first archive that has it, or else from the engine; None if neither has it.
 
     Nothing is pulled. Raises UsageError if the image cannot be unpacked.
     """
     for path in archives:
-        with _reading(f"the archive {path.name}"):
+        with _archive_errors(f"the archive {path.name}"):
             known = _digests(path, path.stat().st_mtime_ns)
-            if digest := next(filter(None, map(known.get, spellings_of(name))), None):
-                return _image(_unpacked(path, digest), f"from the image {name} in {path.name}")
-    if found := _in_engine(name, os.environ.get("PATH"), os.environ.get("DOCKER_HOST")):
-        with _reading(f"the image {name}"):
-            return _image(_saved(*found), f"from the image {name}")
+            if digest := next(filter(None, map(known.get, normalized_names(name))), None):
+                return _load_image(_unpack_to_cache(path, digest), f"from the image {name} in {path.name}")
+    if found := _find_in_engine(name, os.environ.get("PATH"), os.environ.get("DOCKER_HOST")):
+        with _archive_errors(f"the image {name}"):
+            return _load_image(_export_to_cache(*found), f"from the image {name}")
     return None
 
 
-def _cache() -> Path:
+def _cache_folder() -> Path:
     folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "splitbrain", "images").absolute()
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     return folder
 
 
 @contextmanager
-def _reading(what: str) -> Iterator[None]:
+def _archive_errors(what: str) -> Iterator[None]:
     try:
         yield
-    except (*_DAMAGE, UsageError) as error:
+    except (*_ARCHIVE_ERRORS, UsageError) as error:
         reason = " ".join(str(error).split())[:200]
         raise UsageError(f"{what} cannot be unpacked: {reason}; create the archive with `docker save`") from None
 
@@ -85,28 +93,28 @@ def _digests(path: Path, modified: int) -> dict[str, str]:
     """Map an archive's image names to digests. `modified` only serves as a cache key."""
     with tarfile.open(path) as archive:
         tags = [(tag, digest) for digest, entry in entries_of(archive).items() for tag in entry.repo_tags or ()]
-    return {name: digest for tag, digest in tags for name in spellings_of(tag)}
+    return {name: digest for tag, digest in tags for name in normalized_names(tag)}
 
 
-def _unpacked(path: Path, digest: str, is_only: bool = False) -> Path:
+def _unpack_to_cache(path: Path, digest: str, has_single_image: bool = False) -> Path:
     """Unpack an image into the cache, and return its folder. The final rename makes concurrent unpacking safe."""
-    folder = _cache() / digest
+    folder = _cache_folder() / digest
     if not folder.exists():
         with tarfile.open(path) as archive, TemporaryDirectory(dir=folder.parent) as temporary:
             entries = entries_of(archive)
             new = Path(temporary, "image")
-            entry = next(iter(entries.values())) if is_only else entries[digest]
+            entry = next(iter(entries.values())) if has_single_image else entries[digest]
             (new / "files").mkdir(parents=True)
-            (new / "config.json").write_bytes(file_in(archive, entry.config).read())
+            (new / "config.json").write_bytes(open_member(archive, entry.config).read())
             for layer in entry.layers:
-                unpack(file_in(archive, layer), new / "files")
+                unpack(open_member(archive, layer), new / "files")
             with suppress(OSError):
                 new.rename(folder)
     return folder
 
 
 @lru_cache
-def _in_engine(name: str, search_path: str | None, host: str | None) -> tuple[Sequence[str], str] | None:
+def _find_in_engine(name: str, search_path: str | None, host: str | None) -> tuple[Sequence[str], str] | None:
     """Return the command of the engine that has the image, and the image id. `host` is the value of DOCKER_HOST.
 
     The result is cached, so that all seeds use the same image.
@@ -121,19 +129,19 @@ def _in_engine(name: str, search_path: str | None, host: str | None) -> tuple[Se
     return None
 
 
-def _saved(engine: Sequence[str], digest: str) -> Path:
-    if (_cache() / digest).exists():
-        return _cache() / digest
-    with TemporaryDirectory(dir=_cache()) as temporary:
+def _export_to_cache(engine: Sequence[str], digest: str) -> Path:
+    if (_cache_folder() / digest).exists():
+        return _cache_folder() / digest
+    with TemporaryDirectory(dir=_cache_folder()) as temporary:
         path = Path(temporary, "image.tar")
         with path.open("wb") as file:  # A confined engine, such as a snap, cannot open files in the cache.
             saved = subprocess.run((*engine, "save", digest), stdout=file, stderr=subprocess.PIPE, text=True)
         if saved.returncode:
             raise UsageError(saved.stderr)
-        return _unpacked(path, digest, is_only=True)
+        return _unpack_to_cache(path, digest, has_single_image=True)
 
 
-def _image(folder: Path, origin: str) -> Image:
+def _load_image(folder: Path, origin: str) -> Image:
     described = msgspec.json.decode((folder / "config.json").read_bytes(), type=_Description)
     if described.architecture != "amd64":
         raise UsageError(f"the image is built for {described.architecture}, but the simulator supports only amd64")

@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 
 T = TypeVar("T")
 Variables: TypeAlias = dict[str, str | None] | list[str]
-Words: TypeAlias = str | list[str] | None
+CommandLine: TypeAlias = str | list[str] | None
 Fault: TypeAlias = Literal["kill", "pause", "partition", "power", "deploy"]
 
 READ_ELSEWHERE: Final = re.compile(r"x-.*|profiles")
@@ -30,7 +30,7 @@ OWN_NAMESPACES: Final = {
 }
 """These values share nothing with another service, so they are ignored instead of rejected."""
 ONLY_BY_COMPOSE: Final = "requires Docker Compose: install it, or inline the referenced content"
-REFUSED: Final = {
+REJECTION_REASONS: Final = {
     "extends": ONLY_BY_COMPOSE,
     "runtime": "is not simulated, because only x86-64 Linux programs are supported",
     "volumes_from": "is not simulated: give both services the same named volume",
@@ -49,7 +49,7 @@ class Build(Struct, frozen=True):
     target: str = ""
 
 
-class Need(Struct, frozen=True):
+class Dependency(Struct, frozen=True):
     condition: Literal["service_started", "service_healthy", "service_completed_successfully"] = "service_started"
     required: bool = True
 
@@ -60,8 +60,8 @@ class EnvFile(Struct, frozen=True, forbid_unknown_fields=True):
     required: bool = True
 
 
-class Health(Struct, frozen=True):
-    test: Words = None
+class Healthcheck(Struct, frozen=True):
+    test: CommandLine = None
     disable: bool = False
     start_period: str = "0s"
     interval: str = "30s"
@@ -69,21 +69,21 @@ class Health(Struct, frozen=True):
     timeout: str = "0s"
 
 
-class Policy(Struct, frozen=True):
+class RestartPolicy(Struct, frozen=True):
     condition: Literal["none", "on-failure", "any"] = "any"
     max_attempts: int = 0
 
 
 class Deploy(Struct, frozen=True):
     replicas: int | None = None
-    restart_policy: Policy | None = None
+    restart_policy: RestartPolicy | None = None
 
 
 class Subpath(Struct, frozen=True):
     subpath: str = ""
 
 
-class Mounted(Struct, frozen=True):
+class VolumeMount(Struct, frozen=True):
     target: str
     type: Literal["volume", "bind", "tmpfs"] = "volume"
     source: str = ""
@@ -102,7 +102,7 @@ class Network(Struct, frozen=True):
     ipv6_address: str = ""
 
 
-class Granted(Struct, frozen=True):
+class SecretReference(Struct, frozen=True):
     """A service's reference to a secret or config."""
 
     source: str
@@ -123,28 +123,28 @@ class Extension(Struct, frozen=True, forbid_unknown_fields=True):
     zeros: bool = True
 
 
-class Keys(Struct, frozen=True):
+class ServiceKeys(Struct, frozen=True):
     """The simulated keys of a service."""
 
     image: str = ""
     build: str | Build | None = None
     platform: str = ""
-    command: Words = None
-    entrypoint: Words = None
+    command: CommandLine = None
+    entrypoint: CommandLine = None
     working_dir: str = ""
     user: str = ""
     environment: Variables = []
     env_file: str | list[str | EnvFile] = []
-    depends_on: list[str] | dict[str, Need] = []
+    depends_on: list[str] | dict[str, Dependency] = []
     links: list[str] = []
-    healthcheck: Health = Health()
+    healthcheck: Healthcheck = Healthcheck()
     restart: str = "no"
     deploy: Deploy = Deploy()
     scale: int = 1
-    volumes: list[str | Mounted] = []
+    volumes: list[str | VolumeMount] = []
     tmpfs: str | list[str] = []
-    secrets: list[str | Granted] = []
-    configs: list[str | Granted] = []
+    secrets: list[str | SecretReference] = []
+    configs: list[str | SecretReference] = []
     ports: list[str | Port] = []
     expose: list[str] = []
     container_name: str = ""
@@ -164,10 +164,10 @@ def converted(data: Any, form: type[T]) -> T:
         raise UsageError(f"{location.strip('.`')}: {problem}" if location else problem) from None
 
 
-def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str], list[str]]:
+def keys_of(definition: Mapping[str, Any]) -> tuple[ServiceKeys, list[str], list[str]]:
     """Return the simulated keys, the names of ignored keys, and an error message for each rejected key."""
-    non_null = {key: value for key, value in written.items() if value is not None}
-    keys = converted(non_null, Keys)
+    non_null = {key: value for key, value in definition.items() if value is not None}
+    keys = converted(non_null, ServiceKeys)
     not_applied = []
     refusals = []
     for key in _other_keys(non_null):
@@ -176,11 +176,11 @@ def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str], list[str]]:
         if NOT_APPLIED.fullmatch(key) or non_null.get(key) in OWN_NAMESPACES.get(key, ()):
             not_applied.append(key)
         else:
-            reason = REFUSED.get(key, "is not a known key: check its spelling, or remove it")
+            reason = REJECTION_REASONS.get(key, "is not a known key: check its spelling, or remove it")
             refusals.append(f"{key} {reason}" if ":" in reason else f"{key} {reason}: remove it for this test")
     return keys, not_applied, refusals
 
 
 def _other_keys(definition: Mapping[str, Any]) -> Iterator[str]:
-    yield from (str(key) for key in definition if key not in Keys.__struct_encode_fields__)
+    yield from (str(key) for key in definition if key not in ServiceKeys.__struct_encode_fields__)
     yield from (f"deploy.{key}" for key in definition.get("deploy") or () if key not in Deploy.__struct_fields__)

@@ -15,14 +15,14 @@ from splitbrain.errors import UsageError
 
 WHITEOUT: Final = ".wh."
 OPAQUE: Final = ".wh..wh..opq"
-ZSTD: Final = b"\x28\xb5\x2f\xfd"
-MOST_LINKS: Final = 40
+ZSTD_MAGIC: Final = b"\x28\xb5\x2f\xfd"
+MAX_SYMLINKS: Final = 40
 """Linux's limit on symbolic links in one path."""
 
 
 def unpack(layer: IO[bytes], root: Path) -> None:
     """Apply a layer to the files in `root`. Owners, devices and setuid bits are left out."""
-    is_zstd = layer.read(len(ZSTD)) == ZSTD
+    is_zstd = layer.read(len(ZSTD_MAGIC)) == ZSTD_MAGIC
     layer.seek(0)
     if is_zstd:
         _unpack_zstd(layer, root)
@@ -34,10 +34,10 @@ def unpack(layer: IO[bytes], root: Path) -> None:
                 _white_out(root, path)
         for path, member in members:
             if path.name and not any(part.startswith(WHITEOUT) for part in path.parts):
-                _add(archive, member, root, inside(root, path.parent) / path.name)
+                _extract(archive, member, root, resolve_in_root(root, path.parent) / path.name)
 
 
-def inside(root: Path, path: str | PurePosixPath) -> Path:
+def resolve_in_root(root: Path, path: str | PurePosixPath) -> Path:
     """Resolve `path` as if chrooted to `root`. Symbolic links cannot escape it."""
     resolved = root
     parts = list(PurePosixPath(path).parts)
@@ -49,7 +49,7 @@ def inside(root: Path, path: str | PurePosixPath) -> Path:
         elif part == "..":
             resolved = resolved if resolved == root else resolved.parent
         elif os.path.islink(resolved / part):
-            if (links := links + 1) > MOST_LINKS:
+            if (links := links + 1) > MAX_SYMLINKS:
                 raise UsageError(f"symbolic link loop in {path}")
             parts[:0] = PurePosixPath(os.readlink(resolved / part)).parts
         else:
@@ -81,13 +81,15 @@ def _path_of(name: str) -> PurePosixPath:
 
 def _white_out(root: Path, path: PurePosixPath) -> None:
     folder = root / path.parent
-    if inside(root, path.parent) == folder and folder.is_dir():  # else this layer replaces a link by the folder
+    if (
+        resolve_in_root(root, path.parent) == folder and folder.is_dir()
+    ):  # else this layer replaces a link by the folder
         targets = list(folder.iterdir()) if path.name == OPAQUE else [folder / path.name.removeprefix(WHITEOUT)]
         for hidden in targets:
             _remove(hidden)
 
 
-def _add(archive: tarfile.TarFile, member: tarfile.TarInfo, root: Path, target: Path) -> None:
+def _extract(archive: tarfile.TarFile, member: tarfile.TarInfo, root: Path, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
     if not (member.isdir() and _is_folder(target)):
         _remove(target)
@@ -98,7 +100,7 @@ def _add(archive: tarfile.TarFile, member: tarfile.TarInfo, root: Path, target: 
         target.symlink_to(member.linkname)
     elif member.islnk():
         other = _path_of(member.linkname)
-        os.link(inside(root, other.parent) / other.name, target, follow_symlinks=False)
+        os.link(resolve_in_root(root, other.parent) / other.name, target, follow_symlinks=False)
     elif content := member.isfile() and archive.extractfile(member):
         with target.open("xb") as file:
             shutil.copyfileobj(content, file)

@@ -8,17 +8,17 @@ from typing import Final, Literal, NamedTuple
 from urllib.parse import quote
 
 from .image import Image
-from .layers import inside
+from .layers import resolve_in_root
 from .service import Service, Volume
 
-FEW: Final = 200
+MAX_DISK_FILES: Final = 200
 """A volume that begins with more files than this is not copied to the simulated disk."""
 DEVICES: Final = ("null", "zero", "full", "random", "urandom", "tty")
 STREAMS: Final = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
-OF_THE_RUN: Final = ("/dev", "/proc", "/sys")
-LOCAL: Final = ("ext4", "xfs", "btrfs", "f2fs", "tmpfs", "overlay")
+KERNEL_FOLDERS: Final = ("/dev", "/proc", "/sys")
+OVERLAY_FILE_SYSTEMS: Final = ("ext4", "xfs", "btrfs", "f2fs", "tmpfs", "overlay")
 """The file systems on which an overlay is known to work."""
-OWN: Final = ""
+PRIVATE: Final = ""
 """The name of a mount that is private to each replica."""
 
 
@@ -38,17 +38,17 @@ class Mount(NamedTuple):
     kind: Literal["bind", "readonly", "copy", "disk", "empty", "memory", "folder", "file", "text", "link"]
     source: str
     target: str
-    name: str = OWN
+    name: str = PRIVATE
 
 
 def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable[Mount]) -> list[Mount]:
     """Return the mounts of a service's containers, parents before nested mounts."""
-    volumes = {target: Volume("volume", OWN, target) for target in image.volumes}
+    volumes = {target: Volume("volume", PRIVATE, target) for target in image.volumes}
     is_mounted = any(
         _is_below(working_dir, folder) for folder in (*volumes, *(volume.target for volume in service.volumes))
     )
     if image.root and not is_mounted and not _has_files(_content(image, working_dir)):
-        volumes[working_dir] = Volume("volume", OWN, working_dir)  # A server keeps its data there.
+        volumes[working_dir] = Volume("volume", PRIVATE, working_dir)  # A server keeps its data there.
     volumes |= {volume.target: volume for volume in service.volumes}
 
     mounts = {
@@ -60,8 +60,8 @@ def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable
     mounts.setdefault("/dev/shm", Mount("memory", "", "/dev/shm"))
 
     requested = [*mounts.values(), Mount("folder", "", working_dir)]
-    base = [Mount("copy", image.root, "/")] if image.root else list(_this_machine(requested))
-    return sorted([*base, *_of_the_run(), *requested], key=lambda each: len(PurePosixPath(each.target).parts))
+    base = [Mount("copy", image.root, "/")] if image.root else list(_host_mounts(requested))
+    return sorted([*base, *_kernel_mounts(), *requested], key=lambda each: len(PurePosixPath(each.target).parts))
 
 
 def disks_of(servers: Mapping[str, Iterable[Mount]]) -> dict[str, str]:
@@ -95,14 +95,14 @@ def _mount_of(volume: Volume, image: Image) -> Mount:
     if not _has_files(content):
         return Mount("disk", "", target, source)
     is_data = volume.kind == "volume" or target in image.volumes
-    is_small = is_data and not any(islice(Path(content).rglob("*"), FEW, None))
+    is_small = is_data and not any(islice(Path(content).rglob("*"), MAX_DISK_FILES, None))
     return Mount("disk" if is_small else "copy", content, target, source)
 
 
 def _content(image: Image, target: str) -> str:
     """Return the host path of the image's files at `target`, or ""."""
     if image.root:
-        return str(inside(Path(image.root), target))
+        return str(resolve_in_root(Path(image.root), target))
     home = max((folder for folder in image.copies if _is_below(target, folder)), key=len, default="")
     return home and os.path.join(image.copies[home], os.path.relpath(target, home))
 
@@ -115,14 +115,14 @@ def _is_below(path: str, folder: str) -> bool:
     return PurePosixPath(path).is_relative_to(folder)
 
 
-def _of_the_run() -> Iterator[Mount]:
+def _kernel_mounts() -> Iterator[Mount]:
     yield from (Mount("bind", path, path) for path in ("/proc", "/sys", "/sys/nodes"))
     yield Mount("empty", "", "/dev")
     yield from (Mount("bind", f"/dev/{name}", f"/dev/{name}") for name in DEVICES if os.path.exists(f"/dev/{name}"))
     yield from (Mount("link", f"/proc/self/fd{end}", f"/dev/{name}") for name, end in STREAMS.items())
 
 
-def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
+def _host_mounts(requested: Sequence[Mount]) -> Iterator[Mount]:
     """Mount the host's folders, as copies or else read-only, leaving room for the requested mounts.
 
     If the host lacks a mount point such as /srv/app, the entries of /srv are mounted one by one instead of /srv itself.
@@ -130,9 +130,9 @@ def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
     temporary = [
         folder for folder in ("/tmp", "/var/tmp") if os.path.realpath(folder) == folder and os.path.isdir(folder)
     ]
-    covered = [*OF_THE_RUN, "/run", *temporary]
+    covered = [*KERNEL_FOLDERS, "/run", *temporary]
     covers = [*covered, *(mount.target for mount in requested if mount.kind != "folder")]
-    missing = [os.path.realpath(mount.target) for mount in requested if not _fits(mount)]
+    missing = [os.path.realpath(mount.target) for mount in requested if not _has_mount_point(mount)]
     missing = [path for path in missing if not any(path.startswith(f"{cover}/") for cover in covers)]
     systems = _file_systems()
 
@@ -148,16 +148,16 @@ def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
             elif entry.is_dir() and any(_is_below(needed, path) for needed in missing):
                 yield from entries(entry)
             elif entry.is_dir():
-                yield _protected(path, systems)
+                yield _protected_mount(path, systems)
             elif entry.is_file() and folder != Path("/"):
                 yield Mount("readonly", path, path)
 
     yield from (Mount("empty", "", "/"), Mount("folder", "", "/run"), *entries(Path("/")))
     for folder in temporary:
-        yield from _temporary(folder, systems)
+        yield from _temporary_mounts(folder, systems)
 
 
-def _temporary(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
+def _temporary_mounts(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
     """A folder such as /tmp must be writable. If it cannot be copied, it keeps only the folders that hold programs."""
     if _can_be_copied(folder, systems):
         yield Mount("copy", folder, folder)
@@ -165,10 +165,10 @@ def _temporary(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
     yield Mount("empty", "", folder)
     inner = (PurePosixPath(path).relative_to(folder).parts for path in os.get_exec_path() if _is_below(path, folder))
     for path in filter(os.path.isdir, sorted({os.path.join(folder, parts[0]) for parts in inner if parts})):
-        yield _protected(path, systems)
+        yield _protected_mount(path, systems)
 
 
-def _protected(folder: str, systems: Mapping[str, str]) -> Mount:
+def _protected_mount(folder: str, systems: Mapping[str, str]) -> Mount:
     """Mount a host folder so that writes cannot modify it."""
     return Mount("copy" if _can_be_copied(folder, systems) else "readonly", folder, folder)
 
@@ -183,9 +183,12 @@ def _can_be_copied(folder: str, systems: Mapping[str, str]) -> bool:
     """Return whether the folder supports an overlay. Without root, it must not contain mount points."""
     if any(mount_point.startswith(f"{folder}/") for mount_point in systems) or not os.access(folder, os.R_OK | os.X_OK):
         return False
-    return systems.get(max((point for point in systems if _is_below(folder, point)), key=len, default="")) in LOCAL
+    return (
+        systems.get(max((point for point in systems if _is_below(folder, point)), key=len, default=""))
+        in OVERLAY_FILE_SYSTEMS
+    )
 
 
-def _fits(mount: Mount) -> bool:
+def _has_mount_point(mount: Mount) -> bool:
     """Return whether the host has a file or folder that can serve as the mount point."""
     return (os.path.isfile if mount.kind in ("file", "text") else os.path.isdir)(mount.target)

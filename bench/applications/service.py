@@ -16,20 +16,20 @@ from splitbrain.errors import UsageError
 
 from .keys import (
     Build,
+    CommandLine,
+    Dependency,
     EnvFile,
-    Granted,
-    Keys,
-    Mounted,
-    Need,
     Network,
     Port,
     Secret,
+    SecretReference,
+    ServiceKeys,
     Variables,
-    Words,
+    VolumeMount,
     converted,
     keys_of,
 )
-from .variables import defined_in
+from .variables import read_env_file
 
 Restart = Literal["no", "always", "on-failure"]
 RESTARTS: Final[Mapping[str, Restart]] = {
@@ -41,10 +41,10 @@ RESTARTS: Final[Mapping[str, Restart]] = {
     "unless-stopped": "always",
     "any": "always",
 }
-HEALTH_TIME: Final = 8.0
+HEALTHCHECK_TIMEOUT_SECONDS: Final = 8.0
 """Seconds that a health check may take."""
-UNITS: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
-KEPT_FOLDERS: Final = re.compile(r"/|/dev|/(proc|sys)(/.*)?")
+UNIT_SECONDS: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
+RESERVED_FOLDERS: Final = re.compile(r"/|/dev|/(proc|sys)(/.*)?")
 """The simulator needs its own files there."""
 
 
@@ -71,7 +71,7 @@ class Service:
     working_dir: str = ""
     user: str = ""
     environment: Mapping[str, str] = field(default_factory=dict)
-    needs: Mapping[str, Need] = field(default_factory=dict)
+    dependencies: Mapping[str, Dependency] = field(default_factory=dict)
     restart: Restart = "no"
     replicas: int = 1
     volumes: tuple[Volume, ...] = ()
@@ -83,7 +83,7 @@ class Service:
     runs_once: bool = False
     not_applied: tuple[str, ...] = ()
     """The keys that the simulator ignores."""
-    obstacles: tuple[str, ...] = ()
+    setup_errors: tuple[str, ...] = ()
     """The reasons why it cannot be simulated."""
     hostname: str = ""
     stop_signal: int = 0
@@ -93,10 +93,10 @@ class Service:
 
 
 def service_of(
-    name: str, written: Mapping[str, Any], top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]
+    name: str, definition: Mapping[str, Any], document: Mapping[str, Any], folder: Path, variables: Mapping[str, str]
 ) -> Service:
     """Parse a service's definition. Raises UsageError that names the invalid key."""
-    keys, not_applied, errors = keys_of(written)
+    keys, not_applied, errors = keys_of(definition)
     if not keys.image and keys.build is None:
         raise UsageError("; ".join(errors) or "the service has neither `image` nor `build`: add one")
     if keys.platform and not re.match(r"linux(/(amd64|x86_64)|$)", keys.platform):
@@ -110,17 +110,19 @@ def service_of(
         raise UsageError(f"replicas must be 0 or more, not {replicas}")
 
     build = Build(keys.build) if isinstance(keys.build, str) else keys.build
-    needs = keys.depends_on if isinstance(keys.depends_on, dict) else dict.fromkeys(keys.depends_on, Need())
-    needs = {link.partition(":")[0]: Need() for link in keys.links} | needs
-    environment = environment_of(keys.environment, variables, _from_files(keys, folder, variables))
+    needs = keys.depends_on if isinstance(keys.depends_on, dict) else dict.fromkeys(keys.depends_on, Dependency())
+    needs = {link.partition(":")[0]: Dependency() for link in keys.links} | needs
+    environment = environment_of(keys.environment, variables, _read_env_files(keys, folder, variables))
 
-    volumes = {volume.target: volume for volume in (*_volumes(keys, folder), *_secrets(keys, top, folder, variables))}
-    refused = {target: reason for target, volume in volumes.items() if (reason := _obstacle_of(volume))}
+    volumes = {
+        volume.target: volume for volume in (*_volumes(keys, folder), *_secrets(keys, document, folder, variables))
+    }
+    refused = {target: reason for target, volume in volumes.items() if (reason := _unsupported_reason(volume))}
     errors += refused.values()
 
     health = keys.healthcheck
-    if _seconds("timeout", health.timeout) > HEALTH_TIME:
-        not_applied.append(f"healthcheck.timeout above {HEALTH_TIME:g} s")
+    if _seconds("timeout", health.timeout) > HEALTHCHECK_TIMEOUT_SECONDS:
+        not_applied.append(f"healthcheck.timeout above {HEALTHCHECK_TIMEOUT_SECONDS:g} s")
     networks = [network for network in keys.networks.values() if network] if isinstance(keys.networks, dict) else []
     if any(network.ipv4_address or network.ipv6_address for network in networks):
         not_applied.append("its fixed address")
@@ -129,24 +131,24 @@ def service_of(
         name=name,
         image=keys.image,
         build=build and replace(build, context=_path(build.context, folder)),
-        command=_words("command", keys.command),
-        entrypoint=_words("entrypoint", keys.entrypoint),
+        command=_parse_command("command", keys.command),
+        entrypoint=_parse_command("entrypoint", keys.entrypoint),
         health=() if keys.healthcheck.disable else health_command(keys.healthcheck.test),
         working_dir=keys.working_dir,
         user=keys.user,
         environment=dict(sorted(environment.items())),
-        needs=dict(sorted(needs.items())),
+        dependencies=dict(sorted(needs.items())),
         restart=restart,
         replicas=replicas,
         volumes=tuple(volume for volume in volumes.values() if volume.target not in refused),
         ports=tuple(dict.fromkeys(port for spec in (*keys.ports, *keys.expose) for port in tcp_ports(spec))),
-        hosts=tuple(sorted({name, keys.container_name, keys.hostname, *_aliases(name, networks, top)} - {""})),
+        hosts=tuple(sorted({name, keys.container_name, keys.hostname, *_aliases(name, networks, document)} - {""})),
         networks=tuple(sorted(keys.networks)) or ("default",),
         zeros=keys.extension.zeros,
         faults=tuple(keys.extension.faults),
         runs_once=keys.extension.once,
         not_applied=tuple(sorted(not_applied)),
-        obstacles=tuple(sorted(errors)),
+        setup_errors=tuple(sorted(errors)),
         hostname=keys.hostname,
         stop_signal=signal_of(keys.stop_signal),
         grace=_seconds("stop_grace_period", keys.stop_grace_period),
@@ -155,15 +157,19 @@ def service_of(
     )
 
 
-def environment_of(written: Variables, variables: Mapping[str, str], earlier: Mapping[str, str] = {}) -> dict[str, str]:
+def environment_of(
+    definition: Variables, variables: Mapping[str, str], earlier: Mapping[str, str] = {}
+) -> dict[str, str]:
     """Parse an `environment` key. A variable without a value is looked up in `variables`, or omitted."""
-    if isinstance(written, list):
-        written = {name: value if sign else None for name, sign, value in (entry.partition("=") for entry in written)}
-    resolved = {name: variables.get(name) if value is None else value for name, value in written.items()}
+    if isinstance(definition, list):
+        definition = {
+            name: value if sign else None for name, sign, value in (entry.partition("=") for entry in definition)
+        }
+    resolved = {name: variables.get(name) if value is None else value for name, value in definition.items()}
     return {name: value for name, value in sorted({**earlier, **resolved}.items()) if value is not None}
 
 
-def health_command(test: Words) -> tuple[str, ...] | None:
+def health_command(test: CommandLine) -> tuple[str, ...] | None:
     """Return the command of a health check: () if it is disabled, or None if it is unspecified."""
     match test:
         case None | []:
@@ -177,27 +183,27 @@ def health_command(test: Words) -> tuple[str, ...] | None:
     raise UsageError(f"healthcheck.test must start with CMD, CMD-SHELL or NONE, not {test[0]!r}")
 
 
-def tcp_ports(written: str | Port) -> list[int]:
+def tcp_ports(entry: str | Port) -> list[int]:
     """The port in the container of an entry such as `8080:80/tcp`, or the first of a range; none for UDP."""
-    text = f"{written.target}/{written.protocol}" if isinstance(written, Port) else written
+    text = f"{entry.target}/{entry.protocol}" if isinstance(entry, Port) else entry
     found = re.fullmatch(r"(?:.*:)?(\d+)(?:-\d+)?(?:/(\w+))?", text)
     if found is None:
         raise UsageError(f"ports: {text!r} is not a valid port: use a form such as 8000 or 8080:8000")
     return [int(found[1])] if found[2] in (None, "tcp") else []
 
 
-def signal_of(written: str) -> int:
+def signal_of(text: str) -> int:
     """The number of a signal such as `SIGQUIT`, `QUIT` or `3`; 0 for none."""
-    name, _, above = written.upper().removeprefix("SIG").partition("+")
+    name, _, above = text.upper().removeprefix("SIG").partition("+")
     try:
-        if written.isdecimal() or not written:
-            return int(written or 0)
+        if text.isdecimal() or not text:
+            return int(text or 0)
         return Signals[f"SIG{name}"] + int(above or 0)
     except (KeyError, ValueError):
-        raise UsageError(f"stop_signal: {written!r} is not a valid signal: use a name such as SIGTERM") from None
+        raise UsageError(f"stop_signal: {text!r} is not a valid signal: use a name such as SIGTERM") from None
 
 
-def _restart_policy(keys: Keys) -> tuple[Restart, bool]:
+def _restart_policy(keys: ServiceKeys) -> tuple[Restart, bool]:
     """Return the restart policy, and whether it limits the number of attempts."""
     policy = keys.deploy.restart_policy
     restart, _, attempts = (policy.condition if policy else keys.restart).partition(":")
@@ -208,13 +214,13 @@ def _restart_policy(keys: Keys) -> tuple[Restart, bool]:
 
 def _seconds(key: str, text: str) -> float:
     """Parse a Go duration such as `1m30s`."""
-    part = rf"(\d+\.?\d*|\.\d+)({'|'.join(UNITS)})"
+    part = rf"(\d+\.?\d*|\.\d+)({'|'.join(UNIT_SECONDS)})"
     if not re.fullmatch(f"0|({part})+", text):
         raise UsageError(f"{key}: {text!r} is not a valid duration: use a form such as 1m30s")
-    return sum(float(number) * UNITS[unit] for number, unit in re.findall(part, text))
+    return sum(float(number) * UNIT_SECONDS[unit] for number, unit in re.findall(part, text))
 
 
-def _words(key: str, command: Words) -> tuple[str, ...] | None:
+def _parse_command(key: str, command: CommandLine) -> tuple[str, ...] | None:
     try:
         return None if command is None else tuple(shlex.split(command) if isinstance(command, str) else command)
     except ValueError as error:
@@ -225,22 +231,22 @@ def _path(path: str, folder: Path) -> str:
     return os.path.normpath(folder / os.path.expanduser(path))
 
 
-def _from_files(keys: Keys, folder: Path, variables: Mapping[str, str]) -> dict[str, str]:
+def _read_env_files(keys: ServiceKeys, folder: Path, variables: Mapping[str, str]) -> dict[str, str]:
     defined: dict[str, str] = {}
     env_files: Sequence[str | EnvFile] = [keys.env_file] if isinstance(keys.env_file, str) else keys.env_file
     for entry in env_files:
         file = EnvFile(entry) if isinstance(entry, str) else entry
         path = Path(_path(file.path, folder))
         if path.exists():
-            defined |= defined_in(path, {**defined, **variables}, is_raw=file.format == "raw")
+            defined |= read_env_file(path, {**defined, **variables}, is_raw=file.format == "raw")
         elif file.required:
             raise UsageError(f"env_file: {file.path} does not exist: create it")
     return defined
 
 
-def _volumes(keys: Keys, folder: Path) -> Iterator[Volume]:
+def _volumes(keys: ServiceKeys, folder: Path) -> Iterator[Volume]:
     for entry in keys.volumes:
-        mounted = _mounted(entry) if isinstance(entry, str) else entry
+        mounted = _parse_volume(entry) if isinstance(entry, str) else entry
         source = _path(mounted.source, folder) if mounted.type == "bind" else mounted.source
         target = posixpath.normpath(f"/{mounted.target.lstrip('/')}")
         if mounted.volume.subpath:
@@ -251,9 +257,9 @@ def _volumes(keys: Keys, folder: Path) -> Iterator[Volume]:
         yield Volume("tmpfs", "", posixpath.normpath(tmpfs.partition(":")[0]))
 
 
-def _obstacle_of(volume: Volume) -> str:
+def _unsupported_reason(volume: Volume) -> str:
     source = volume.source
-    if KEPT_FOLDERS.fullmatch(volume.target):
+    if RESERVED_FOLDERS.fullmatch(volume.target):
         return f"volumes: nothing can be mounted at {volume.target} in the simulator"
     is_special = os.path.exists(source) and not os.path.isfile(source) and not os.path.isdir(source)
     if volume.kind == "bind" and (is_special or source.endswith(".sock")):
@@ -261,21 +267,21 @@ def _obstacle_of(volume: Volume) -> str:
     return ""
 
 
-def _mounted(text: str) -> Mounted:
+def _parse_volume(text: str) -> VolumeMount:
     source, _, rest = text.partition(":")
     if not rest.startswith("/") and source.startswith("/"):  # a target alone, perhaps with a mode
-        return Mounted(source)
+        return VolumeMount(source)
     target, _, modes = rest.partition(":")
-    return Mounted(
+    return VolumeMount(
         target or source, "bind" if source[:1] in "./~" else "volume", source, read_only="ro" in modes.split(",")
     )
 
 
-def _secrets(keys: Keys, top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]) -> Iterator[Volume]:
+def _secrets(keys: ServiceKeys, top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]) -> Iterator[Volume]:
     for key, granted, home in (("secrets", keys.secrets, "/run/secrets"), ("configs", keys.configs, "/")):
         defined = converted(top.get(key) or {}, dict[str, Secret | None]) if granted else {}
         for entry in granted:
-            reference = Granted(entry) if isinstance(entry, str) else entry
+            reference = SecretReference(entry) if isinstance(entry, str) else entry
             secret = defined.get(reference.source) or Secret()
             target = posixpath.join(home, reference.target or reference.source)
             text = variables.get(secret.environment) if secret.environment else secret.content

@@ -9,16 +9,16 @@ from typing import Final
 from splitbrain.errors import UsageError
 
 from .container import Container
-from .layers import inside
+from .layers import resolve_in_root
 
 FIRST, EVENTUALLY, FINALLY = "first_", "eventually_", "finally_"
 PARALLEL, SERIAL, SINGLETON, ANYTIME = "parallel_driver_", "serial_driver_", "singleton_driver_", "anytime_"
 UNDER_FAULTS: Final = (PARALLEL, SERIAL, SINGLETON, ANYTIME)
 PREFIXES: Final = (FIRST, *UNDER_FAULTS, EVENTUALLY, FINALLY)
 HELPER: Final = "helper_"
-IN_CONTAINERS: Final = "/opt/antithesis/test/v1"
+CONTAINER_TEMPLATES_FOLDER: Final = "/opt/antithesis/test/v1"
 """The folder of the templates in the container of a service."""
-ON_THIS_MACHINE: Final = ""
+HOST_SERVICE: Final = ""
 """The pseudo-service that runs the tests stored next to the compose file."""
 
 
@@ -54,12 +54,12 @@ def templates_of(folder: Path, containers: Mapping[str, Container]) -> dict[str,
     return {name: dict(sorted(programs.items())) for name, programs in sorted(templates.items())}
 
 
-def named(template: Template, *prefixes: str) -> list[str]:
+def names_with_prefix(template: Template, *prefixes: str) -> list[str]:
     """The names of the programs that have one of these prefixes."""
     return [name for name in template if name.startswith(prefixes)]
 
 
-def strays_in(folder: Path) -> list[str]:
+def unprefixed_programs(folder: Path) -> list[str]:
     """The programs in the folder of the tests whose names have no prefix, perhaps by mistake."""
     files = (file for file in sorted(folder.glob("*")) if file.is_file() and os.access(file, os.X_OK))
     return [file.name for file in files if not file.name.startswith((*PREFIXES, HELPER))]
@@ -68,15 +68,15 @@ def strays_in(folder: Path) -> list[str]:
 def _in_folder(folder: Path) -> Iterator[tuple[str, TestProgram]]:
     for file in (*sorted(folder.glob("*")), *sorted(folder.glob("*/*"))):
         if _is_test(file.parent.name, file.name, file):
-            yield file.parent.name, TestProgram(ON_THIS_MACHINE, str(file), file)
+            yield file.parent.name, TestProgram(HOST_SERVICE, str(file), file)
 
 
 def _in_service(service: str, containers: Mapping[str, Container]) -> Iterator[tuple[str, TestProgram]]:
     container = containers[service]
-    for template in _names_in(container, IN_CONTAINERS):
-        for name in _names_in(container, f"{IN_CONTAINERS}/{template}"):
-            path = f"{IN_CONTAINERS}/{template}/{name}"
-            if (file := _place_of(container, path)) and _is_test(template, name, file):
+    for template in _names_in(container, CONTAINER_TEMPLATES_FOLDER):
+        for name in _names_in(container, f"{CONTAINER_TEMPLATES_FOLDER}/{template}"):
+            path = f"{CONTAINER_TEMPLATES_FOLDER}/{template}/{name}"
+            if (file := _host_path(container, path)) and _is_test(template, name, file):
                 yield template, TestProgram(service, path, file)
 
 
@@ -85,16 +85,16 @@ def _is_test(template: str, name: str, file: Path) -> bool:
 
 
 def _names_in(container: Container, folder: str) -> list[str]:
-    host_path = _place_of(container, folder)
+    host_path = _host_path(container, folder)
     targets = (PurePosixPath(mount.target) for mount in container.mounts)
     mounted = {target.relative_to(folder).parts[0] for target in targets if PurePosixPath(folder) in target.parents}
     return sorted({*mounted, *(os.listdir(host_path) if host_path and host_path.is_dir() else ())})
 
 
-def _place_of(container: Container, path: str) -> Path | None:
+def _host_path(container: Container, path: str) -> Path | None:
     """Return the host path of a container file that comes from the image or a bind mount."""
     mounts = (mount for mount in reversed(container.mounts) if mount.kind != "folder")
     mount = next(mount for mount in mounts if PurePosixPath(path).is_relative_to(mount.target))
     if mount.kind not in ("copy", "disk", "file") or not mount.source:
         return None
-    return inside(Path(mount.source), PurePosixPath(path).relative_to(mount.target))
+    return resolve_in_root(Path(mount.source), PurePosixPath(path).relative_to(mount.target))

@@ -17,12 +17,12 @@ _DEFINITION: Final = re.compile(
 _ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "$": "$$", '"': '"', "\\": "\\"}
 
 
-def filled(data: Any, variables: Mapping[str, str]) -> Any:
+def interpolate(data: Any, variables: Mapping[str, str]) -> Any:
     """Substitute `$NAME` and `${NAME:-default}` in all values. Raises UsageError for an unset `${NAME:?}`."""
     if isinstance(data, dict):
-        return {key: filled(value, variables) for key, value in data.items()}
+        return {key: interpolate(value, variables) for key, value in data.items()}
     if isinstance(data, list):
-        return [filled(value, variables) for value in data]
+        return [interpolate(value, variables) for value in data]
     if not isinstance(data, str):
         return data
 
@@ -38,7 +38,7 @@ def filled(data: Any, variables: Mapping[str, str]) -> Any:
     return done + rest
 
 
-def defined_in(path: Path, known: Mapping[str, str], *, is_raw: bool = False) -> dict[str, str]:
+def read_env_file(path: Path, known: Mapping[str, str], *, is_raw: bool = False) -> dict[str, str]:
     """Read a file such as `.env`. Its values may refer to the `known` variables and to earlier lines."""
     try:
         text = path.read_text(encoding="utf-8-sig")
@@ -54,11 +54,11 @@ def defined_in(path: Path, known: Mapping[str, str], *, is_raw: bool = False) ->
         if line["literal"] is not None:
             defined[name] = line["literal"].replace("\\'", "'")
         elif line["quoted"] is not None:
-            defined[name] = filled(
+            defined[name] = interpolate(
                 re.sub(r"\\(.)", lambda each: _ESCAPES.get(each[1], each[0]), line["quoted"]), usable
             )
         elif line["plain"] is not None:
-            defined[name] = filled(line["plain"].partition(" #")[0].strip(), usable)
+            defined[name] = interpolate(line["plain"].partition(" #")[0].strip(), usable)
         elif name in known:
             defined[name] = known[name]
     return defined
@@ -80,7 +80,7 @@ def _value_of(inner: str, variables: Mapping[str, str]) -> str:
     name, operator = parts["name"], parts["sign"]
     is_set = bool(variables.get(name)) if parts["colon"] else name in variables
     if operator == ("+" if is_set else "-"):
-        return str(filled(parts["word"], variables))
+        return str(interpolate(parts["word"], variables))
     if operator == "?" and not is_set:
         raise UsageError(f"set the variable {name} in the environment or in .env")
     return variables.get(name, "")

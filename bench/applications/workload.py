@@ -20,14 +20,14 @@ from ..definition.catalogue import TESTS
 from ..definition.generators import Each, Generator, Repeat, Request, Reserve
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
-from .templates import ANYTIME, EVENTUALLY, FINALLY, PARALLEL, SERIAL, SINGLETON, Template, named
+from .templates import ANYTIME, EVENTUALLY, FINALLY, PARALLEL, SERIAL, SINGLETON, Template, names_with_prefix
 
-BEFORE_IDS: Final = 700_000
+ID_OFFSET: Final = 700_000
 """`$ID` values start above this, so that a count, port or status in output or traffic is not mistaken for one."""
 
 
 @dataclass(frozen=True)
-class Successes:
+class SuccessChecker:
     """Makes a run inconclusive if one of its test programs never succeeded."""
 
     name: str = TESTS
@@ -49,24 +49,24 @@ def workload_of(template: Template) -> Workload:
     """A run has either one singleton driver, or parallel and serial drivers. `anytime_` programs run beside both."""
     # Only `eventually_` tests wait for recovery. Some runs must end normally, for the `finally_` tests.
     sudden_ends: float = 0
-    if named(template, EVENTUALLY):
-        sudden_ends = 1 / 2 if named(template, FINALLY) else 1
+    if names_with_prefix(template, EVENTUALLY):
+        sudden_ends = 1 / 2 if names_with_prefix(template, FINALLY) else 1
     return Workload(
         TESTS,
         "the application's test programs",
         partial(_calls, template),
-        (Successes(),),
-        measure_suite=partial(_suite_alone, template),
+        (SuccessChecker(),),
+        measure_suite=partial(_baseline_test, template),
         sudden_ends=sudden_ends,
     )
 
 
 def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
     used_ids = (request.input for request in test.requests if isinstance(request.input, int))
-    ids = count(1 + max(used_ids, default=BEFORE_IDS if test.rules.has_large_ids else 0))
-    anytime = named(template, ANYTIME)
-    singleton = _singleton(template, rng)
-    repeated = anytime if singleton else [*named(template, PARALLEL, SERIAL), *anytime]
+    ids = count(1 + max(used_ids, default=ID_OFFSET if test.rules.has_large_ids else 0))
+    anytime = names_with_prefix(template, ANYTIME)
+    singleton = _choose_singleton(template, rng)
+    repeated = anytime if singleton else [*names_with_prefix(template, PARALLEL, SERIAL), *anytime]
     requests: Generator = Repeat(lambda: _request(rng.choice(repeated), ids))
     if singleton:
         once = Each([_request(singleton, ids)])
@@ -76,19 +76,19 @@ def _calls(template: Template, test: Test, rng: random.Random) -> Calls:
     return Calls(requests, probes, final_requests, warms_up=not singleton)
 
 
-def _singleton(template: Template, rng: random.Random) -> str:
+def _choose_singleton(template: Template, rng: random.Random) -> str:
     """The singleton driver of a run; "" if it has the other drivers."""
-    repeated = named(template, PARALLEL, SERIAL)
-    singletons = named(template, SINGLETON)
+    repeated = names_with_prefix(template, PARALLEL, SERIAL)
+    singletons = names_with_prefix(template, SINGLETON)
     return rng.choice(singletons) if singletons and (not repeated or rng.random() < 0.5) else ""
 
 
-def _suite_alone(template: Template, test: Test) -> Test | None:
+def _baseline_test(template: Template, test: Test) -> Test | None:
     """See `Workload.measure_suite`. All seeds share one run without faults."""
-    name = _singleton(template, stream(test.seed, "workload", "calls"))
+    name = _choose_singleton(template, stream(test.seed, "workload", "calls"))
     if not name or test.faults == NONE or test.schedule or test.requests or not test.rules.runs_as_docker:
         return None
-    return replace(test, seed=0, faults=NONE, plan=None, requests=(Request(name, input=BEFORE_IDS + 1, at=0),))
+    return replace(test, seed=0, faults=NONE, plan=None, requests=(Request(name, input=ID_OFFSET + 1, at=0),))
 
 
 def _request(name: str, numbers: Iterator[int]) -> Request:

@@ -19,21 +19,21 @@ from ..runtimes.registry import runtime_kind_for
 from ..storage.run_directory import link_latest, wrap_os_errors
 from ..storage.stored_bundles import prune_bundles, store_bundle
 from .execution.bundling import Bundler
-from .execution.code_version import changes, code_of, names_of
+from .execution.code_version import changes, declared_names, provenance_by_system
 from .execution.early_verdicts import EarlyVerdicts
 from .execution.inventory import require_runnable
 from .execution.job import Job
 from .execution.plan import CampaignPlan
 from .execution.pool import Limits, Pool
 from .execution.search_jobs import SearchJobs
-from .execution.store import PAGE, CampaignMetadata, Store, campaigns, create, read_about, read_inputs
+from .execution.store import PAGE, CampaignMetadata, RowWriter, campaigns, create, read_inputs, read_metadata
 from .grouping.examples import ExampleSaver, stored_at
 from .grouping.tally import Tally
 from .output import terminal
 from .output.page import overview, redirect_to
 from .session import CampaignSession, Screen
 from .tracking.campaign_run import CampaignRun
-from .tracking.failure_db import CAUSES, FailureDatabase, as_text
+from .tracking.failure_db import FAILURE_DB, FailureDatabase, as_text
 from .tracking.retention import load_failure_db, prune
 from .tracking.triage import Triage, triage_of
 
@@ -106,31 +106,31 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
     if bundler is not None:  # Store it now, in case the campaign is killed.
         store_bundle(runs_dir, bundler.bundle)
 
-    with Store(directory) as store:
-        with wrap_os_errors(directory / CAUSES):
-            (directory / CAUSES).unlink(missing_ok=True)  # The file would be stale if this session were killed.
+    with RowWriter(directory) as store:
+        with wrap_os_errors(directory / FAILURE_DB):
+            (directory / FAILURE_DB).unlink(missing_ok=True)  # The file would be stale if this session were killed.
         campaign_run = CampaignRun(directory, metadata, failure_db, keep).read()
         tally = campaign_run.tally
         console.track_failures(tally)
         saver = ExampleSaver(directory, plan, tally, keep, settings.shrink_seconds, concurrency)
         session = CampaignSession(campaign_run, store, saver, search, settings.max_failures, early, console)
-        console.announce(session.beginning(_describe_executor(settings.cluster, concurrency)))
+        console.announce(session.plan_line(_describe_executor(settings.cluster, concurrency)))
         for note in _machine_notes(plan):
             console.announce(f"note: {note}")
-        with executor, session.shown():
+        with executor, session.showing_progress():
             interrupted = session.run(executor)
 
         link_latest(runs_dir, _newest_failure(directory, plan, tally))
         triage = triage_of(campaign_run, interrupted=interrupted)
-        if console.write_file(directory / CAUSES, lambda: as_text(triage.memory)):
-            prune(runs_dir, triage.memory)
-        if bundler is not None and tally.groups:
+        if console.write_file(directory / FAILURE_DB, lambda: as_text(triage.failure_db)):
+            prune(runs_dir, triage.failure_db)
+        if bundler is not None and tally.buckets:
             _update_bundle(runs_dir, bundler, session.inputs, console)
         prune_bundles(runs_dir)
 
         console.show_summary(triage)
-        spent = terminal.time_spent(session.seconds, session.keeping_seconds, shrinks=bool(settings.shrink_seconds))
-        content = partial(overview, directory, plan, triage, spent, _describe_versions(metadata), session.shrinking)
+        spent = terminal.time_spent(session.seconds, session.saving_seconds, shrinks=bool(settings.shrink_seconds))
+        content = partial(overview, directory, plan, triage, spent, _describe_versions(metadata), session.shrink_note)
         has_report = console.write_file(directory / PAGE, lambda: render_overview(content()))
         if has_report:
             console.write_file(runs_dir / f"{settings.name}.html", lambda: redirect_to(directory))
@@ -160,7 +160,11 @@ def _metadata(settings: CampaignSettings, resumed: Path | None, failure_db: Fail
     if not settings.has_seed:
         plan = plan.from_seed(_first_seed(plan, resumed, failure_db))
     metadata = CampaignMetadata(
-        name=settings.name, plan=plan, provenance=code_of(plan.tests), names=names_of(plan.tests), known=settings.known
+        name=settings.name,
+        plan=plan,
+        provenance=provenance_by_system(plan.tests),
+        names=declared_names(plan.tests),
+        known=settings.known,
     )
     if resumed is not None:
         _require_resumable(resumed, metadata)
@@ -177,14 +181,12 @@ def _create_executor(
     """Return the executor and the number of tests that it runs concurrently."""
     limits = settings.limits
     if settings.cluster is None:
-        concurrency = 1 if all(job.alone for job in plan.tests) else settings.jobs
+        concurrency = 1 if all(job.is_real_time for job in plan.tests) else settings.jobs
         return Pool(concurrency, limits, early=early), concurrency
     from .execution.dask_pool import Cluster  # Dask is optional.
 
     bundle = (bundler or Bundler(plan.tests, limits, console.note)).bundle
-    cluster = Cluster(
-        settings.cluster, limits, plan.tests, bundle, settings.worker_wait_seconds, early, console.complain
-    )
+    cluster = Cluster(settings.cluster, limits, plan.tests, bundle, settings.worker_wait_seconds, early, console.warn)
     return cluster, cluster.threads
 
 
@@ -211,7 +213,7 @@ def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path |
     """Return the newest saved run, preferring failures, and then groups that are not listed as known."""
     saved = [
         ((bucket.failed, not bucket.known, row.at, row.number), path)
-        for bucket in tally.groups.values()
+        for bucket in tally.buckets.values()
         for row in bucket.examples
         if (path := stored_at(directory, plan, row)).is_dir()
     ]
@@ -221,13 +223,13 @@ def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path |
 def _first_seed(plan: CampaignPlan, resumed: Path | None, failure_db: FailureDatabase) -> int:
     """Return the default first seed. A time-limited campaign continues after the seeds of the previous one."""
     if resumed is not None:
-        return read_about(resumed).plan.tests[0].test.seed
+        return read_metadata(resumed).plan.tests[0].test.seed
     return 0 if plan.seconds is None else failure_db.next_seed
 
 
 def _require_resumable(directory: Path, current: CampaignMetadata) -> None:
     """Raise UsageError if the tests, code or inputs have changed, because resuming would mix unrelated results."""
-    stored = read_about(directory)
+    stored = read_metadata(directory)
     for version in {each.splitbrain for each in stored.provenance.values()} - {__version__}:
         raise UsageError(f"{directory}: Splitbrain {version} started that campaign: use it, or omit --resume")
     if _comparable_jobs(stored.plan) != _comparable_jobs(current.plan):

@@ -18,20 +18,20 @@ from ..runtimes.registry import runtime_kind_for
 from ..search.search_run import LOCALIZATION_SECONDS
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts
-from .execution.in_process import Here
+from .execution.in_process import InProcessExecutor
 from .execution.job import Job
-from .execution.loop import work_off
-from .execution.plan import CampaignPlan, ending_early
+from .execution.loop import run_jobs
+from .execution.plan import CampaignPlan, with_early_heal
 from .execution.pool import Pool
 from .execution.row import ResultRow
 from .execution.search_jobs import SearchJobs
 from .grouping.tally import Tally
 
-LOADING: Final = 0.5
+IMPORT_CPU_SECONDS: Final = 0.5
 """CPU seconds that a process needs to load the modules of a run. Each worker may need them again."""
 
 
-class Audience(Protocol):
+class SeriesReporter(Protocol):
     """Counts and shows the rows of a series. See `Series` in bench/cli/series.py."""
 
     runs: Path
@@ -45,8 +45,8 @@ class Audience(Protocol):
     def count(self) -> int: ...
     @property
     def is_complete(self) -> bool: ...
-    def tell(self, row: ResultRow) -> None: ...
-    def foretell(self, row: ResultRow) -> None: ...
+    def on_result(self, row: ResultRow) -> None: ...
+    def on_early_failure(self, row: ResultRow) -> None: ...
 
 
 class ProgressLine(Protocol):
@@ -58,22 +58,24 @@ class ProgressLine(Protocol):
     def silent(self) -> AbstractContextManager[None]: ...
 
 
-class Search:
+class SeriesRunner:
     """Runs `first` with each seed of the series, and saves runs that do not pass in `series.runs / campaign`.
 
     The reported results and the saved runs do not depend on the number of processes.
     """
 
-    def __init__(self, first: Job, series: Audience, campaign: str, progress: ProgressLine, processes: int) -> None:
+    def __init__(
+        self, first: Job, series: SeriesReporter, campaign: str, progress: ProgressLine, processes: int
+    ) -> None:
         self._first = first
         self._series = series
         self._campaign = campaign
         self._progress = progress
         self._early = EarlyVerdicts()
         self._early.show = self._show_early
-        self._here = Here(progress, self._early)
-        self._processes = 1 if first.alone else processes
-        self._began = processor_time()
+        self._in_process = InProcessExecutor(progress, self._early)
+        self._processes = 1 if first.is_real_time else processes
+        self._start_cpu = processor_time()
         self._search = SearchJobs([first] if series.until_failure else [], series.runs)
 
     def run(self) -> None:
@@ -82,30 +84,30 @@ class Search:
             self._run()
         finally:
             for row in self._early.unfinished():
-                self._tell(row)
+                self._on_result(row)
             self._search.save(last=self._series.count - 1)
 
     @property
     def last_failure(self) -> RunResult | None:
         """The result of the last run in this process, if it has failed. Workers send only rows."""
-        return self._here.last_failure
+        return self._in_process.last_failure
 
     def _run(self) -> None:
         remaining = self._jobs()
-        if self._processes > 1 and self._series.seeds != 1 and runtime_kind_for(self._first.test).costly:
+        if self._processes > 1 and self._series.seeds != 1 and runtime_kind_for(self._first.test).is_expensive:
             provenance_of(self._first.test)  # Raises for bad options and missing programs, as a first run would.
-            self._in_workers(remaining)
+            self._run_in_workers(remaining)
             return
         for job in remaining:
-            work_off([job], self._here, self._tell, self._goes_on, self._search.planned)
-            if not self._goes_on():
+            run_jobs([job], self._in_process, self._on_result, self._may_start, self._search.planned)
+            if not self._may_start():
                 return
             if self._workers_pay_off():
-                self._in_workers(remaining)
+                self._run_in_workers(remaining)
                 return
 
     def _jobs(self) -> Iterator[Job]:
-        for job in CampaignPlan(tests=(self._first,), seeds=self._series.seeds).left(()):
+        for job in CampaignPlan(tests=(self._first,), seeds=self._series.seeds).remaining_jobs(()):
             yield replace(job, directory=str(run_path(self._series.runs, self._campaign, job.test)))
 
     def _workers_pay_off(self) -> bool:
@@ -116,11 +118,11 @@ class Search:
         left = self._series.seeds - self._series.count
         if min(self._processes, left) < 2:
             return False
-        seconds_per_seed = (processor_time() - self._began - LOADING) / done
+        seconds_per_seed = (processor_time() - self._start_cpu - IMPORT_CPU_SECONDS) / done
         saved_seeds = left - left / min(self._processes, left)
-        return saved_seeds * seconds_per_seed > LOADING
+        return saved_seeds * seconds_per_seed > IMPORT_CPU_SECONDS
 
-    def _in_workers(self, jobs: Iterator[Job]) -> None:
+    def _run_in_workers(self, jobs: Iterator[Job]) -> None:
         test = self._first.test
         series = self._series
         self._progress(Progress("running", 0, 0))
@@ -132,7 +134,7 @@ class Search:
             had_failure = series.failure is not None
             if not row.passed:
                 unpassed.append(row)
-            self._tell(row)
+            self._on_result(row)
             if not self._early.unfinished():
                 self._progress(Progress("running", 0, 0))
             if series.failure is not None and not had_failure:
@@ -142,12 +144,14 @@ class Search:
             forking = self._progress.silent if is_bundled else None
             with Pool(self._processes, forking=forking, early=self._early) as pool:
                 try:
-                    with INTERRUPTS.held():  # Only `_goes_on` raises, because the pool is used after the interrupt.
+                    with (
+                        INTERRUPTS.deferred()
+                    ):  # Only `_may_start` raises, because the pool is used after the interrupt.
                         search = self._search  # A series reports its first failing seed, so no seed may overtake.
-                        work_off(jobs, pool, on_result, self._goes_on, search.planned, search.is_ready, look_ahead=0)
+                        run_jobs(jobs, pool, on_result, self._may_start, search.planned, search.is_ready, look_ahead=0)
                 except KeyboardInterrupt:
                     pool.interrupt()
-                    work_off((), pool, on_result, self._goes_on)
+                    run_jobs((), pool, on_result, self._may_start)
         finally:
             self._remove_surplus(unpassed, earlier_runs)
 
@@ -158,7 +162,7 @@ class Search:
         """
         failure = self._series.failure
         surplus = (row for row in rows if failure is not None and row.number > failure.number)
-        with INTERRUPTS.held():
+        with INTERRUPTS.deferred():
             directories = {directory for row in surplus for directory in self._directories_of(row)}
             for directory in directories - earlier_runs:
                 rmtree(directory, ignore_errors=True)
@@ -167,15 +171,15 @@ class Search:
         """Return a run's possible directories. A run interrupted before its result cannot report the name it chose."""
         if row.directory:
             return [Path(row.directory)]
-        test = row.as_run(replace(ending_early(self._first.test), seed=row.seed))
+        test = row.as_run(replace(with_early_heal(self._first.test), seed=row.seed))
         requested_dir = run_path(self._series.runs, self._campaign, test)
         return list(requested_dir.parent.glob(f"{requested_dir.name}*"))
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a failure of external servers immediately, because its reruns can take minutes."""
-        if runtime_kind_for(self._first.test).costly:
-            with INTERRUPTS.held(), self._progress.silent():
-                self._series.foretell(row)
+        if runtime_kind_for(self._first.test).is_expensive:
+            with INTERRUPTS.deferred(), self._progress.silent():
+                self._series.on_early_failure(row)
             localization = (
                 f"locate the failure (at most {LOCALIZATION_SECONDS:g} s of CPU time) and " if row.plan else ""
             )
@@ -183,18 +187,18 @@ class Search:
                 Progress(f"rerunning seed {row.seed} to {localization}record its trace", 0, 0, KEEPS_FAILURE)
             )
 
-    def _tell(self, row: ResultRow) -> None:
-        with INTERRUPTS.held(), self._progress.silent():
-            self._search.tell(row)
-            self._early.end(row)
-            self._series.tell(row)
+    def _on_result(self, row: ResultRow) -> None:
+        with INTERRUPTS.deferred(), self._progress.silent():
+            self._search.on_result(row)
+            self._early.discard(row)
+            self._series.on_result(row)
 
-    def _goes_on(self) -> bool:
+    def _may_start(self) -> bool:
         """Update the progress label, and return whether another seed may start. Raises a deferred KeyboardInterrupt."""
-        INTERRUPTS.hear()
+        INTERRUPTS.raise_if_pending()
         test = self._first.test
         series = self._series
         name = series.tally.name_of(test.system)
         position = f"{series.count + 1} of {series.seeds}" if series.seeds else f"run {series.count + 1}"
         self._progress.label = f"{name}, seed {test.seed + series.count} ({position})"
-        return not (self._here.interrupted or series.has_failed or series.is_complete)
+        return not (self._in_process.interrupted or series.has_failed or series.is_complete)

@@ -23,25 +23,25 @@ from splitbrain.reports.terminal.line import Line
 from splitbrain.support.interrupts import INTERRUPTS
 
 from ..runtimes.registry import runtime_kind_for
-from ..secondary_failures import CUT
+from ..secondary_failures import PARTIAL_WORKLOAD_WARNING
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts, early_sentence, is_certain
 from .execution.job import OUT_OF_TIME, Job
-from .execution.loop import Executor, work_off
+from .execution.loop import Executor, run_jobs
 from .execution.row import RerunRow, ResultRow
 from .execution.search_jobs import SearchJobs
-from .execution.store import HELD, REPEATS, Store, held_place, read_rows
-from .grouping.examples import ExampleSaver, put_in_place, remove_others
+from .execution.store import HELD, RERUNS, RowWriter, holding_path, read_rows
+from .grouping.examples import ExampleSaver, move_example, remove_replaced_examples
 from .grouping.signature import FailureSignature
 from .output import terminal
 from .tracking.campaign_run import CampaignRun
-from .tracking.reruns import RepeatJobs
+from .tracking.reruns import RerunJobs
 
-LIVE_EVERY: Final = 0.2
-PLAIN_EVERY: Final = 60.0
-SELDOM: Final = 600.0
+LIVE_INTERVAL_SECONDS: Final = 0.2
+LOG_INTERVAL_SECONDS: Final = 60.0
+MAX_LOG_INTERVAL_SECONDS: Final = 600.0
 """When the output is not a terminal, the interval between progress reports doubles up to this maximum."""
-FOR_OTHER_SEEDS: Final = 0.25
+RERUN_TIME_FRACTION: Final = 0.25
 """The fraction of the remaining time for rerunning examples with other seeds, both before and after the tests."""
 
 
@@ -49,12 +49,12 @@ class Screen(Protocol):
     """The terminal. `set_progress` sets the progress line, which the other methods clear."""
 
     @property
-    def in_place(self) -> bool: ...
-    def say(self, text: str) -> None: ...
+    def is_live(self) -> bool: ...
+    def set_progress(self, text: str) -> None: ...
     def clear(self) -> None: ...
     def show(self, lines: Sequence[Line]) -> None: ...
     def announce(self, text: str) -> None: ...
-    def complain(self, text: str) -> None: ...
+    def warn(self, text: str) -> None: ...
 
 
 class CampaignSession:
@@ -63,8 +63,8 @@ class CampaignSession:
     def __init__(
         self,
         campaign_run: CampaignRun,
-        store: Store,
-        keeping: ExampleSaver,
+        store: RowWriter,
+        saver: ExampleSaver,
         search: SearchJobs,
         max_failures: int | None,
         early: EarlyVerdicts,
@@ -73,34 +73,34 @@ class CampaignSession:
         self._campaign_run = campaign_run
         self._early = early
         early.show = self._show_early
-        self._foretold: set[tuple[str, Origin | None, bool]] = set()
+        self._announced: set[tuple[str, Origin | None, bool]] = set()
         """The (system, origin, is certain) of each failure that was printed before it was counted."""
         self._plan = campaign_run.plan
         self._store = store
         self._tally = tally = campaign_run.tally
-        self._repeats = RepeatJobs(campaign_run)
+        self._reruns = RerunJobs(campaign_run)
         self._done = set[int]()
         self.inputs: dict[str, str] = {}
         for row in read_rows(campaign_run.directory):
             self.inputs |= row.inputs or {}
-            search.tell(row)
+            search.on_result(row)
             self._done.add(row.number)
 
-        self._shrinking: dict[int, str] = {}
+        self._shrink_notes: dict[int, str] = {}
         """The reason why each example was not fully shrunk, by job number."""
         self._max_failures = max_failures
-        self._keeping = keeping
+        self._saver = saver
         self._search = search
         self._tests_ended: float | None = None
         self.problem = ""
-        self._before = tally.ended
-        self._counted = tally.count
-        self._begun = time.monotonic()
+        self._earlier_seconds = tally.elapsed_seconds
+        self._earlier_runs = tally.count
+        self._started_at = time.monotonic()
         self._screen = screen
-        self._often = LIVE_EVERY if self._screen.in_place else PLAIN_EVERY
-        self._next = self._begun + self._often
+        self._report_interval = LIVE_INTERVAL_SECONDS if self._screen.is_live else LOG_INTERVAL_SECONDS
+        self._next_report_at = self._started_at + self._report_interval
 
-    def beginning(self, where: str) -> str:
+    def plan_line(self, where: str) -> str:
         """Return the line that announces the campaign plan."""
         done = len(self._done)
         size = self._plan.size
@@ -108,11 +108,11 @@ class CampaignSession:
         extent = (
             f"{size:,} run{'' if size == 1 else 's'}"
             if size is not None
-            else f"seeds from {self._plan.tests[0].test.seed} for {terminal.length(self._plan.seconds or 0)}"
+            else f"seeds from {self._plan.tests[0].test.seed} for {terminal.rounded_duration(self._plan.seconds or 0)}"
         )
         resumed = f", {done:,} already done" if done else ""
         configurations = f", {tests} configurations" if tests > 1 else ""
-        return f"campaign {self._campaign_run.about.name}: {extent}{resumed}{configurations}, {where}"
+        return f"campaign {self._campaign_run.metadata.name}: {extent}{resumed}{configurations}, {where}"
 
     def run(self, executor: Executor) -> bool:
         """Run the remaining jobs, and save examples. Return True after Ctrl-C or a lost cluster.
@@ -120,166 +120,172 @@ class CampaignSession:
         If results can no longer be written, stop and set `problem`.
         """
         try:
-            with INTERRUPTS.held():  # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
-                self._repeat(executor, self._repeats.examples, None)
-                self._repeat(executor, self._repeats.other_seeds, self._left())
-                jobs = map(self._placed, self._plan.left(self._done))
+            with (
+                INTERRUPTS.deferred()
+            ):  # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
+                self._run_reruns(executor, self._reruns.examples, None)
+                self._run_reruns(executor, self._reruns.other_seeds, self._seconds_left())
+                jobs = map(self._with_storage, self._plan.remaining_jobs(self._done))
                 search = self._search
-                work_off(jobs, executor, self._tell, self._more, search.planned, search.is_ready)
+                run_jobs(jobs, executor, self._on_result, self._may_start_test, search.planned, search.is_ready)
                 search.save()
                 self._tests_ended = self.seconds
-                if self._keeping.examples:
-                    self._repeat(executor, self._repeats.measurements, self._left())
-                    self._keep_examples(executor)
+                if self._saver.examples:
+                    self._run_reruns(executor, self._reruns.measurements, self._seconds_left())
+                    self._save_examples(executor)
                 rmtree(self._campaign_run.directory / HELD, ignore_errors=True)
         except KeyboardInterrupt:
             self._count_unfinished()
             return True
         except ConnectionError as error:
-            self._screen.complain(str(error))
+            self._screen.warn(str(error))
             self._count_unfinished()
             return True
         except RunDirectoryError as error:
             self.problem = str(error)
         return False
 
-    def shrinking(self, example: ResultRow) -> str:
+    def shrink_note(self, example: ResultRow) -> str:
         """Return the reason why an example was not fully shrunk, or ""."""
-        return self._shrinking.get(example.number, "") if self._keeping.shrink_seconds else "shrinking was turned off"
+        return self._shrink_notes.get(example.number, "") if self._saver.shrink_seconds else "shrinking was turned off"
 
     @contextmanager
-    def shown(self) -> Iterator[None]:
+    def showing_progress(self) -> Iterator[None]:
         """Clear the progress line when the block exits."""
         try:
             yield
         finally:
             self._screen.clear()
 
-    def _placed(self, job: Job) -> Job:
+    def _with_storage(self, job: Job) -> Job:
         """Choose the job's storage. A real-time run cannot be reproduced, so it is saved as it runs."""
-        if not job.alone:
-            is_held = runtime_kind_for(job.test).costly and job.number >= 0
-            return replace(job, held_in=str(held_place(self._campaign_run.directory, job.number))) if is_held else job
+        if not job.is_real_time:
+            is_held = runtime_kind_for(job.test).is_expensive and job.number >= 0
+            return (
+                replace(job, holding_dir=str(holding_path(self._campaign_run.directory, job.number)))
+                if is_held
+                else job
+            )
         directory = run_path(self._campaign_run.directory.parent, self._campaign_run.directory.name, job.test)
         return replace(job, directory=str(directory))
 
-    def _repeat(self, executor: Executor, next_round: Callable[[], list[Job]], left: float | None) -> None:
+    def _run_reruns(self, executor: Executor, next_round: Callable[[], list[Job]], left: float | None) -> None:
         """Run rounds of reruns until one is empty, or `RERUN_TIME_FRACTION` of the `left` seconds are used."""
-        end = inf if left is None else self.seconds + FOR_OTHER_SEEDS * left
-        before = len(self._campaign_run.repeats)
+        end = inf if left is None else self.seconds + RERUN_TIME_FRACTION * left
+        before = len(self._campaign_run.reruns)
         planned = 0
 
         def progress() -> str:
-            return terminal.repeating_progress(
-                len(self._campaign_run.repeats) - before, planned, self.seconds, self._left()
+            return terminal.rerun_progress(
+                len(self._campaign_run.reruns) - before, planned, self.seconds, self._seconds_left()
             )
 
         def has_time() -> bool:
-            INTERRUPTS.hear()
+            INTERRUPTS.raise_if_pending()
             self._report(progress)
             return self.seconds < end
 
         while has_time() and (jobs := next_round()):
-            planned = len(self._campaign_run.repeats) - before + len(jobs)
-            work_off(map(self._placed, jobs), executor, self._tell_repeat, has_time)
+            planned = len(self._campaign_run.reruns) - before + len(jobs)
+            run_jobs(map(self._with_storage, jobs), executor, self._on_rerun_result, has_time)
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a search run's failure immediately, because its reruns can take minutes."""
         failure = row.system, row.origin, is_certain(row)
-        if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._foretold:
-            self._foretold.add(failure)
+        if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._announced:
+            self._announced.add(failure)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
 
     def _is_counted(self, row: ResultRow) -> bool:
         """Return whether the tally already has a failure with this system and origin."""
         failure = row.system, FailureSignature.of(row).origin
-        return any((each.system, each.origin) == failure for each, _ in self._tally.groups)
+        return any((each.system, each.origin) == failure for each, _ in self._tally.buckets)
 
     def _count_unfinished(self) -> None:
         """Count the early failures of the jobs that Ctrl-C or a lost cluster aborted."""
-        with INTERRUPTS.held():
+        with INTERRUPTS.deferred():
             for row in self._early.unfinished():
                 if row.number >= 0 and row.number not in self._done:
-                    self._tell(row)
+                    self._on_result(row)
 
-    def _tell_repeat(self, row: ResultRow) -> None:
-        rerun = self._repeats.repeat(row)
-        self._count_repeat(rerun)
-        self._count_others(row.others or ())
-        if rerun.repeats == "measure":
-            self._beside_example(int(rerun.of), [rerun])
+    def _on_rerun_result(self, row: ResultRow) -> None:
+        rerun = self._reruns.as_rerun_row(row)
+        self._count_rerun(rerun)
+        self._count_secondary_failures(row.others or ())
+        if rerun.purpose == "measure":
+            self._handle_secondary_failures(int(rerun.of), [rerun])
 
-    def _tell(self, row: ResultRow) -> None:
+    def _on_result(self, row: ResultRow) -> None:
         self._done.add(row.number)
-        self._search.tell(row)
+        self._search.on_result(row)
         new_inputs = {path: digest for path, digest in (row.inputs or {}).items() if path not in self.inputs}
         self.inputs |= new_inputs
         row = replace(row, inputs=new_inputs or UNSET)
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
-        examples = (example.number for bucket in self._tally.groups.values() for example in bucket.examples)
+        examples = (example.number for bucket in self._tally.buckets.values() for example in bucket.examples)
         if row.number not in examples:
-            rmtree(held_place(self._campaign_run.directory, row.number), ignore_errors=True)
-        self._count_others(row.others or ())
+            rmtree(holding_path(self._campaign_run.directory, row.number), ignore_errors=True)
+        self._count_secondary_failures(row.others or ())
 
-    def _beside_example(self, example: int, reruns: Iterable[RerunRow]) -> None:
+    def _handle_secondary_failures(self, example: int, reruns: Iterable[RerunRow]) -> None:
         """Handle different failures in an example's reruns. They are usually the same bug, and are only printed.
 
         If the example is a known failure, count them, because the campaign would otherwise pass. Failures of a partial
         workload are never counted.
         """
-        buckets = self._tally.groups.values()
+        buckets = self._tally.buckets.values()
         is_known = any(bucket.known for bucket in buckets if example in (each.number for each in bucket.examples))
         for row in reruns:
             failure = row.system, row.origin, True
             if not row.found_by or self._is_counted(row):
                 continue
-            doubt = f" ({CUT})" if "partial-workload" in row.doubts else ""
+            doubt = f" ({PARTIAL_WORKLOAD_WARNING})" if "partial-workload" in row.doubts else ""
             if is_known and not doubt:
-                self._count_others([row])
-            elif failure not in self._foretold:
-                self._foretold.add(failure)
+                self._count_secondary_failures([row])
+            elif failure not in self._announced:
+                self._announced.add(failure)
                 name = self._tally.name_of(row.system)
                 description = f"{anomaly_name(row.name)}{doubt}"
                 self._screen.show([Line(f"Not counted: a rerun of {name} also found: {description}")])
 
-    def _count_others(self, rows: Iterable[RerunRow]) -> None:
+    def _count_secondary_failures(self, rows: Iterable[RerunRow]) -> None:
         for row in rows:
-            self._count_repeat(self._repeats.second(row))
+            self._count_rerun(self._reruns.as_secondary_failure(row))
 
-    def _count_repeat(self, row: RerunRow) -> None:
-        with Store(self._campaign_run.directory, REPEATS) as store:
+    def _count_rerun(self, row: RerunRow) -> None:
+        with RowWriter(self._campaign_run.directory, RERUNS) as store:
             self._count(store, row)
 
-    def _count(self, store: Store, row: ResultRow) -> None:
+    def _count(self, store: RowWriter, row: ResultRow) -> None:
         if row.directory and row.passed:
             rmtree(row.directory, ignore_errors=True)
         saved_name = Path(row.directory).name if row.directory and not row.passed else ""
         row = replace(row, at=round(self.seconds, 3), directory=saved_name, others=UNSET)
-        self._early.end(row)
+        self._early.discard(row)
         new_bucket = self._campaign_run.add(row)
         store.write(row)  # The row is counted first, in case the disk is full.
         if new_bucket is not None:
-            self._screen.show(terminal.cause_lines(new_bucket))
+            self._screen.show(terminal.first_occurrence_lines(new_bucket))
 
-    def _keep_examples(self, executor: Executor) -> None:
+    def _save_examples(self, executor: Executor) -> None:
         """Always save one run per anomaly. Shrink it and save more examples as time allows."""
         directory = self._campaign_run.directory
-        saver = self._keeping
-        first, further = saver.missing()
-        had_results = {row.number for bucket in self._tally.groups.values() for row in bucket.examples if row.tested}
+        saver = self._saver
+        first, further = saver.pending_jobs()
+        had_results = {row.number for bucket in self._tally.buckets.values() for row in bucket.examples if row.tested}
         durations: list[float] = []
         targets = {job.number: Path(str(job.directory)) for job in (*first, *further)}
         tests = {job.number: job.test for job in (*first, *further)}
         waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
-        self._shrinking = dict.fromkeys(waiting, "the campaign was interrupted")
+        self._shrink_notes = dict.fromkeys(waiting, "the campaign was interrupted")
 
         def on_result(row: ResultRow) -> None:
-            put_in_place(row, targets[row.number])
-            rerun = RerunRow(**asdict(replace(row, directory="")), of="", repeats="second", test=tests[row.number])
-            self._beside_example(row.number, [rerun, *(row.others or ())])
+            move_example(row, targets[row.number])
+            rerun = RerunRow(**asdict(replace(row, directory="")), of="", purpose="second", test=tests[row.number])
+            self._handle_secondary_failures(row.number, [rerun, *(row.others or ())])
             if row.number in waiting:
                 waiting.remove(row.number)
-                self._shrinking[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence
+                self._shrink_notes[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence
             durations.append(row.seconds)
             if row.tested is None and row.number in had_results:
                 self._screen.show(
@@ -287,58 +293,66 @@ class CampaignSession:
                 )
 
         def progress() -> str:
-            return terminal.keeping_progress(
-                len(durations), len(targets), self.seconds, self._left(), shrinks=bool(waiting)
+            return terminal.saving_progress(
+                len(durations), len(targets), self.seconds, self._seconds_left(), shrinks=bool(waiting)
             )
 
         def poll() -> bool:
-            INTERRUPTS.hear()
+            INTERRUPTS.raise_if_pending()
             self._report(progress)
             return True
 
         def has_time() -> bool:
-            left = self._left()
+            left = self._seconds_left()
             return poll() and (left is None or left > min(durations, default=0))
 
         if any(job.shrink_seconds for job in (*first, *further)):
-            self._screen.say(progress())
-        work_off(first, executor, on_result, poll, lambda job: saver.with_share(job, first, self._left()))
-        work_off(further, executor, on_result, has_time, lambda job: saver.with_share(job, further, self._left()))
-        self._shrinking |= dict.fromkeys(waiting, OUT_OF_TIME)
-        remove_others(directory, self._plan, self._tally)
+            self._screen.set_progress(progress())
+        run_jobs(first, executor, on_result, poll, lambda job: saver.with_share(job, first, self._seconds_left()))
+        run_jobs(
+            further, executor, on_result, has_time, lambda job: saver.with_share(job, further, self._seconds_left())
+        )
+        self._shrink_notes |= dict.fromkeys(waiting, OUT_OF_TIME)
+        remove_replaced_examples(directory, self._plan, self._tally)
 
-    def _more(self) -> bool:
-        INTERRUPTS.hear()
+    def _may_start_test(self) -> bool:
+        INTERRUPTS.raise_if_pending()
         self._report(self._progress)
         if self._max_failures is not None and self._tally.failures >= self._max_failures:
             return False
-        left = self._left()
-        return left is None or left > self._keeping.reserve() + self._tally.longest_test
+        left = self._seconds_left()
+        return left is None or left > self._saver.reserved_seconds() + self._tally.slowest_test_seconds
 
     def _report(self, progress: Callable[[], str]) -> None:
         """Show the progress if a report is due."""
         now = time.monotonic()
-        if now >= self._next:
-            self._screen.say(progress())
-            self._often = self._often if self._screen.in_place else min(2 * self._often, SELDOM)
-            self._next = now + self._often
+        if now >= self._next_report_at:
+            self._screen.set_progress(progress())
+            self._report_interval = (
+                self._report_interval
+                if self._screen.is_live
+                else min(2 * self._report_interval, MAX_LOG_INTERVAL_SECONDS)
+            )
+            self._next_report_at = now + self._report_interval
 
-    def _left(self) -> float | None:
+    def _seconds_left(self) -> float | None:
         """Return the seconds until the time limit, or None if there is no limit."""
         return None if self._plan.seconds is None else self._plan.seconds - self.seconds
 
     def _progress(self) -> str:
-        seconds = time.monotonic() - self._begun
-        text = terminal.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, self._left())
+        seconds = time.monotonic() - self._started_at
+        text = terminal.progress(
+            self._tally, self._tally.count - self._earlier_runs, self._plan.size, seconds, self._seconds_left()
+        )
         failed = sum(bool(row.found_by) for row in self._early.unfinished())
         return f"{text}; rerunning {pluralize(failed, 'failed run')}" if failed else text
 
     @property
-    def keeping_seconds(self) -> float:
+    def saving_seconds(self) -> float:
         """The part of `seconds` spent after the tests, on measuring, saving and shrinking examples."""
         return 0.0 if self._tests_ended is None else self.seconds - self._tests_ended
 
     @property
     def seconds(self) -> float:
         """The campaign's elapsed time, including earlier sessions."""
-        return self._before + time.monotonic() - self._begun
+        return self._earlier_seconds + time.monotonic() - self._started_at

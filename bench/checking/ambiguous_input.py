@@ -23,7 +23,7 @@ from splitbrain.histories.field_mapping import Ambiguity, FieldMapping, Options,
 from splitbrain.histories.history import History
 from splitbrain.histories.time_limit import OutOfTimeError, time_limit
 
-MOST: Final = 100
+MAX_INTERPRETATIONS: Final = 100
 """The search gives up once it has checked more than this many interpretations of one file."""
 
 
@@ -46,7 +46,7 @@ class Comparison(Struct, frozen=True):
     alternatives: tuple[Alternative, ...] = ()
 
 
-class ReadingGrade(Struct, frozen=True):
+class InterpretationGrade(Struct, frozen=True):
     """The result of checking one interpretation."""
 
     grade: str
@@ -55,7 +55,7 @@ class ReadingGrade(Struct, frozen=True):
     has_only_writes: bool = False
 
 
-class _GradedReading(Struct, frozen=True):
+class _Interpretation(Struct, frozen=True):
     """A checked interpretation of the file.
 
     Attributes:
@@ -67,7 +67,7 @@ class _GradedReading(Struct, frozen=True):
     """
 
     options: Options
-    questions: Sequence[Ambiguity]
+    ambiguities: Sequence[Ambiguity]
     grade: str
     unused: Sequence[tuple[str, str]] = ()
     has_only_writes: bool = False
@@ -78,35 +78,37 @@ class _GradedReading(Struct, frozen=True):
         # Ignore an interpretation in which nothing succeeded, because some word in the file must mean success.
         return self.grade not in ("", "vacuous", grade)
 
-    def answering(self, count: int) -> Options:
+    def options_with_defaults(self, count: int) -> Options:
         """Return the options, extended with the default choices for the first `count` ambiguities."""
         options = dict(self.options)
-        for ambiguity in self.questions[:count]:
+        for ambiguity in self.ambiguities[:count]:
             default_choice = next(iter(ambiguity.choices.values()))
             options.update(default_choice)
         return {key: value for key, value in options.items() if key not in self.unused}
 
 
-class _Fork(Struct, frozen=True):
+class _DecisiveAmbiguity(Struct, frozen=True):
     """The ambiguity that the user must resolve. If the search `is_cut_short`, it may not decide the verdict."""
 
-    question: Ambiguity
+    ambiguity: Ambiguity
     is_cut_short: bool = False
 
 
-def compare(history: History, check_history: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
+def compare_interpretations(
+    history: History, check_history: Callable[[History, Budget], InterpretationGrade], budget: Budget
+) -> Comparison:
     """Check interpretations until two disagree. They share the time limit.
 
     Raises OutOfTimeError if time runs out before an interpretation has a verdict, because that is not a disagreement.
     """
-    search = _Readings(history, check_history, budget)
-    default = search.judged({})
-    decisive = search.fork_of(default)
+    search = _InterpretationSearch(history, check_history, budget)
+    default = search.interpret({})
+    decisive = search.find_decisive_ambiguity(default)
     if decisive is None:
-        subjects = ", or ".join(ambiguity.subject for ambiguity in default.questions)
+        subjects = ", or ".join(ambiguity.subject for ambiguity in default.ambiguities)
         agreement = f"the file does not specify {subjects}; every interpretation gives this verdict"
         return Comparison(agreement if default.grade else "")
-    ambiguity = decisive.question
+    ambiguity = decisive.ambiguity
     alternatives = [search.alternative(label, options) for label, options in ambiguity.choices.items()]
     if ambiguity.doubt:
         alternatives.append(Alternative(ambiguity.doubt.label, "unknown", "", ambiguity.doubt.advice))
@@ -130,101 +132,101 @@ def _has_uncheckable_choice(ambiguity: Ambiguity, grade: str) -> bool:
     return not (ambiguity.doubt.only_adds and grade == "invalid")
 
 
-class _Readings:
+class _InterpretationSearch:
     """Checks the interpretations of one file, and caches their verdicts."""
 
     def __init__(
-        self, history: History, check_history: Callable[[History, Budget], ReadingGrade], budget: Budget
+        self, history: History, check_history: Callable[[History, Budget], InterpretationGrade], budget: Budget
     ) -> None:
         self._history = history
-        self._judge = check_history
+        self._check_history = check_history
         self._budget = budget
-        self._end = None if budget.seconds is None else monotonic() + budget.seconds
-        self._judged: dict[Hashable, _GradedReading] = {}
+        self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
+        self._cache: dict[Hashable, _Interpretation] = {}
 
-    def judged(self, options: Options) -> _GradedReading:
+    def interpret(self, options: Options) -> _Interpretation:
         key = tuple(options.items())
-        if key not in self._judged:
-            self._judged[key] = self._read_and_judge(options)
-        return self._judged[key]
+        if key not in self._cache:
+            self._cache[key] = self._read_and_check(options)
+        return self._cache[key]
 
-    def fork_of(self, root: _GradedReading) -> _Fork | None:
+    def find_decisive_ambiguity(self, root: _Interpretation) -> _DecisiveAmbiguity | None:
         """Return the ambiguity of `root` that leads to a different verdict, or None. The search is breadth-first."""
         # Each entry has an interpretation, and the ambiguity of the root from which it descends.
-        queue = deque[tuple[_GradedReading, Ambiguity | None]]([(root, None)])
+        queue = deque[tuple[_Interpretation, Ambiguity | None]]([(root, None)])
         checked_count = 1
         while queue:
             parent, origin = queue.popleft()
-            for index, ambiguity in enumerate(parent.questions):
+            for index, ambiguity in enumerate(parent.ambiguities):
                 if not _can_change(ambiguity, parent.grade):
                     continue
-                children = self._other_answers(parent, index)
+                children = self._try_other_choices(parent, index)
                 checked_count += len(children)
 
                 root_ambiguity = origin or ambiguity
                 if parent is root and root.grade and _has_uncheckable_choice(ambiguity, root.grade):
-                    return _Fork(root_ambiguity)
+                    return _DecisiveAmbiguity(root_ambiguity)
                 if any(child.contradicts(root.grade) for child in children):
-                    return _Fork(root_ambiguity)
-                if checked_count > MOST or self._is_late():
-                    return _Fork(root_ambiguity, is_cut_short=True)
+                    return _DecisiveAmbiguity(root_ambiguity)
+                if checked_count > MAX_INTERPRETATIONS or self._is_out_of_time():
+                    return _DecisiveAmbiguity(root_ambiguity, is_cut_short=True)
                 queue += [(child, root_ambiguity) for child in children]
         return None
 
     def alternative(self, label: str, options: Options) -> Alternative:
         """Return the result of making only this choice, with any ambiguity that still decides the verdict."""
         try:
-            interpretation = self.judged(options)
-            decisive = self.fork_of(interpretation)
+            interpretation = self.interpret(options)
+            decisive = self.find_decisive_ambiguity(interpretation)
         except OutOfTimeError:
             return Alternative(label, "unknown", command_line(options))
-        command = command_line(interpretation.answering(0))
+        command = command_line(interpretation.options_with_defaults(0))
         if decisive is not None:
-            return Alternative(label, "unknown", command, next_question=decisive.question.subject)
+            return Alternative(label, "unknown", command, next_question=decisive.ambiguity.subject)
         return Alternative(label, interpretation.grade or "unknown", command)
 
-    def _other_answers(self, parent: _GradedReading, index: int) -> list[_GradedReading]:
+    def _try_other_choices(self, parent: _Interpretation, index: int) -> list[_Interpretation]:
         """Check each non-default choice for the ambiguity at `index`, with the defaults for earlier ambiguities."""
-        _default, *choices = parent.questions[index].choices.values()
+        _default, *choices = parent.ambiguities[index].choices.values()
         interpretations = []
         for choice in choices:
-            interpretation = self.judged({**parent.answering(index), **choice})
+            interpretation = self.interpret({**parent.options_with_defaults(index), **choice})
             if (
                 index and not interpretation.grade
             ):  # The default for an earlier ambiguity may conflict with this choice.
-                interpretation = self.judged({**parent.options, **choice})
+                interpretation = self.interpret({**parent.options, **choice})
             interpretations.append(interpretation)
         return interpretations
 
-    def _read_and_judge(self, options: Options) -> _GradedReading:
+    def _read_and_check(self, options: Options) -> _Interpretation:
         try:
             history = self._read_with(options)
-            result = self._judge(history, self._remaining_budget())
+            result = self._check_history(history, self._remaining_budget())
         except HistoryError:  # The file does not allow this interpretation.
             if options or not self._history.reading:
-                return _GradedReading(options, (), grade="")
-            return _GradedReading(options, self._history.reading.questions, grade="")
+                return _Interpretation(options, (), grade="")
+            return _Interpretation(options, self._history.reading.questions, grade="")
         except UsageError:  # The level or model that the user named does not fit this interpretation.
             if not options:
                 raise
-            return _GradedReading(options, (), grade="")
+            return _Interpretation(options, (), grade="")
 
         if result.interrupted:
             raise KeyboardInterrupt
-        if result.grade == "unknown" and self._is_late():
+        if result.grade == "unknown" and self._is_out_of_time():
             raise OutOfTimeError
         mapping = history.reading or FieldMapping()
         grade = result.grade if result.has_model else ""
-        return _GradedReading(options, mapping.questions, grade, mapping.unused, result.has_only_writes)
+        return _Interpretation(options, mapping.questions, grade, mapping.unused, result.has_only_writes)
 
     def _read_with(self, options: Options) -> History:
-        with time_limit(None if self._end is None else self._end - monotonic()):
+        with time_limit(None if self._deadline is None else self._deadline - monotonic()):
             return self._history.reread(options) if options and self._history.reread else self._history
 
     def _remaining_budget(self) -> Budget:
-        if self._end is None:
+        if self._deadline is None:
             return self._budget
-        return replace(self._budget, seconds=max(self._end - monotonic(), 0.001))
+        return replace(self._budget, seconds=max(self._deadline - monotonic(), 0.001))
 
-    def _is_late(self) -> bool:
-        return self._end is not None and monotonic() > self._end
+    def _is_out_of_time(self) -> bool:
+        return self._deadline is not None and monotonic() > self._deadline

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers import transactions
 from splitbrain.checkers.models import Model, by_name
-from splitbrain.checkers.models.initial_values import OF_VALUES
+from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, format_model_value, is_default
 from splitbrain.checkers.verdict import Verdict
@@ -28,7 +28,7 @@ from splitbrain.reports.formatting.labels import verdict_name
 from .ambiguous_input import Alternative
 from .checker_choice import CheckerChoice
 
-_LISTED: Final = 10
+_MAX_LISTED_KEYS: Final = 10
 """The maximum number of keys whose initial values are listed in a suggested option."""
 
 
@@ -63,9 +63,9 @@ class Assumption(Struct, frozen=True):
         return (f"with {options} it is {verdict_name(grade)}: {sentence}",)
 
 
-def doubted(choice: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
+def doubtful_assumption(choice: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
     """Return a doubtful assumption behind an invalid verdict, or None."""
-    if choice.guessed and store.final and choice.model is not None and choice.model.name == "counter":
+    if choice.is_inferred and store.final and choice.model is not None and choice.model.name == "counter":
         return Assumption(
             "which reads must return the total",
             ("all reads", "--model counter"),
@@ -79,12 +79,12 @@ def doubted(choice: CheckerChoice, verdict: Verdict, store: Store) -> Assumption
     return None
 
 
-def doubted_deletes(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
+def assumption_about_deletes(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
     """Question the value of deleted keys. If missing keys read as 0 initially, they may do so after a delete too."""
-    if not choice.guessed or not choice.model:
+    if not choice.is_inferred or not choice.model:
         return None
     kind, _, initial = choice.model.name.partition(":")
-    if kind not in OF_VALUES or initial not in ("0", '""', "false") or "delete" not in functions(history):
+    if kind not in SINGLE_VALUE_MODELS or initial not in ("0", '""', "false") or "delete" not in functions(history):
         return None
     name = f"{kind}:{initial}"
     taken = ("nothing", f"--model {kind}")
@@ -94,7 +94,7 @@ def doubted_deletes(choice: CheckerChoice, history: History, store: Store) -> As
 
 def _assumption_about_initial_values(history: History, store: Store) -> Assumption | None:
     """Propose the values that were read but never written as initial values, unless a key has several of them."""
-    reads = {canonical(read): read for read in _unwritten(history)}.values()
+    reads = {canonical(read): read for read in _unwritten_reads(history)}.values()
     values = {canonical(value): value for _, value in reads}
     values_by_key = {str(key): value for key, value in reads}
     is_uniform = len(values) == 1
@@ -102,7 +102,7 @@ def _assumption_about_initial_values(history: History, store: Store) -> Assumpti
         return None
 
     initial: Value = next(iter(values.values())) if is_uniform else (BY_KEY, tuple(values_by_key.items()))
-    argument = as_json(initial) if is_uniform or len(values_by_key) <= _LISTED else '{"KEY": VALUE, …}'
+    argument = as_json(initial) if is_uniform or len(values_by_key) <= _MAX_LISTED_KEYS else '{"KEY": VALUE, …}'
     return Assumption(
         "the initial value of the keys",
         taken=("nothing", "--initial null"),
@@ -113,7 +113,7 @@ def _assumption_about_initial_values(history: History, store: Store) -> Assumpti
     )
 
 
-def _unwritten(history: History) -> Iterator[tuple[Value, Value]]:
+def _unwritten_reads(history: History) -> Iterator[tuple[Value, Value]]:
     """Yield each (key, value) that a transaction read from a register, but that no transaction wrote."""
     table = transactions.transactions_of(history)
     steps = [(f, key, recorded(value)) for t in range(len(table)) for f, key, value, *_ in table.steps_of(t)]

@@ -2,7 +2,7 @@
 
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
-from splitbrain.systems.groups import tells_roles
+from splitbrain.systems.groups import reports_roles
 from splitbrain.systems.stores.adapter import StoreAdapter
 
 from ..definition.catalogue import bundled
@@ -14,25 +14,25 @@ from .unread_keys import unread_keys
 def caveats_of(run: RunMetrics) -> tuple[Caveat, ...]:
     """Return the caveats of a run that has passed. Runs store their codes, so do not reword those."""
     texts = {}
-    if not run.is_chosen and run.played.summary.healed_at is not None:
+    if not run.has_fixed_requests and run.finished.summary.healed_at is not None:
         texts = {
             "fewer-operations": _operations_left(run),
             "more-operations": _operations_exceeded(run),
             "no-failover": _no_failover(run),
-            "incomplete-final-reads": unread_keys(run) or _unanswered(run),
+            "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
         }
     return (
         *(Caveat(code, text) for code, text in texts.items() if text),
         *missed_faults(run),
-        *run.played.world.caveats,
+        *run.finished.runtime.caveats,
     )
 
 
 def extent_of(run: RunMetrics) -> str:
     """The duration of the fault phase, and the cap on operations if the run reached it."""
     cap = run.test.operations
-    extent = f"ran for {duration(run.end - run.played.summary.started_at)}"
-    if not run.is_chosen and run.requested >= cap:
+    extent = f"ran for {duration(run.faults_end - run.finished.summary.started_at)}"
+    if not run.has_fixed_requests and run.invoked_count >= cap:
         return f"{extent}, until the limit of --operations {cap} (which excludes recovery checks and final reads)"
     return extent
 
@@ -40,14 +40,14 @@ def extent_of(run: RunMetrics) -> str:
 def _operations_left(run: RunMetrics) -> str:
     """The caveat of a run without --time that ended before the number of operations that the user asked for."""
     test = run.test
-    if not test.open_ended or run.requested >= test.operations or test.plan or not test.has_explicit_operations:
+    if not test.open_ended or run.invoked_count >= test.operations or test.plan or not test.has_explicit_operations:
         return ""
-    share = f"{run.requested:,} of {test.operations:,} operations"
-    successes = (op.completed or 0 for op in run.operations if op.outcome == "ok" and op.invoked < run.end)
-    started_at = run.played.summary.started_at
-    if test.is_counted and run.end - max(successes, default=started_at) >= test.time:
+    share = f"{run.invoked_count:,} of {test.operations:,} operations"
+    successes = (op.completed or 0 for op in run.operations if op.outcome == "ok" and op.invoked < run.faults_end)
+    started_at = run.finished.summary.started_at
+    if test.is_counted and run.faults_end - max(successes, default=started_at) >= test.time:
         return f"the run ended after {share}, because none succeeded for {duration(test.time)}: pass --time"
-    if not test.is_counted and run.end - started_at >= test.time:
+    if not test.is_counted and run.faults_end - started_at >= test.time:
         return f"the default time limit ended the run after {share}: pass --time"
     return f"the fault phase ended after {share}: pass --time for a longer run"
 
@@ -56,10 +56,10 @@ def _operations_exceeded(run: RunMetrics) -> str:
     test = run.test
     if not (test.plan and test.plan.chooses_faults and test.has_explicit_operations):
         return ""
-    if run.requested <= test.operations:
+    if run.invoked_count <= test.operations:
         return ""
     return (
-        f"the run had {run.requested:,} operations: --operations {test.operations} does not limit crash-point "
+        f"the run had {run.invoked_count:,} operations: --operations {test.operations} does not limit crash-point "
         "injection or quorum churn, but --time does"
     )
 
@@ -69,7 +69,7 @@ def _no_failover(run: RunMetrics) -> str:
     model = run.system.fault_model
     tested = run.tested
     if test.probe is not None and tested.failovers == 0:
-        leader = ", ".join(run.leaders.at(run.end))
+        leader = ", ".join(run.leaders.at(run.faults_end))
         advice = (
             f"to test a failover, make the command keep {leader} down for longer than the cluster takes to replace it"
         )
@@ -91,11 +91,13 @@ def _no_failover(run: RunMetrics) -> str:
         advice = "try more seeds for longer faults (--seeds 20)"
     else:
         advice = "omit --time so that the run waits for a failover"
-    longest = max((stop - start for start, stop in (span_of(effect, run.end) for effect in run.on_leaders)), default=0)
+    longest = max(
+        (stop - start for start, stop in (span_of(effect, run.faults_end) for effect in run.leader_faults)), default=0
+    )
     return f"no failover was tested, although the leader was unavailable for up to {duration(longest)}: {advice}"
 
 
-def _unanswered(run: RunMetrics) -> str:
+def _failed_final_requests(run: RunMetrics) -> str:
     """Return the caveat for final requests that never succeeded, or ""."""
     final = run.final_operations
     requests = {(op.f, op.key, op.input) for op in final}
@@ -111,4 +113,4 @@ def _lacks_roles(run: RunMetrics) -> bool:
     test, system = run.test, run.system
     if system.database is None or system.cluster is not None or bundled(test.system) or test.schedule:
         return False
-    return test.servers > 1 and system.fault_model.failover != 0 and not tells_roles(system.database)
+    return test.servers > 1 and system.fault_model.failover != 0 and not reports_roles(system.database)

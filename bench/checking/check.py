@@ -11,16 +11,16 @@ from splitbrain.checkers.models import Model
 from splitbrain.checkers.models.catalogue import model_of
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import HistoryError
-from splitbrain.histories.argument_errors import argument_error, as_history
+from splitbrain.histories.argument_errors import argument_error, conversion_advice
 from splitbrain.histories.history import History
 from splitbrain.histories.value import to_value
-from splitbrain.reports.formatting.clients import names_in_file, renamed
+from splitbrain.reports.formatting.clients import names_in_file, with_client_names
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.support.units import Duration
 
 from .check_history import CheckOptions, CheckResult, check_history
 from .checker_choice import level_named, model_named
-from .stages import EVIDENCE
+from .stages import COUNTEREXAMPLE_STAGE
 
 
 def check(
@@ -54,12 +54,12 @@ def check(
     if model is not None:
         chosen = model_named(model) if isinstance(model, str) else model_of(model)
     options = CheckOptions(chosen, level=level, initial=None if initial is None else _as_json(initial))
-    for checked in check_history(_given(history, options), options, budget_of(budget)):
+    for checked in check_history(_history_or_path(history, options), options, budget_of(budget)):
         if checked.stage.interrupted:
             raise KeyboardInterrupt
-        if checked.stage.next != EVIDENCE:  # Weaker guarantees are computed only on request.
+        if checked.stage.next != COUNTEREXAMPLE_STAGE:  # Weaker guarantees are computed only on request.
             break
-    return _verdict(checked)
+    return _merged_verdict(checked)
 
 
 def _as_json(initial: object) -> str:
@@ -71,35 +71,37 @@ def _as_json(initial: object) -> str:
         raise argument_error("initial takes a value, or a dictionary with one per key", initial) from None
 
 
-def _given(history: object, check_options: CheckOptions) -> str | History:
+def _history_or_path(history: object, check_options: CheckOptions) -> str | History:
     if isinstance(history, str | os.PathLike):
         return os.fsdecode(history)
     if isinstance(history, list | tuple):
         from splitbrain.histories.dictionaries import are_records, from_records_with  # Rarely needed.
 
         if are_records(history):
-            return from_records_with(history, check_options.options)
+            return from_records_with(history, check_options.read_options)
     if not isinstance(history, History):
-        raise argument_error("check() takes a splitbrain.History or the path of a file", history, as_history(history))
+        raise argument_error(
+            "check() takes a splitbrain.History or the path of a file", history, conversion_advice(history)
+        )
     return history
 
 
 @dataclass(frozen=True, repr=False)
-class _Graded(Verdict):
+class _GradedVerdict(Verdict):
     """A verdict whose `grade` is more specific than its validity: `vacuous` is unknown, and `crashed` is invalid."""
 
-    whole_grade: str = ""
+    overall_grade: str = ""
 
     @property
     def grade(self) -> str:
-        return self.whole_grade
+        return self.overall_grade
 
 
-def _verdict(checked: CheckResult) -> Verdict:
+def _merged_verdict(checked: CheckResult) -> Verdict:
     """Merge the verdicts of all checkers into one that has the overall grade."""
     validity = _VALIDITY.get(checked.grade, Validity.UNKNOWN)
     reason = checked.sentence
-    reason = renamed(reason, names_in_file(checked.history.labels))
+    reason = with_client_names(reason, names_in_file(checked.history.labels))
     if checked.grade == "vacuous" and not all(checked.verdicts):
         reason = f"there was nothing to check: {reason}"
     if checked.alternatives:
@@ -108,15 +110,17 @@ def _verdict(checked: CheckResult) -> Verdict:
             f"{choice.advice or choice.options}"
             for choice in checked.alternatives
         )
-    verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST.index(verdict.validity))
+    verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST_FIRST.index(verdict.validity))
     worst = verdicts[0]
     if len(verdicts) > 1 or (worst.validity, worst.reason) != (validity, reason):
         evidence = tuple(item for verdict in verdicts for item in verdict.evidence)
-        worst = replace(worst, validity=validity, reason=reason, evidence=evidence, judged=checked.operations_judged)
+        worst = replace(worst, validity=validity, reason=reason, evidence=evidence, judged=checked.operations_checked)
     if checked.grade != validity:
-        worst = _Graded(worst.checker, validity, reason, worst.evidence, worst.details, worst.judged, checked.grade)
+        worst = _GradedVerdict(
+            worst.checker, validity, reason, worst.evidence, worst.details, worst.judged, checked.grade
+        )
     return worst.of(checked.history)
 
 
 _VALIDITY = {"valid": Validity.VALID, "invalid": Validity.INVALID, "crashed": Validity.INVALID}
-_WORST = (Validity.INVALID, Validity.UNKNOWN, Validity.VALID)
+_WORST_FIRST = (Validity.INVALID, Validity.UNKNOWN, Validity.VALID)

@@ -16,13 +16,13 @@ from msgspec.structs import astuple, replace
 
 from splitbrain.checkers.checker import Budget, model_in
 from splitbrain.checkers.consistency.levels import WITHOUT_TIMES
-from splitbrain.checkers.input_validation import LEFT_OUT
+from splitbrain.checkers.input_validation import IGNORED_OPERATION
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
-from splitbrain.checkers.models.operation_names import renamed, with_usual_names
+from splitbrain.checkers.models.operation_names import renamed, with_standard_names
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.errors import AnswerError, ContractError, HistoryError, NoTimesError, OperationError
+from splitbrain.errors import ContractError, HistoryError, InvalidResponseError, NoTimesError, OperationError
 from splitbrain.histories import initial
 from splitbrain.histories.field_mapping import (
     COUNT,
@@ -36,7 +36,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
 from splitbrain.histories.source import is_part
 from splitbrain.histories.store import load_with
-from splitbrain.histories.time_limit import BETWEEN_LOOKS, OutOfTimeError, time_limit
+from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
 
 from ..storage.file_names import HISTORY
 from .check_result import CheckResult as CheckResult
@@ -50,11 +50,11 @@ from .checker_choice import (
     maelstrom_workload,
     run_of,
     with_counts,
-    with_first_values,
+    with_initial_values,
 )
 from .options import CheckOptions as CheckOptions
 from .stages import Verdicts, check_in_stages
-from .unchecked_responses import with_ignored_answers
+from .unchecked_responses import with_ignored_responses
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -85,15 +85,15 @@ def check_history(
     clock = Deadline(budget)
     try:
         with time_limit(budget.seconds):
-            history = _loaded(file, options)
+            history = _load(file, options)
     except OutOfTimeError:
         reason = "timed out while reading the file: increase --time"
-        yield undecided(History(), options, budget, name or source, reason)
+        yield unknown_result(History(), options, budget, name or source, reason)
         return
     # A short history gets the full budget, because its loading time was spent on imports.
-    budget = clock.left() if len(history) >= BETWEEN_LOOKS else budget
+    budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
     if history.reading is not None and not options.is_shared:
-        require_effect(history.reading.unused, options.options)
+        require_effect(history.reading.unused, options.read_options)
     if history.reading and not (history.reading.questions or history.reading.answers or options.own_model):
         history = history.with_source(file=None)  # its bytes need not be kept
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
@@ -103,47 +103,47 @@ def check_history(
         raise _with_line(error, history, file, options) from None
 
 
-def undecided(history: History, options: CheckOptions, budget: Budget, name: str, reason: str) -> CheckResult:
+def unknown_result(history: History, options: CheckOptions, budget: Budget, name: str, reason: str) -> CheckResult:
     """The result `unknown`, for a history that was not checked."""
-    return _Check(options, budget, name).undecided(history, None, reason)
+    return _Check(options, budget, name).unknown_result(history, None, reason)
 
 
-def _loaded(file: str, options: CheckOptions) -> History:
+def _load(file: str, options: CheckOptions) -> History:
     """Load a history. It may lack timestamps if the level needs only the order of each client's operations."""
     try:
-        return load_with(file, options.format, options.options)
+        return load_with(file, options.format, options.read_options)
     except NoTimesError:
         if options.level not in WITHOUT_TIMES:
             raise
-    return load_with(file, options.format, {**options.options, **field_option("call")})
+    return load_with(file, options.format, {**options.read_options, **field_option("call")})
 
 
 class _Check(Struct, frozen=True):
-    """The arguments of one check. `run` is the run directory of the history, if it has one."""
+    """The arguments of one check. `run_dir` is the run directory of the history, if it has one."""
 
-    asked: CheckOptions
+    options: CheckOptions
     budget: Budget
     name: str
-    run: "Path | None" = None
+    run_dir: "Path | None" = None
 
     def results(self, source: History) -> Iterator[CheckResult]:
         """Yield the result of each stage, or one unknown result if an ambiguity or assumption decides the verdict."""
-        history = _reread_for(self.asked, source)
+        history = _reread_for(self.options, source)
 
         try:
-            comparison = self._compare_readings(history)
+            comparison = self._compare_interpretations(history)
         except OutOfTimeError:
-            yield self.undecided(history, history.reading, _OUT_OF_TIME)
+            yield self.unknown_result(history, history.reading, _OUT_OF_TIME)
             return
         if comparison is not None and comparison.alternatives:
-            result = self.undecided(history, history.reading, comparison.sentence)
+            result = self.unknown_result(history, history.reading, comparison.sentence)
             yield replace(result, alternatives=comparison.alternatives)
             return
 
         stages = self._stages(history)
         decided = next(stages)
 
-        ambiguous_result, notes = self._doubt_assumption(history, decided)
+        ambiguous_result, notes = self._check_assumption(history, decided)
         if ambiguous_result is not None:
             yield ambiguous_result
             return
@@ -152,46 +152,46 @@ class _Check(Struct, frozen=True):
             choice = replace(result.choice, notes=(*result.choice.notes, *notes))
             yield replace(result, choice=choice, agreement=comparison.sentence if comparison else "")
 
-    def _compare_readings(self, history: History) -> "Comparison | None":
+    def _compare_interpretations(self, history: History) -> "Comparison | None":
         """Check each interpretation that the file allows. Return None if there is only one."""
         if history.reading is None or not history.reading.questions:
             return None
-        from .ambiguous_input import ReadingGrade, compare
+        from .ambiguous_input import InterpretationGrade, compare_interpretations
 
-        def decide(read: History, budget: Budget) -> ReadingGrade:
+        def decide(read: History, budget: Budget) -> InterpretationGrade:
             if self._is_misread(read, history):
-                return ReadingGrade("unknown", has_model=False, interrupted=False)
+                return InterpretationGrade("unknown", has_model=False, interrupted=False)
             result = next(replace(self, budget=budget)._stages(read))
             has_model = result.verdicts[0].details.get("model", "") is not None
-            return ReadingGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
+            return InterpretationGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
 
-        return compare(history, decide, self.budget)
+        return compare_interpretations(history, decide, self.budget)
 
     def _is_misread(self, read: History, first: History) -> bool:
         """Whether `read` maps fields differently from `first`, and its operations do not fit the user's model."""
-        model = self.asked.own_model
+        model = self.options.own_model
         if model is None or not read.reading or not first.reading or read.reading.fields == first.reading.fields:
             return False
         from splitbrain.checkers.models.user_models import fits
 
-        return not fits(model, self._named(read, has_workload=False))
+        return not fits(model, self._normalized(read, has_workload=False))
 
-    def _doubt_assumption(self, history: History, decided: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
+    def _check_assumption(self, history: History, decided: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
         """Return a result with both verdicts if an assumption decides the verdict, and otherwise notes about it."""
         verdict = decided.verdicts[0]
-        if verdict.validity is not Validity.INVALID or self.run is not None:
+        if verdict.validity is not Validity.INVALID or self.run_dir is not None:
             return None, ()
-        from .assumptions import doubted, doubted_deletes
+        from .assumptions import assumption_about_deletes, doubtful_assumption
 
-        options = self.asked
-        assumption = doubted_deletes(decided.choice, decided.history, options.store)
+        options = self.options
+        assumption = assumption_about_deletes(decided.choice, decided.history, options.store)
         if assumption is None and options.initial is None:
-            assumption = doubted(decided.choice, verdict, options.store)
+            assumption = doubtful_assumption(decided.choice, verdict, options.store)
         if assumption is None:
             return None, ()
         chosen = assumption.model or options.chosen
         otherwise = replace(
-            self, asked=replace(options, initial=assumption.initial, store=assumption.store, chosen=chosen)
+            self, options=replace(options, initial=assumption.initial, store=assumption.store, chosen=chosen)
         )
         try:
             other = next(otherwise._stages(history))
@@ -199,48 +199,52 @@ class _Check(Struct, frozen=True):
             return None, ()
         if other.grade not in assumption.asks_if:
             return None, assumption.notes(other.grade, other.sentence)
-        ambiguous_result = self.undecided(decided.history, decided.reading, f"It depends on {assumption.subject}:")
+        ambiguous_result = self.unknown_result(
+            decided.history, decided.field_mapping, f"It depends on {assumption.subject}:"
+        )
         return replace(ambiguous_result, alternatives=assumption.alternatives(other.grade)), ()
 
     def _stages(self, original: History) -> Iterator[CheckResult]:
         """Check one interpretation: normalize its operation names, choose the checkers, and run them."""
-        options = self.asked
+        options = self.options
         record = self._record()
-        is_left_open = self.run is None and options.chosen is None and options.level is None
+        is_left_open = self.run_dir is None and options.chosen is None and options.level is None
         maelstrom_name = maelstrom_workload(original, options.store, options.workload) if is_left_open else None
-        has_workload = self.run is not None or options.workload is not None or maelstrom_name is not None
-        history = self._named(original, has_workload)
+        has_workload = self.run_dir is not None or options.workload is not None or maelstrom_name is not None
+        history = self._normalized(original, has_workload)
         mapping = original.reading
         if has_workload and mapping is not None:
             mapping = replace(mapping, names=options.names)
         notes: tuple[str, ...] = ()
         if options.own_model is not None:
-            from splitbrain.checkers.models.user_models import fitted
+            from splitbrain.checkers.models.user_models import adapt_to_custom_model
 
-            _, history, notes = astuple(fitted(options.own_model, history))
+            _, history, notes = astuple(adapt_to_custom_model(options.own_model, history))
         try:
-            choice = self._choose(history, original.reading, maelstrom_name)
+            choice = self._choose_checkers(history, original.reading, maelstrom_name)
         except NoModelError as why:
-            yield self._as_recorded(replace(self.undecided(history, mapping, str(why)), record=record))
+            yield self._defer_to_recorded_verdict(
+                replace(self.unknown_result(history, mapping, str(why)), record=record)
+            )
             return
         if options.initial is not None and history.initial is not None:
-            choice = with_first_values(choice, history, options.engine)
+            choice = with_initial_values(choice, history, options.engine)
         if mapping is not None and choice.model is not None and options.own_model is None:
             choice = with_counts(choice, history, mapping.with_meaning(COUNT), options.level, options.engine)
-            mapping = with_ignored_answers(mapping, history, choice)
+            mapping = with_ignored_responses(mapping, history, choice)
         if options.level is not None and choice.model is not None:
             choice = at_level(choice, options.level)
         choice = replace(choice, notes=(*choice.notes, *notes))
-        is_unfinished = self.run is not None and record is None
+        is_unfinished = self.run_dir is not None and record is None
         for stage in _verdicts_of(choice, self.budget):
             result = CheckResult(self.name, history, choice, stage, self.budget, record, mapping, is_unfinished)
-            yield self._as_recorded(result)
+            yield self._defer_to_recorded_verdict(result)
 
-    def _as_recorded(self, result: CheckResult) -> CheckResult:
+    def _defer_to_recorded_verdict(self, result: CheckResult) -> CheckResult:
         """Keep an inferred model from overruling the run's own checkers. A user's `write` may add to a sum, for
         example.
         """
-        if self.run is None or not result.choice.guessed or all(result.verdicts):
+        if self.run_dir is None or not result.choice.is_inferred or all(result.verdicts):
             return result
         record = result.record
         if record is not None and record.grade in ("invalid", "crashed"):
@@ -252,27 +256,29 @@ class _Check(Struct, frozen=True):
         return replace(result, stage=Verdicts((own,)))
 
     def _record(self) -> "RunRecord | None":
-        if self.run is None:
+        if self.run_dir is None:
             return None
         from ..storage.run_directory import read_record
 
-        return read_record(self.run)
+        return read_record(self.run_dir)
 
-    def _named(self, history: History, has_workload: bool) -> History:
+    def _normalized(self, history: History, has_workload: bool) -> History:
         """Apply initial values, renamings and exclusions. Without a workload, also normalize the operation names."""
-        options = self.asked
+        options = self.options
         if options.initial is not None:
             history = initial.with_initial(history, initial.parse(options.initial))
         if has_workload:
             history = renamed(history, options.names)
         else:
             known = options.chosen.functions if isinstance(options.chosen, Model) else frozenset()
-            history = with_usual_names(history, options.names, known)
-        return _without_left_out(history) if LEFT_OUT in options.names.values() else history
+            history = with_standard_names(history, options.names, known)
+        return _without_excluded(history) if IGNORED_OPERATION in options.names.values() else history
 
-    def _choose(self, history: History, mapping: FieldMapping | None, maelstrom_name: str | None) -> CheckerChoice:
+    def _choose_checkers(
+        self, history: History, mapping: FieldMapping | None, maelstrom_name: str | None
+    ) -> CheckerChoice:
         """Choose the checkers, preferring the user's choice to the run's. Raises NoModelError if none fits."""
-        options = self.asked
+        options = self.options
         if maelstrom_name is not None:
             from .jepsen_stores import checkers_of_store
 
@@ -280,22 +286,24 @@ class _Check(Struct, frozen=True):
         if options.level is not None:
             return checkers_at_level(history, options.level, options.chosen, options.engine, mapping)
         if options.chosen is None and options.workload is not None:
-            return checkers_of_workload(history, options.workload, options.engine, self.run)
-        if options.chosen is None and self.run is not None:
-            return checkers_of_run(history, self.run, options.engine)
+            return checkers_of_workload(history, options.workload, options.engine, self.run_dir)
+        if options.chosen is None and self.run_dir is not None:
+            return checkers_of_run(history, self.run_dir, options.engine)
         return checkers_for(history, options.chosen, options.engine, mapping)
 
-    def undecided(self, history: History, mapping: FieldMapping | None, reason: str) -> CheckResult:
+    def unknown_result(self, history: History, mapping: FieldMapping | None, reason: str) -> CheckResult:
         """Return `unknown`. A run's recorded violations still count, unless the user named a model or level."""
-        choice = CheckerChoice(history, (), guessed=self.asked.chosen is None and self.asked.level is None)
-        return CheckResult(self.name, history, choice, _unknown(reason), self.budget, reading=mapping)
+        choice = CheckerChoice(history, (), is_inferred=self.options.chosen is None and self.options.level is None)
+        return CheckResult(self.name, history, choice, _unknown(reason), self.budget, field_mapping=mapping)
 
 
 def _with_line(error: OperationError, history: History, file: str, options: CheckOptions) -> HistoryError:
     """Add the operation's line number to the error, if it can be found."""
     from splitbrain.histories.line_numbers import line_of
 
-    line = line_of(history, error.operation, isinstance(error, AnswerError), file, options.format, options.options)
+    line = line_of(
+        history, error.operation, isinstance(error, InvalidResponseError), file, options.format, options.read_options
+    )
     return error if line is None else error.at(file, line)
 
 
@@ -319,7 +327,7 @@ def _initial_tokens(model: Model | None, initial_json: str | None) -> set[str]:
         tokens.add(option_token(model.initial) if isinstance(model.initial, str | int) else "")
     if initial_json is not None:
         value = initial.parse(initial_json)
-        values_by_key = initial.of_keys(value) or {"": value}
+        values_by_key = initial.values_by_key(value) or {"": value}
         tokens.update(map(option_token, values_by_key.values()))
     unquoted = {token.strip('"') for token in tokens}
     return (tokens | unquoted) - {"null"}
@@ -352,9 +360,9 @@ def _for_own_model(history: History) -> History:
     return history.reread({OWN_MODEL: ""}) if is_part(history.operations, file.loaded.operations) else history
 
 
-def _without_left_out(history: History) -> History:
+def _without_excluded(history: History) -> History:
     """Remove the operations that --f excludes, and add a warning with their count."""
-    included = history.filter(lambda operation: operation.f != LEFT_OUT)
+    included = history.filter(lambda operation: operation.f != IGNORED_OPERATION)
     if len(included) < len(history):
         warning = f"--f excluded {len(history) - len(included):,} of {len(history):,} operations"
         return included.with_warnings((*included.warnings, warning))
@@ -366,17 +374,17 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
     try:
         yield from check_in_stages(choice.history, choice.checkers, budget, requested=choice.requested)
     except HistoryError as error:
-        if not choice.guessed:
+        if not choice.is_inferred:
             raise
         # The model was only inferred, so this is not an error in the history.
         advice = "" if "--f " in error.reason else f": {ADVICE}"
         what = f"the model {choice.model.name}" if choice.model else "any known model"
         yield _unknown(f"the history does not fit {what}: {error.reason}{advice}")
     except (AttributeError, TypeError, ValueError) as error:
-        from splitbrain.checkers.models.contract import misstep
+        from splitbrain.checkers.models.contract import diagnose_step
 
         models = filter(None, map(model_in, choice.checkers))
-        wrong = next(filter(None, (misstep(model, choice.history) for model in models)), "")
+        wrong = next(filter(None, (diagnose_step(model, choice.history) for model in models)), "")
         if not wrong:
             raise
         raise ContractError(wrong) from error

@@ -16,9 +16,9 @@ from splitbrain.reports.formatting.labels import verdict_name
 from .checker_choice import (
     CheckerChoice,
 )
-from .grades import UNFINISHED, RuntimeFindings, grade_of, is_cut_short, observed_in
+from .grades import UNFINISHED, RuntimeFindings, findings_in, grade_of, is_cut_short
 from .stages import Verdicts
-from .unchecked_responses import NOTHING_JUDGED, accepts_anything, caveats_of, has_only_writes
+from .unchecked_responses import NOTHING_CHECKED, accepts_anything, caveats_of, has_only_writes
 
 if TYPE_CHECKING:
     from splitbrain.reports.model.record import Grade, RunRecord
@@ -38,7 +38,7 @@ class CheckResult(Struct, frozen=True, dict=True):
     stage: Verdicts
     budget: Budget
     record: "RunRecord | None" = None
-    reading: FieldMapping | None = None
+    field_mapping: FieldMapping | None = None
     is_unfinished: bool = False
     """Whether it is from a run that has no results: one that was killed, or is still running."""
     alternatives: "tuple[Alternative, ...]" = ()
@@ -47,19 +47,19 @@ class CheckResult(Struct, frozen=True, dict=True):
     """The note that all interpretations of the file give this verdict, if there are several."""
 
     @cached_property
-    def graded(self) -> "tuple[Grade, str]":
+    def grade_and_reason(self) -> "tuple[Grade, str]":
         """The overall verdict and its reason, shared by the terminal, JSON, the report and the Python API."""
         if self.alternatives:
             return "unknown", self.verdicts[0].reason
-        grade, sentence = grade_of(self.history, self.verdicts, self._observed)
+        grade, sentence = grade_of(self.history, self.verdicts, self._runtime_findings)
         if grade == "vacuous" and self.record is None:
             sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
         elif self.has_only_writes:
             grade = "vacuous"
-            sentence = f"{NOTHING_JUDGED}, because only writes completed: record reads too"
+            sentence = f"{NOTHING_CHECKED}, because only writes completed: record reads too"
         elif grade == "valid" and accepts_anything(self.choice):
-            sentence += f", but {NOTHING_JUDGED}: the model allows any result"
-        elif grade == "valid" and (caveats := caveats_of(self.history, self.choice, self.reading)):
+            sentence += f", but {NOTHING_CHECKED}: the model allows any result"
+        elif grade == "valid" and (caveats := caveats_of(self.history, self.choice, self.field_mapping)):
             sentence += f", but {'; '.join(caveats)}"
         if self.record is not None and is_cut_short(self.record) and grade != "interrupted":
             sentence += "; the run was interrupted, so this history was cut short"
@@ -68,68 +68,68 @@ class CheckResult(Struct, frozen=True, dict=True):
     @cached_property
     def has_only_writes(self) -> bool:
         """Whether a file passes only because none of its responses could have shown a violation."""
-        is_write_only = self.record is None and has_only_writes(self.history, self.choice, self.reading)
-        return is_write_only and grade_of(self.history, self.verdicts, self._observed)[0] == "valid"
+        is_write_only = self.record is None and has_only_writes(self.history, self.choice, self.field_mapping)
+        return is_write_only and grade_of(self.history, self.verdicts, self._runtime_findings)[0] == "valid"
 
     @property
-    def _observed(self) -> RuntimeFindings | None:
+    def _runtime_findings(self) -> RuntimeFindings | None:
         """The findings of the run. They do not count if the user has named a model or a level."""
-        if self._by_model:
+        if self._has_explicit_checkers:
             return None
         if self.record is None:
             return UNFINISHED if self.is_unfinished else None
-        return observed_in(self.record, has_other_checkers=self.choice.guessed)
+        return findings_in(self.record, has_other_checkers=self.choice.is_inferred)
 
     @property
-    def _by_model(self) -> bool:
+    def _has_explicit_checkers(self) -> bool:
         """Whether the checkers were neither taken from a workload nor inferred."""
-        return not self.choice.from_run and not self.choice.guessed
+        return not self.choice.is_from_workload and not self.choice.is_inferred
 
     @property
     def grade(self) -> "Grade":
-        return self.graded[0]
+        return self.grade_and_reason[0]
 
     @property
     def sentence(self) -> str:
-        return self.graded[1]
+        return self.grade_and_reason[1]
 
     @property
     def verdicts(self) -> Sequence[Verdict]:
         return self.stage.verdicts
 
     @property
-    def operations_judged(self) -> int:
+    def operations_checked(self) -> int:
         """The largest number of completed operations that any one checker checked."""
         return max(verdict.judged or 0 for verdict in self.verdicts)
 
     @property
-    def began(self) -> int | None:
+    def started_at(self) -> int | None:
         """The run's start time in nanoseconds, or None without a run record."""
         return None if self.record is None else self.record.started_at
 
     @cached_property
-    def instead(self) -> str | None:
+    def alternative_model(self) -> str | None:
         """The name of a model under which the history is valid, and which differs only in unrecorded assumptions."""
         if self.choice.model is None or self.stage.interrupted or self.verdicts[0].validity is not Validity.INVALID:
             return None
         if self.verdicts[0].checker != "linearizable" or self.choice.model.is_own:
             return None
-        if self.reading is not None and self.reading.with_meaning(COUNT):  # No other model checks counts.
+        if self.field_mapping is not None and self.field_mapping.with_meaning(COUNT):  # No other model checks counts.
             return None
-        from splitbrain.checkers.advice.alternative_model import valid_instead
+        from splitbrain.checkers.advice.alternative_model import find_accepting_model
 
-        return valid_instead(self.history, self.choice.model, self.verdicts[0], self.budget)
+        return find_accepting_model(self.history, self.choice.model, self.verdicts[0], self.budget)
 
     @cached_property
     def warnings(self) -> tuple[str, ...]:
         """The remarks on how the history was read, followed by the signs of a bad recording."""
-        ambiguities = {*map(str, self.reading.questions)} if self.reading else ()
+        ambiguities = {*map(str, self.field_mapping.questions)} if self.field_mapping else ()
         return (*(warning for warning in self.history.warnings if warning not in ambiguities), *self.notes, *self.lints)
 
     @property
     def notes(self) -> tuple[str, ...]:
         """The checkers' assumptions, and the run's stored verdict if only its history was checked."""
-        if self.record is None or not self._by_model or self.record.grade in ("valid", "unknown"):
+        if self.record is None or not self._has_explicit_checkers or self.record.grade in ("valid", "unknown"):
             return self.choice.notes
         return (*self.choice.notes, f"the run was {verdict_name(self.record.grade)}: {self.record.sentence}")
 

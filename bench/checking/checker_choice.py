@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from ..definition.workload import Workload
 
-_OF_MAELSTROM: Final = {name.replace("-", "_"): name for name in MAELSTROM} | {
+_MAELSTROM_NAMES: Final = {name.replace("-", "_"): name for name in MAELSTROM} | {
     "counter": "pn-counter",
     "maelstrom_kafka": "kafka",
 }
@@ -49,8 +49,8 @@ class CheckerChoice(Struct, frozen=True):
     checkers: tuple[Checker, ...]
     model: Model | None = None
     notes: tuple[str, ...] = ()
-    guessed: bool = False
-    from_run: bool = False
+    is_inferred: bool = False
+    is_from_workload: bool = False
     requested: bool = False
 
 
@@ -68,7 +68,7 @@ def checkers_for(
 
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, mapping)
     if not isinstance(chosen, Model):
-        return CheckerChoice(history, (chosen,), guessed=is_inferred)
+        return CheckerChoice(history, (chosen,), is_inferred=is_inferred)
     adapted = chosen.adapt(chosen, history)
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, is_inferred)
 
@@ -146,7 +146,7 @@ def maelstrom_workload(history: History, store: Store, chosen: "Workload | None"
     if chosen is not None:
         from ..definition.catalogue import workload
 
-        name = _OF_MAELSTROM.get(chosen.name)
+        name = _MAELSTROM_NAMES.get(chosen.name)
         if name is None or chosen is not workload(chosen.name):
             return None
     if name in (None, "kafka") and _is_kafka(history):
@@ -166,25 +166,25 @@ def _is_kafka(history: History) -> bool:
     return are_kafka_steps(history.columns)
 
 
-def with_first_values(choice: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
+def with_initial_values(choice: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
     """Apply the initial values in `history.initial` to the checkers. Raises UsageError if they do not support that."""
-    from splitbrain.checkers.initial_values import checker_with
-    from splitbrain.checkers.models.initial_values import model_with
+    from splitbrain.checkers.initial_values import checker_with_initial_values
+    from splitbrain.checkers.models.initial_values import model_with_initial_values
 
     if choice.model is not None:
-        model = by_name(choice.model.name.partition(" ")[0].partition(":")[0]) if choice.guessed else choice.model
-        updated = checkers_for(history, model_with(model, history), engine)
+        model = by_name(choice.model.name.partition(" ")[0].partition(":")[0]) if choice.is_inferred else choice.model
+        updated = checkers_for(history, model_with_initial_values(model, history), engine)
         return replace(
             choice, history=updated.history, model=updated.model, checkers=(*updated.checkers, *choice.checkers[1:])
         )
     checkers: list[Checker] = []
     for checker in choice.checkers:
         if own := model_in(checker):
-            updated = checkers_for(choice.history, model_with(own, history), engine)
+            updated = checkers_for(choice.history, model_with_initial_values(own, history), engine)
             choice = replace(choice, history=updated.history)
             checkers = [*checkers, *updated.checkers]
         else:
-            checkers.append(checker_with(checker, choice.history))
+            checkers.append(checker_with_initial_values(checker, choice.history))
     return replace(choice, checkers=tuple(checkers))
 
 
@@ -209,10 +209,12 @@ def checkers_of_workload(
 ) -> CheckerChoice:
     """The checkers of a workload, for the history of a file or of a `run`."""
     checkers = tuple(_with_engine(checker, engine) for checker in workload.checkers)
-    return CheckerChoice(history, checkers, from_run=True, requested=run is not None and _is_of(run, workload))
+    return CheckerChoice(
+        history, checkers, is_from_workload=True, requested=run is not None and _used_workload(run, workload)
+    )
 
 
-def _is_of(run: "Path", chosen: "Workload") -> bool:
+def _used_workload(run: "Path", chosen: "Workload") -> bool:
     """Return whether the run used this workload. User workloads are not imported, so they all count as equal."""
     from ..definition.catalogue import WORKLOADS, without_loading
     from ..storage.run_directory import read_recorded
@@ -249,7 +251,7 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
         with without_loading():
             test = read_recorded(run).test
     except RunDirectoryError as error:
-        return _guessed(history, engine, str(error))
+        return _inferred_checkers(history, engine, str(error))
     name = test.workload
     if name in WORKLOADS:
         # A user's system is not imported, but the checker of an isolation level has the name of that level.
@@ -257,16 +259,16 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
         if not levels and workload(name).weaker and bundled(test.system):
             levels = [system(test.system).level(dict(test.options))]
         return checkers_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)
-    return _guessed(
+    return _inferred_checkers(
         history, engine, f"this run's workload {name} is not loaded automatically; pass --workload {name} to use it"
     )
 
 
-def _guessed(history: History, engine: str | None, note: str) -> CheckerChoice:
+def _inferred_checkers(history: History, engine: str | None, note: str) -> CheckerChoice:
     choice = checkers_for(history, None, engine)
     return replace(choice, notes=(note, *choice.notes))
 
 
-def assumed(checkers: Sequence[Checker]) -> tuple[str, ...]:
+def assumptions_of(checkers: Sequence[Checker]) -> tuple[str, ...]:
     """Return the assumptions of the checkers' models."""
     return tuple(model.assumes for model in map(model_in, checkers) if model and model.assumes)

@@ -23,7 +23,7 @@ def with_failed_programs(run: FinishedRun) -> FinishedRun:
     """Add each unexplained program failure to the run, as a violation or as an ignored failure."""
     summary = run.summary
     findings = (*summary.findings, *_findings(run))
-    return replace(run, summary=replace(summary, findings=findings, ignored=_excuses(run)))
+    return replace(run, summary=replace(summary, findings=findings, ignored=_ignore_reasons(run)))
 
 
 def _findings(run: FinishedRun) -> tuple[Finding, ...]:
@@ -50,7 +50,7 @@ def _findings(run: FinishedRun) -> tuple[Finding, ...]:
     return tuple(finding for finding in findings.values() if finding.monitor not in asserted)
 
 
-def _excuses(run: FinishedRun) -> tuple[str, ...]:
+def _ignore_reasons(run: FinishedRun) -> tuple[str, ...]:
     """Return the reasons for ignoring programs that failed while the application was starting."""
     early = {op.f: op.error for op in _failures(run.history.operations) if _is_too_early(op, run)}
     return tuple(

@@ -23,7 +23,7 @@ def is_any_tested(
     `writes` are the successful operations that changed state. If they are unknown (None), each operation counts both as
     a write and as a read.
     """
-    completion_times = sorted(map(_answered, succeeded))
+    completion_times = sorted(map(_completion_time, succeeded))
     if any(bisect_right(completion_times, start) < bisect_right(completion_times, end) for start, end in spans):
         return True
     return any(written <= end < read for written, read in _reads_of_writes(succeeded, writes) for _, end in spans)
@@ -33,14 +33,14 @@ def _reads_of_writes(succeeded: Sequence[Operation], writes: Sequence[Operation]
     """For writes that were read: when the write was acknowledged, and when the read was invoked."""
     if writes is None:
         if succeeded:
-            yield min(map(_answered, succeeded)), max(op.invoked for op in succeeded)
+            yield min(map(_completion_time, succeeded)), max(op.invoked for op in succeeded)
         return
     first_written_at: defaultdict[object, dict[object, int]] = defaultdict(dict)
     """For each key, when each value was first written. None stands for the writes that show in every read."""
-    for write in sorted(writes, key=_answered):
+    for write in sorted(writes, key=_completion_time):
         values = _atoms(write.input) if write.f in OVERWRITES else (None,)
         for value in values:
-            first_written_at[write.key].setdefault(value, _answered(write))
+            first_written_at[write.key].setdefault(value, _completion_time(write))
     blind_writes = {write.index for write in writes if _returns_nothing(write)}
     for read in succeeded:
         if read.index in blind_writes:
@@ -63,5 +63,5 @@ def _atoms(value: Value) -> Iterator[object]:
         yield value
 
 
-def _answered(operation: Operation) -> int:
+def _completion_time(operation: Operation) -> int:
     return operation.invoked if operation.completed is None else operation.completed

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
-from splitbrain.reports.metrics.churn import Change
+from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.record import Crash, Finding, Liveness
 from splitbrain.systems.stores.exchange import Exchange
 
@@ -35,16 +35,16 @@ class RunnerSummary:
     """When each timed fault was injected or armed. The warm-up and outages delay this."""
     undone_at: Mapping[int, int] = field(default_factory=dict)
     """When the schedule or a controller ended each fault. A kill's effect lasts longer, until its server is ready."""
-    left: frozenset[int] = frozenset()
+    unreached_faults: frozenset[int] = frozenset()
     """The ids of faults that the run did not reach, or whose trigger never occurred."""
-    awaited: Mapping[int, int] = field(default_factory=dict)
+    overdue_counts: Mapping[int, int] = field(default_factory=dict)
     """For each unit of `patient-clients`, the number of operations that outlasted their timeout."""
     warnings: tuple[str, ...] = ()
     first_final: int | None = None
     """The operation index of the first final request, if the run got that far."""
     timeouts: Mapping[int, int] = field(default_factory=dict)
     """For each operation that exceeded a per-request timeout, that timeout."""
-    changes: tuple[Change, ...] = ()
+    changes: tuple[QuorumChange, ...] = ()
     """The changes that ended the quorum churn steps."""
     ignored: tuple[str, ...] = ()
     """The reasons why failures of test programs do not count."""
@@ -53,7 +53,7 @@ class RunnerSummary:
 
 
 @dataclass(frozen=True)
-class ResponseQuestion:
+class AmbiguousResponse:
     """A response of a declared store that keeps the run from passing. `code` is stored as `RunRecord.reason_code`."""
 
     code: str
@@ -68,23 +68,23 @@ class FinishedRun:
     history: History
     summary: RunnerSummary
     faults: Sequence[Fault]
-    world: RuntimeRecord
+    runtime: RuntimeRecord
     interrupted: str = ""
     is_overloaded: bool = False
-    question: ResponseQuestion | None = None
+    ambiguous_response: AmbiguousResponse | None = None
     is_revised: bool = False
     """Whether `history` has unknown outcomes where the journal has guessed ones (responses/review.py)."""
 
     @cached_property
     def files_read(self) -> tuple[str, ...]:
         """The input files of simulated programs. Finding them takes a `stat` call for each opened file."""
-        return self.world.trace.files_read()
+        return self.runtime.trace.files_read()
 
     @property
     def effects(self) -> tuple[Effect, ...]:
         """The effect of each scheduled fault, including faults that never fired."""
-        by_unit = {effect.unit: effect for effect in self.world.effects}
-        by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.awaited.items()}
+        by_unit = {effect.unit: effect for effect in self.runtime.effects}
+        by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.overdue_counts.items()}
         return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
 
     @property

@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.models.model import Model
-from splitbrain.checkers.stats import vacuous
+from splitbrain.checkers.stats import inconclusive_reason
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 
@@ -32,14 +32,14 @@ class RuntimeFindings(Struct, frozen=True):
     findings: "Sequence[Finding]" = ()
     liveness: "Liveness | None" = None
     crashes: "Sequence[Crash]" = ()
-    objection: "tuple[Grade, str] | None" = None
-    of_world: "tuple[Grade, str] | None" = None
+    inconclusive_reason: "tuple[Grade, str] | None" = None
+    runtime_reason: "tuple[Grade, str] | None" = None
     interrupted: str = ""
     is_overloaded: bool = False
 
 
 UNFINISHED: Final = RuntimeFindings(
-    objection=("interrupted", "no violation in the recorded history, but the run saved no results")
+    inconclusive_reason=("interrupted", "no violation in the recorded history, but the run saved no results")
 )
 """The findings of a run that was killed, is still running, or had no disk space for its results."""
 
@@ -52,22 +52,22 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings
     """
     if run is None:
         return grade_history(history, verdicts)
-    failure = _grade_broken(verdicts, run)
+    failure = _grade_failure(verdicts, run)
     if failure is not None:
         grade, sentence = failure
         return grade, "; ".join(filter(None, (sentence, run.interrupted)))
     if run.interrupted:
         return "unknown" if run.is_overloaded else "interrupted", run.interrupted
     grade, sentence = grade_history(history, verdicts)
-    if run.of_world is not None and grade != "unknown":
-        return run.of_world
-    if run.objection is None:
+    if run.runtime_reason is not None and grade != "unknown":
+        return run.runtime_reason
+    if run.inconclusive_reason is None:
         return grade, sentence
-    is_overruled = grade == "valid" or run.objection[0] in ("invalid", "interrupted")
-    return run.objection if is_overruled else (grade, sentence)
+    is_overruled = grade == "valid" or run.inconclusive_reason[0] in ("invalid", "interrupted")
+    return run.inconclusive_reason if is_overruled else (grade, sentence)
 
 
-def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> RuntimeFindings:
+def findings_in(record: "RunRecord", *, has_other_checkers: bool) -> RuntimeFindings:
     """The findings of a stored run. If the run's own checkers are not loaded, their stored grade counts too."""
     reason = record.objection
     if is_cut_short(record):
@@ -88,7 +88,7 @@ def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade
     """Return the verdict and its reason from the history alone, without a run's observations."""
     if violations := [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]:
         return "invalid", "; ".join(violations)
-    vacuous_reason = vacuous(history)
+    vacuous_reason = inconclusive_reason(history)
     undecided = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
     if undecided and (vacuous_reason is None or any(verdict.judged != 0 for verdict in undecided)):
         return "unknown", "; ".join(verdict.reason for verdict in undecided)
@@ -97,7 +97,7 @@ def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade
     return "valid", "; ".join(verdict.reason for verdict in verdicts)
 
 
-def _grade_broken(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[Grade, str] | None":
+def _grade_failure(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[Grade, str] | None":
     """Return the verdict and reason of a failed run, or None if it did not fail.
 
     Crashes, invariant violations and liveness failures are observed during the run. The history does not show them.
@@ -116,7 +116,7 @@ def _grade_broken(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[G
     return ("crashed" if crashed else "invalid"), violations[0] + others
 
 
-def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budget) -> "Graded | None":
+def weaker_guarantees(history: History, model: Model, verdict: Verdict, budget: Budget) -> "Graded | None":
     """Find the weaker guarantees that a nonlinearizable history still meets.
 
     Return None if the verdict is not invalid, or if the model does not know all operations.
@@ -125,10 +125,10 @@ def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budg
         return None  # The checker looked at a part of the history.
     from splitbrain.checkers.consistency import grading
 
-    return grading.grade(history, model, budget, grading.suspects(verdict))
+    return grading.grade(history, model, budget, grading.suspect_keys(verdict))
 
 
-def grade_verdicts(
+def first_weaker_guarantees(
     history: History, checkers: Sequence[Checker], verdicts: Sequence[Verdict], budget: Budget
 ) -> "Graded | None":
     """Find the weaker guarantees for the first linearizability violation, or return None.
@@ -138,13 +138,13 @@ def grade_verdicts(
     for checker, verdict in zip(checkers, verdicts, strict=True):
         model = model_in(checker)
         if verdict.checker == "linearizable" and model is not None:
-            graded = grade_invalid(history, model, verdict, budget)
+            graded = weaker_guarantees(history, model, verdict, budget)
             if graded is not None:
                 return graded
     return None
 
 
-def beyond(graded: "Graded | None") -> tuple[str, ...]:
+def format_guarantees(graded: "Graded | None") -> tuple[str, ...]:
     """Format the weaker guarantees for display."""
     if graded is None:
         return ()

@@ -13,7 +13,7 @@ from splitbrain.support.tracebacks import line_of
 
 
 @dataclass(frozen=True)
-class Guarded:
+class GuardedChecker:
     """Wraps a checker that may run user code, and turns its exceptions into the reason of a verdict."""
 
     checker: Checker
@@ -33,7 +33,7 @@ class Guarded:
         except SplitbrainError:
             raise
         except Exception as error:
-            raise UsageError(self._raised(error)) from error
+            raise UsageError(self._describe_error(error)) from error
 
     def check(self, history: History, budget: Budget) -> Verdict:
         *_, verdict = self.stages(history, budget)
@@ -53,11 +53,11 @@ class Guarded:
         except SplitbrainError:
             raise
         except (Exception, SystemExit) as error:
-            reason = self._raised(error)
+            reason = self._describe_error(error)
             if last is None:
                 yield Verdict(self.name, Validity.UNKNOWN, reason)
             else:
                 yield replace(last, reason=f"{last.reason}; {reason}")
 
-    def _raised(self, error: BaseException) -> str:
+    def _describe_error(self, error: BaseException) -> str:
         return f"the checker {self.name} raised {type(error).__name__}: {error} ({line_of(error)})"

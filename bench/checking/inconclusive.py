@@ -8,14 +8,14 @@ from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import Final, NamedTuple
 
-from splitbrain.checkers.stats import ENOUGH
+from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.display import format_fault_detail
-from splitbrain.nemesis.effects import inert
+from splitbrain.nemesis.effects import none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
-from splitbrain.reports.metrics.fault_phase import PARTS, served
+from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice
 from splitbrain.reports.model.record import Grade
 from splitbrain.systems.database import READS
 
@@ -36,7 +36,7 @@ NO_SPLIT_BRAIN: Final = (
     + TRY_OTHER_SEEDS
 )
 NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
-SOME_WORK: Final = 5
+MIN_APPLICATION_SUCCESSES: Final = 5
 """The number of successes that an application needs before the heal, if most of its operations fail."""
 
 NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add", "enqueue"})
@@ -51,57 +51,57 @@ class InconclusiveReason(NamedTuple):
     sentence: str
 
     @property
-    def graded(self) -> tuple[Grade, str]:
+    def grade_and_reason(self) -> tuple[Grade, str]:
         return self.grade, self.sentence
 
 
-def objection_to(run: RunMetrics) -> InconclusiveReason | None:
+def inconclusive_reason_of(run: RunMetrics) -> InconclusiveReason | None:
     """Return the first reason why the run is inconclusive, or None."""
-    reason = _first_objection(run)
+    reason = _first_reason(run)
     if reason is not None and reason.grade == "vacuous" and (outage := unserved_majority(run)):
         # The system itself was unavailable, so a longer test would not help.
         return InconclusiveReason("vacuous", "majority-unavailable", outage.sentence)
     return reason
 
 
-def _first_objection(run: RunMetrics) -> InconclusiveReason | None:
-    finished = run.played
+def _first_reason(run: RunMetrics) -> InconclusiveReason | None:
+    finished = run.finished
     healed_at = finished.summary.healed_at
     is_application = run.system.fault_model.application
     must_serve_until = None if is_application else healed_at
-    if fault_reason := objection_to_faults(finished.history, finished.faults, finished.effects, must_serve_until):
+    if fault_reason := ineffective_faults_reason(finished.history, finished.faults, finished.effects, must_serve_until):
         return fault_reason
-    if healed_at is None or run.is_chosen:
+    if healed_at is None or run.has_fixed_requests:
         return None
     if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
         return InconclusiveReason("inert", "no-thread-suspended", NO_STALL)
-    rules = TO_APPLICATIONS if is_application else OBJECTIONS
+    rules = APPLICATION_RULES if is_application else RULES
     for grade, code, rule in rules:
         if sentence := rule(run):
             return InconclusiveReason(grade, code, sentence)
     return None
 
 
-def objection_to_faults(
+def ineffective_faults_reason(
     history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
 ) -> InconclusiveReason | None:
     """Return a reason if the faults had no effect or almost nothing succeeded under them, and otherwise None.
 
     `healed_at` is when all faults had ended (nanoseconds). These rules also apply to tests with fixed requests.
     """
-    if inert(plan, effects):
+    if none_had_effect(plan, effects):
         planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
         reason = next((f": {format_fault_detail(effect.downgraded)}" for effect in effects if effect.downgraded), "")
-        reason = reason or next(map(_site_is_gone, filter(_waits_for_point, plan)), "")
+        reason = reason or next(map(_unreached_point_advice, filter(_waits_for_point, plan)), "")
         return InconclusiveReason(
             "inert", "no-fault-effect", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
         )
-    under_faults = served(history, effects, healed_at)
-    if under_faults is None or not under_faults.hardly:
+    under_faults = count_by_slice(history, effects, healed_at)
+    if under_faults is None or not under_faults.is_barely_served:
         return None
     sentence = (
         f"too few operations succeeded under faults ({sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,}, "
-        f"in {under_faults.parts} of {PARTS} time slices)"
+        f"in {under_faults.served_slices} of {SLICE_COUNT} time slices)"
     )
     return InconclusiveReason("vacuous", "few-successes-under-faults", sentence)
 
@@ -110,7 +110,7 @@ def _waits_for_point(fault: Fault) -> bool:
     return isinstance(fault.at, Trigger) and fault.at.moment == "point"
 
 
-def _site_is_gone(fault: Fault) -> str:
+def _unreached_point_advice(fault: Fault) -> str:
     assert isinstance(fault.at, Trigger)
     return (
         f": no server reached the point {fault.at.type!r}; if a fix has removed this step, "
@@ -129,42 +129,42 @@ def no_write_before_recovery(run: RunMetrics) -> str:
     """No write was acknowledged before the heal, so no fault could have lost one."""
     if run.tested.writes != 0:
         return ""
-    before_heal = [op for op in run.operations if op.invoked < run.end]
+    before_heal = [op for op in run.operations if op.invoked < run.faults_end]
     count_text = pluralize(len(before_heal), "operation")
     advice = "give the run more --time"
     if before_heal and all(op.outcome == "fail" for op in before_heal):
         advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
-    since = ", not counting the warm-up" if run.played.summary.warmed_at else ""
+    since = ", not counting the warm-up" if run.finished.summary.warmed_at else ""
     return f"no write was acknowledged before the faults ended ({count_text} until then{since}): {advice}"
 
 
 def few_successes(run: RunMetrics) -> str:
     """Less than a tenth of the operations succeeded before the heal."""
-    before = [op for op in run.operations if op.invoked < run.end]
+    before = [op for op in run.operations if op.invoked < run.faults_end]
     succeeded = sum(op.outcome == "ok" for op in before)
-    if len(before) < ENOUGH or 10 * succeeded >= len(before):
+    if len(before) < MIN_INVOCATIONS or 10 * succeeded >= len(before):
         return ""
-    advice = "try other seeds, fewer --faults, or a longer --timeout" if run.effective else "see the server logs"
+    advice = "try other seeds, fewer --faults, or a longer --timeout" if run.effective_faults else "see the server logs"
     return f"only {succeeded:,} of {len(before):,} operations succeeded before the final requests: {advice}"
 
 
 def little_work(run: RunMetrics) -> str:
     """`few_successes` for an application. A long outage may refuse most operations, but some work must be at stake."""
-    succeeded = sum(op.outcome == "ok" and op.invoked < run.end for op in run.operations)
-    return few_successes(run) if succeeded < SOME_WORK or not run.effective else ""
+    succeeded = sum(op.outcome == "ok" and op.invoked < run.faults_end for op in run.operations)
+    return few_successes(run) if succeeded < MIN_APPLICATION_SUCCESSES or not run.effective_faults else ""
 
 
 def stopped_serving(run: RunMetrics) -> str:
     """No operation succeeded after the heal. In a run without faults, the last operations before it count too."""
-    before = [op for op in run.operations if op.invoked < run.end]
+    before = [op for op in run.operations if op.invoked < run.faults_end]
     last = run.operations[len(before) :]
-    if not last and not run.effective:
-        last = before[-ENOUGH:]
+    if not last and not run.effective_faults:
+        last = before[-MIN_INVOCATIONS:]
     if not last or any(op.outcome == "ok" for op in last):
         return ""
     unserved = sum(1 for _ in takewhile(lambda op: op.outcome != "ok", reversed(run.operations)))
     advice = "see the server logs"
-    if run.effective:
+    if run.effective_faults:
         advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
     return f"the system stopped serving, and none of the last {pluralize(unserved, 'operation')} succeeded: {advice}"
 
@@ -183,7 +183,7 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
             else:
                 unserved[group].append(op)
     for (f, on_key), last in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
-        if len(last) >= ENOUGH and (not run.effective or last[-1].invoked >= run.end):
+        if len(last) >= MIN_INVOCATIONS and (not run.effective_faults or last[-1].invoked >= run.faults_end):
             return f"the system stopped serving {f}{on_key}: none of the last {len(last):,} succeeded; see its logs"
     return ""
 
@@ -195,31 +195,31 @@ def no_final_read(run: RunMetrics) -> str:
 
 def no_operation_under_faults(run: RunMetrics) -> str:
     """All faults fell between the operations."""
-    if not run.effective or any(map(run.active.meets, run.operations)):
+    if not run.effective_faults or any(map(run.active.overlaps, run.operations)):
         return ""
-    faults = f"{pluralize(len(run.effective), 'fault')} in {duration(run.active.length)}"
+    faults = f"{pluralize(len(run.effective_faults), 'fault')} in {duration(run.active.length)}"
     advice = "let faults last longer, or let clients send more operations (--rate)"
     return f"no operation ran while a fault was active ({faults}): {advice}"
 
 
 def no_fault_tested(run: RunMetrics) -> str:
     """See fault_coverage.py. The writes of the warm-up count, because a later read shows that they have survived."""
-    if not run.effective:
+    if not run.effective_faults:
         return ""
-    spans = [span_of(effect, run.end) for effect in run.effective]
+    spans = [span_of(effect, run.faults_end) for effect in run.effective_faults]
     # Service after the heal does not make up for faults under which clients were turned away.
-    if not run.active.turns_away(run.operations):
+    if not run.active.has_unsuccessful(run.operations):
         spans += [
             (effect.started or 0, effect.stopped)
             for effect in run.after_heal
             if effect.count and effect.stopped is not None
         ]
-    operations = run.played.history.operations
+    operations = run.finished.history.operations
     succeeded = [op for op in operations if op.outcome == "ok"]
     starts = [start for start, _ in spans] if run.system.fault_model.application else []
     if any(op.invoked < start < (op.completed or 0) for start in starts for op in succeeded):
         return ""  # One operation of an application may be a whole test.
-    if succeeded and any(unit.fault.in_first_start for unit in run.played.summary.units):
+    if succeeded and any(unit.fault.in_first_start for unit in run.finished.summary.units):
         return ""
     if is_any_tested(spans, succeeded, acknowledged_writes(operations, run.workload.checkers)):
         return ""
@@ -230,12 +230,12 @@ def no_chance_of_split_brain(run: RunMetrics) -> str:
     """Several servers were partitioned, and clients tried but never succeeded during the faults."""
     could_split = "partition" in run.tested.episodes and run.test.servers > 1
     has_served = run.tested.succeeded_during_faults or run.tested.succeeded_after_crashes
-    if could_split and not has_served and run.active.turns_away(run.operations):
+    if could_split and not has_served and run.active.has_unsuccessful(run.operations):
         return NO_SPLIT_BRAIN.format(families=run.tested.families)
     return ""
 
 
-OBJECTIONS: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
+RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", few_successes),
@@ -247,7 +247,7 @@ OBJECTIONS: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-partition-tested", no_chance_of_split_brain),
 )
 """The rules as (grade, code, function). A function returns its reason or "". The first reason decides."""
-TO_APPLICATIONS: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
+APPLICATION_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", little_work),

@@ -32,7 +32,7 @@ _LEVELS: Final = {"repeatable-read": "serializable", "causal-cerone": "causal"}
 
 def checkers_of_store(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
     """Return the checkers for a Maelstrom workload. Raises NoModelError for an unsupported consistency model."""
-    choice = _of_workload(history, workload, store, engine)
+    choice = _workload_checkers(history, workload, store, engine)
     return (
         replace(choice, checkers=(*choice.checkers, _Availability(store.availability)))
         if store.availability
@@ -40,7 +40,7 @@ def checkers_of_store(history: History, workload: str, store: Store, engine: str
     )
 
 
-def _of_workload(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
+def _workload_checkers(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
     match workload:
         case "echo":
             from ..workloads.ping import Echo  # which loads the bench
@@ -49,7 +49,7 @@ def _of_workload(history: History, workload: str, store: Store, engine: str | No
         case "unique-ids":
             return CheckerChoice(history, (unique_ids,))
         case "broadcast" | "g-set":
-            return _of_set(_with_final_reads(renamed(history, {"broadcast": "add"}), store))
+            return _set_checkers(_with_final_reads(renamed(history, {"broadcast": "add"}), store))
         case "g-counter" | "pn-counter":
             return CheckerChoice(_with_final_reads(history, store), (converged_counter,))
         case "kafka":
@@ -64,9 +64,9 @@ def _of_workload(history: History, workload: str, store: Store, engine: str | No
     return CheckerChoice(history, tuple(map(_isolation, store.consistency_models)))
 
 
-def _of_set(history: History) -> CheckerChoice:
+def _set_checkers(history: History) -> CheckerChoice:
     """Treat read results as sets, as Maelstrom does. An add with an unknown outcome must persist once it is read."""
-    deduplicated = map_operations(history, _without_repeats)
+    deduplicated = map_operations(history, _without_duplicates)
     repeating = [op.index for op, own in zip(history, deduplicated, strict=True) if own is not op]
     notes = [f"reads with a duplicate element: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]
     has_unknown_adds = ("add", "info") in history.counts
@@ -75,7 +75,7 @@ def _of_set(history: History) -> CheckerChoice:
     )
 
 
-def _without_repeats(operation: Operation) -> Operation:
+def _without_duplicates(operation: Operation) -> Operation:
     returned = operation.output if operation.f == "read" and isinstance(operation.output, tuple) else ()
     elements = dict(zip(all_canonical(returned), returned, strict=True))
     return operation if len(elements) == len(returned) else replace(operation, output=tuple(elements.values()))

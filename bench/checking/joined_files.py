@@ -11,9 +11,9 @@ from splitbrain.histories.multi_file import joined, likely_parts
 from splitbrain.histories.time_limit import OutOfTimeError, time_limit
 
 from .ambiguous_input import Alternative
-from .check_history import CheckOptions, CheckResult, check_history, undecided
+from .check_history import CheckOptions, CheckResult, check_history, unknown_result
 
-_QUESTION = "It depends on whether these files are one history (different clients, common keys):"
+_AMBIGUITY = "It depends on whether these files are one history (different clients, common keys):"
 
 
 def name_of(paths: Sequence[str]) -> str:
@@ -25,32 +25,32 @@ def groups_among(paths: Sequence[str], options: CheckOptions, budget: Budget) ->
     """The groups of files that look like parts of one history. Each file may take the time of its own check."""
     try:
         with time_limit(budget.seconds and budget.seconds * len(paths)):
-            return [*likely_parts(paths, options.format, options.options)]
+            return [*likely_parts(paths, options.format, options.read_options)]
     except (OutOfTimeError, MemoryError):  # Then the check of some file ends in the same way, and does not pass.
         return []
 
 
-def judge_joined(paths: Sequence[str], options: CheckOptions, budget: Budget) -> Iterator[CheckResult]:
+def check_joined(paths: Sequence[str], options: CheckOptions, budget: Budget) -> Iterator[CheckResult]:
     """Join the files into one history, and yield the results of `check_history`."""
     try:
         with time_limit(budget.seconds):
-            history = joined(name_of(paths), paths, options.format, options.options)
+            history = joined(name_of(paths), paths, options.format, options.read_options)
     except OutOfTimeError:
         reason = "timed out while reading the files: increase --time"
-        yield undecided(History(), options, budget, name_of(paths), reason)
+        yield unknown_result(History(), options, budget, name_of(paths), reason)
     else:
         yield from check_history(history, options, budget, name_of(paths))
 
 
-def question_about(paths: Sequence[str], options: CheckOptions, budget: Budget) -> CheckResult | None:
+def compare_joined_and_separate(paths: Sequence[str], options: CheckOptions, budget: Budget) -> CheckResult | None:
     """An unknown result with both verdicts, unless the files have the same verdict together and apart."""
-    together = _grade(judge_joined(paths, options, budget))
+    together = _grade(check_joined(paths, options, budget))
     grades = [_grade(check_history(path, options, budget)) for path in paths]
     apart = min(grades, key=lambda grade: (grade != "invalid", grade == "valid"))
     if together == apart:
         return None
     choices = Alternative("one history", together, "--join"), Alternative("separate histories", apart, "--no-join")
-    return replace(undecided(History(), options, budget, name_of(paths), _QUESTION), alternatives=choices)
+    return replace(unknown_result(History(), options, budget, name_of(paths), _AMBIGUITY), alternatives=choices)
 
 
 def _grade(results: Iterator[CheckResult]) -> str:

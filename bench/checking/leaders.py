@@ -10,7 +10,7 @@ from splitbrain.nemesis.fault import Effect, Unit
 from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.reports.model.server_record import RoleSpan
 
-CUTS: Final = ("partition", "links.hold")
+LINK_FAULTS: Final = ("partition", "links.hold")
 
 
 class Leaders:
@@ -48,14 +48,14 @@ class Leaders:
         primaries = [server for server, role in latest_roles.items() if role in PRIMARY_ROLES]
         return [servers[-1] for servers in begun if servers] + primaries
 
-    def taken_away(self, unit: Unit, effect: Effect) -> bool:
+    def made_unavailable(self, unit: Unit, effect: Effect) -> bool:
         """Whether a fault stopped a leader, or left it without a majority of its group."""
         if effect.started is None or not effect.count:
             return False
         leaders = self.at(effect.started)
         if effect.family in STOPS:
             return any(leader in effect.targets for leader in leaders)
-        return effect.family in CUTS and any(self._is_cut_off(leader, set(unit.grudge)) for leader in leaders)
+        return effect.family in LINK_FAULTS and any(self._is_cut_off(leader, set(unit.grudge)) for leader in leaders)
 
     def _promotions(self) -> int:
         count = 0

@@ -12,19 +12,19 @@ from splitbrain.histories.history import History
 from splitbrain.reports.formatting.text import format_value
 
 from ..runtimes.actions import InvariantBroken, RuntimeEvent
-from .guarded_checker import Guarded
+from .guarded_checker import GuardedChecker
 from .stages import Verdicts, check_in_stages
 
-AFTER_INTERRUPT: Final = Budget(1.0)
+BUDGET_AFTER_INTERRUPT: Final = Budget(1.0)
 """Short, because the user waits for the command to end."""
 
 
-def wrong_so_far(history: History, checkers: Sequence[Checker]) -> Verdicts:
+def violations_so_far(history: History, checkers: Sequence[Checker]) -> Verdicts:
     """Return the invalid verdicts of an interrupted run. Only streaming checkers can check an incomplete history."""
     verdicts: tuple[Verdict, ...] = ()
-    if streaming := [Guarded(checker) for checker in checkers if isinstance(checker, StreamedChecker)]:
+    if streaming := [GuardedChecker(checker) for checker in checkers if isinstance(checker, StreamedChecker)]:
         with suppress(KeyboardInterrupt, SplitbrainError):  # The run cannot pass anyway, and its history is saved.
-            for stage in check_in_stages(history, streaming, AFTER_INTERRUPT, requested=True):
+            for stage in check_in_stages(history, streaming, BUDGET_AFTER_INTERRUPT, requested=True):
                 verdicts = stage.verdicts
     return Verdicts(tuple(verdict for verdict in verdicts if verdict.validity is Validity.INVALID))
 
@@ -38,7 +38,7 @@ class LiveChecker:
 
     def __init__(self, checkers: Sequence[Checker], has_monitors: bool) -> None:
         self.stopped = ""
-        self._failed: tuple[str, ...] = ()
+        self._checker_errors: tuple[str, ...] = ()
         self._streams = [checker.stream() for checker in checkers if isinstance(checker, StreamedChecker)]
         if not self._streams and not has_monitors:
             names = ", ".join(checker.name for checker in checkers)
@@ -54,9 +54,9 @@ class LiveChecker:
             f"the live check gave up on {keys} because there were too many possible states; the check after "
             "the run is complete; to stop early, use more --keys or fewer --clients"
         )
-        return (*self._failed, *((too_many,) if keys else ()))
+        return (*self._checker_errors, *((too_many,) if keys else ()))
 
-    def event(self, event: Event) -> None:
+    def on_history_event(self, event: Event) -> None:
         """Feed a history event to the checkers."""
         for stream in tuple(self._streams):
             try:
@@ -65,12 +65,12 @@ class LiveChecker:
                 # A user's model may raise, or a response may be malformed. The check after the run covers both.
                 self._streams.remove(stream)
                 reason = f"{type(error).__name__}: {error}"
-                self._failed += (f"the live check ended early: {reason}; check the model and the responses",)
+                self._checker_errors += (f"the live check ended early: {reason}; check the model and the responses",)
                 continue
             if violation is not None:
                 self.stop(event.time)
 
-    def report(self, report: RuntimeEvent, now: int) -> None:
+    def on_runtime_event(self, report: RuntimeEvent, now: int) -> None:
         """Stop the run if the mode reports an invariant violation."""
         if isinstance(report, InvariantBroken):
             self.stop(now)

@@ -26,17 +26,17 @@ from splitbrain.systems.database import READS
 from .stages import Verdicts
 
 
-def of_single_server(checked: Verdicts, history: History, *, is_stopped: bool = False) -> Verdicts:
+def reclassify_for_single_server(checked: Verdicts, history: History, *, is_stopped: bool = False) -> Verdicts:
     """Reclassify a stale read after a restart as a lost write. A single server has no replica that could lag."""
 
     def lost(evidence: Evidence) -> Evidence:
         is_lost = evidence.anomaly in MAYBE_STALE and _is_gone_since_restart(evidence, history, is_stopped)
         return replace(evidence, anomaly=LOST) if is_lost else evidence
 
-    return _with_verdicts(checked, (_renamed(verdict, lost) for verdict in checked.verdicts))
+    return _with_verdicts(checked, (_reclassified(verdict, lost) for verdict in checked.verdicts))
 
 
-def with_final_reads(
+def reclassify_by_final_reads(
     checked: Verdicts,
     history: History,
     checkers: Sequence[Checker],
@@ -67,17 +67,19 @@ def with_final_reads(
                 return replace(evidence, anomaly=LOST) if write in evidence.operations else loss
         return evidence
 
-    verdicts = (_renamed(verdict, partial(reclassify, models.get(verdict.checker))) for verdict in checked.verdicts)
+    verdicts = (
+        _reclassified(verdict, partial(reclassify, models.get(verdict.checker))) for verdict in checked.verdicts
+    )
     return _with_verdicts(checked, verdicts)
 
 
-def named_as(checked: Verdicts, anomaly: str) -> Verdicts:
+def reclassify_as(checked: Verdicts, anomaly: str) -> Verdicts:
     """Give a shrunk run's stale read the name that it has in the original run, which may have the only witness."""
 
     def renamed(evidence: Evidence) -> Evidence:
         return replace(evidence, anomaly=anomaly) if {evidence.anomaly, anomaly} <= {*MAYBE_STALE} else evidence
 
-    return _with_verdicts(checked, (_renamed(verdict, renamed) for verdict in checked.verdicts))
+    return _with_verdicts(checked, (_reclassified(verdict, renamed) for verdict in checked.verdicts))
 
 
 def _missed_writes(reads: Sequence[Operation], operations: Sequence[Operation]) -> dict[Operation, list[Operation]]:
@@ -134,7 +136,7 @@ def _is_any_observed(values: Sequence[Value], operations: Iterable[Operation]) -
     return any(mentions(observed.value, value) for observed in observations for value in values)
 
 
-def _renamed(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> Verdict:
+def _reclassified(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> Verdict:
     """Reclassify the counterexamples and update the reason. A lost write is listed before a stale read."""
     evidence = [*map(rename, verdict.evidence)]
     if not evidence:

@@ -13,7 +13,7 @@ from .run_metrics import RunMetrics
 def missed_faults(run: RunMetrics) -> tuple[Caveat, ...]:
     """Return at most one caveat of each code. There are none if the run ended early or a search chose its faults."""
     test = run.test
-    if run.played.summary.healed_at is None or test.plan is not None or test.probe is not None:
+    if run.finished.summary.healed_at is None or test.plan is not None or test.probe is not None:
         return ()
     texts = {
         "fault-never-fired": "; ".join(_unfired_in_schedule(run)) if test.schedule else _unfired_types(run),
@@ -23,7 +23,7 @@ def missed_faults(run: RunMetrics) -> tuple[Caveat, ...]:
 
 
 def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
-    for fault, effect in zip(run.played.faults, run.played.effects, strict=True):
+    for fault, effect in zip(run.finished.faults, run.finished.effects, strict=True):
         if effect.started is not None:
             continue
         if isinstance(fault.at, Trigger):
@@ -35,7 +35,7 @@ def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
 
 def _unfired_types(run: RunMetrics) -> str:
     """Check the fault types and patterns in --faults."""
-    outcomes = zip(run.played.faults, run.played.effects, strict=True)
+    outcomes = zip(run.finished.faults, run.finished.effects, strict=True)
     fired = {name for fault, effect in outcomes if effect.started is not None for name in _names_of(fault, effect)}
     names = [name for name in map(str.strip, run.test.faults.split(",")) if name not in (SWARM, NONE)]
     unfired = []
@@ -64,9 +64,9 @@ def _names_of(fault: Fault, effect: Effect) -> list[str]:
 
 def _weakened_in_schedule(run: RunMetrics) -> str:
     """The schedule of a shrunk run is skipped, because the user did not write it."""
-    if not run.test.schedule or run.is_chosen:
+    if not run.test.schedule or run.has_fixed_requests:
         return ""
-    weakened = (effect for effect in run.played.effects if effect.downgraded)
+    weakened = (effect for effect in run.finished.effects if effect.downgraded)
     changes = [
         f"fault {effect.unit} ({effect.family}) was limited: {format_fault_detail(effect.downgraded)}"
         for effect in weakened

@@ -23,7 +23,7 @@ class CheckOptions(Struct, frozen=True):
     engine: str | None = None
     names: Mapping[str, str] = {}
     fields: str = ""
-    answers: str = ""
+    responses: str = ""
     is_shared: bool = False
     """Whether the options apply to several files. Then it is not an error if one file does not use an option."""
     initial: str | None = None
@@ -40,9 +40,9 @@ class CheckOptions(Struct, frozen=True):
         return next((model for model in models if isinstance(model, Model) and model.is_own), None)
 
     @property
-    def options(self) -> Options:
+    def read_options(self) -> Options:
         """The options that say how a file is read."""
-        read_options = {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
+        read_options = {**parse(self.fields, self.responses), **{("f", f): ours for f, ours in self.names.items()}}
         model = self.own_model
         if model is None or model.functions == {"txn"}:  # the readers of transactions come first
             return read_options

@@ -7,7 +7,7 @@ from functools import cached_property
 from math import inf
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.effects import disturbing
+from splitbrain.nemesis.effects import disturbing_faults
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.run_counts import RunCounts
@@ -29,78 +29,82 @@ class RunMetrics:
         self.test = test
         self.system = system
         self.workload = workload
-        self.played = finished
+        self.finished = finished
         self._groups = deployment.groups
         summary, effects = finished.summary, finished.effects
-        self.end = summary.ended_at if summary.healed_at is None else summary.healed_at
+        self.faults_end = summary.ended_at if summary.healed_at is None else summary.healed_at
         """The end of the fault phase."""
         self.operations = [op for op in finished.history.operations if op.invoked >= summary.warmed_at]
         """The operations after the warm-up."""
         self.writes = acknowledged_writes(self.operations, workload.checkers)
         """The acknowledged writes among them, or None if writes cannot be identified."""
-        disturbed = {fault.unit for fault in disturbing(finished.faults)}
-        self.effective = [
+        disturbed = {fault.unit for fault in disturbing_faults(finished.faults)}
+        self.effective_faults = [
             effect for effect in effects if effect.count and effect.started is not None and effect.unit in disturbed
         ]
         """The faults that had an effect."""
-        self.after_heal = [effect for effect in effects if effect.started and effect.started > self.end]
-        self.active = ActiveTime(self.effective, self.end)
+        self.after_heal = [effect for effect in effects if effect.started and effect.started > self.faults_end]
+        self.active = ActiveTime(self.effective_faults, self.faults_end)
 
     @property
-    def is_chosen(self) -> bool:
+    def has_fixed_requests(self) -> bool:
         """Whether a user or a script chose the operations. These are not expected to test much."""
         return bool(self.test.requests or self.workload.script)
 
     @cached_property
-    def requested(self) -> int:
+    def invoked_count(self) -> int:
         """The number of operations that were invoked in the fault phase."""
-        return sum(op.invoked < self.end for op in self.operations)
+        return sum(op.invoked < self.faults_end for op in self.operations)
 
     @cached_property
     def final_operations(self) -> Sequence[Operation]:
         """The workload's final requests, with their retries."""
-        first = self.played.summary.first_final
-        return () if first is None else self.played.history.operations[first:]
+        first = self.finished.summary.first_final
+        return () if first is None else self.finished.history.operations[first:]
 
     @cached_property
     def leaders(self) -> Leaders:
         """The leaders until the first fault after the heal."""
-        runtime = self.played.world
+        runtime = self.finished.runtime
         roles = runtime.roles if runtime.servers is None else runtime.servers.roles
         until = min((effect.started or 0 for effect in self.after_heal), default=inf)
-        first_fault = min((effect.started or 0 for effect in self.effective), default=self.end)
+        first_fault = min((effect.started or 0 for effect in self.effective_faults), default=self.faults_end)
         return Leaders([span for span in roles if span.start <= until], self._groups, first_fault)
 
     @cached_property
-    def on_leaders(self) -> list[Effect]:
+    def leader_faults(self) -> list[Effect]:
         """The faults that stopped a leader or cut it off from its majority."""
-        units = {unit.fault.unit: unit for unit in self.played.summary.units}
+        units = {unit.fault.unit: unit for unit in self.finished.summary.units}
         return [
             effect
-            for effect in self.effective
-            if effect.unit in units and self.leaders.taken_away(units[effect.unit], effect)
+            for effect in self.effective_faults
+            if effect.unit in units and self.leaders.made_unavailable(units[effect.unit], effect)
         ]
 
     @cached_property
     def tested(self) -> RunCounts:
-        succeeded = [op for op in self.played.history.operations if op.outcome == "ok"]
+        succeeded = [op for op in self.finished.history.operations if op.outcome == "ok"]
         writes = self.writes
-        transient = ActiveTime((effect for effect in self.effective if effect.family != "crash"), self.end)
-        succeeded_during = transient.answers(succeeded)
-        writes_during = transient.answers(writes or ())
+        transient = ActiveTime(
+            (effect for effect in self.effective_faults if effect.family != "crash"), self.faults_end
+        )
+        succeeded_during = transient.count_completed(succeeded)
+        writes_during = transient.count_completed(writes or ())
         return RunCounts(
             succeeded=len(succeeded),
             succeeded_during_faults=succeeded_during,
-            writes=None if writes is None else sum((op.completed or 0) <= self.end for op in writes),
+            writes=None if writes is None else sum((op.completed or 0) <= self.faults_end for op in writes),
             writes_during_faults=None if writes is None else writes_during,
-            succeeded_after_crashes=self.active.answers(succeeded) - succeeded_during,
-            writes_after_crashes=self.active.answers(writes or ()) - writes_during,
+            succeeded_after_crashes=self.active.count_completed(succeeded) - succeeded_during,
+            writes_after_crashes=self.active.count_completed(writes or ()) - writes_during,
             failovers=self.leaders.failovers,
-            leader_faults=len(self.on_leaders),
+            leader_faults=len(self.leader_faults),
             restarts=sum(
-                effect.count for effect in self.effective if effect.family in KILLS and effect.stopped is not None
+                effect.count
+                for effect in self.effective_faults
+                if effect.family in KILLS and effect.stopped is not None
             ),
-            episodes=dict(sorted(Counter(str(effect.family) for effect in self.effective).items())),
+            episodes=dict(sorted(Counter(str(effect.family) for effect in self.effective_faults).items())),
         )
 
 
@@ -121,17 +125,17 @@ class ActiveTime:
     def length(self) -> int:
         return sum(self._stops) - sum(self._starts)
 
-    def meets(self, operation: Operation) -> bool:
+    def overlaps(self, operation: Operation) -> bool:
         """Return whether the operation overlapped a fault."""
         return self._overlaps(
             operation.invoked, self._stops[-1] if operation.completed is None else operation.completed
         )
 
-    def answers(self, operations: Iterable[Operation]) -> int:
+    def count_completed(self, operations: Iterable[Operation]) -> int:
         """Count the operations that completed during a fault."""
         return sum(self._overlaps(op.completed, op.completed) for op in operations if op.completed is not None)
 
-    def turns_away(self, operations: Iterable[Operation]) -> bool:
+    def has_unsuccessful(self, operations: Iterable[Operation]) -> bool:
         """Return whether an operation that was invoked during a fault did not succeed."""
         return any(self._overlaps(op.invoked, op.invoked) for op in operations if op.outcome != "ok")
 

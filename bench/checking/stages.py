@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget, Checker
-from splitbrain.checkers.input_validation import gated
+from splitbrain.checkers.input_validation import validate_and_check
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.support.interrupts import INTERRUPTS
 
-from .grades import grade_verdicts
+from .grades import first_weaker_guarantees
 
 if TYPE_CHECKING:
     from splitbrain.checkers.consistency.grading import Graded
 
-EVIDENCE: Final = "looking for a counterexample"
-BEYOND: Final = "looking for weaker guarantees"
+COUNTEREXAMPLE_STAGE: Final = "looking for a counterexample"
+WEAKER_GUARANTEES_STAGE: Final = "looking for weaker guarantees"
 
 
 class Verdicts(Struct, frozen=True):
@@ -50,7 +50,7 @@ def check_in_stages(
     The checkers run through `gated`, which defines `requested`. Its exceptions and the checkers' propagate.
     """
     started_at = monotonic()
-    staged = gated(checkers, history, budget, requested=requested)
+    staged = validate_and_check(checkers, history, budget, from_workload=requested)
     verdicts: list[Verdict] = []
     try:
         verdicts.extend(map(next, staged))
@@ -62,16 +62,16 @@ def check_in_stages(
     if all(verdict.validity is not Validity.INVALID for verdict in verdicts):
         yield Verdicts(tuple(verdicts))
         return
-    yield Verdicts(tuple(verdicts), next=EVIDENCE)
+    yield Verdicts(tuple(verdicts), next=COUNTEREXAMPLE_STAGE)
     try:
-        INTERRUPTS.hear()  # Handle a Ctrl-C that arrived while the verdict was shown.
+        INTERRUPTS.raise_if_pending()  # Handle a Ctrl-C that arrived while the verdict was shown.
         for index, later_verdicts in enumerate(staged):
             for verdict in later_verdicts:
                 verdicts[index] = verdict
-        yield Verdicts(tuple(verdicts), next=BEYOND)
-        INTERRUPTS.hear()
+        yield Verdicts(tuple(verdicts), next=WEAKER_GUARANTEES_STAGE)
+        INTERRUPTS.raise_if_pending()
         seconds_left = None if budget.seconds is None else max(0.0, started_at + budget.seconds - monotonic())
-        graded = grade_verdicts(history, checkers, verdicts, replace(budget, seconds=seconds_left))
+        graded = first_weaker_guarantees(history, checkers, verdicts, replace(budget, seconds=seconds_left))
     except KeyboardInterrupt:
         yield Verdicts(tuple(verdicts), interrupted=True)
     else:

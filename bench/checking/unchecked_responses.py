@@ -5,13 +5,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.models.operation_names import listed_answers, listed_inputs
+from splitbrain.checkers.models.operation_names import listed_inputs, listed_outputs
 from splitbrain.histories.field_mapping import ALL, COUNT, ECHO, FieldMapping, option_token
 from splitbrain.histories.history import History
 
 from .checker_choice import CheckerChoice
 
-NOTHING_JUDGED: Final = "no response could have shown a violation"
+NOTHING_CHECKED: Final = "no response could have shown a violation"
 
 _IGNORED: Final = {
     **dict.fromkeys(("register", "cas-register", "rmw-register", "kv"), ("write", "put", "delete")),
@@ -28,23 +28,23 @@ _NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
 """Responses, besides `busy`, to a client that fails to acquire a lock or does not hold it."""
 
 
-def with_ignored_answers(mapping: FieldMapping, history: History, choice: CheckerChoice) -> FieldMapping:
+def with_ignored_responses(mapping: FieldMapping, history: History, choice: CheckerChoice) -> FieldMapping:
     """Add a mapping such as `write:<all>=ok` for each operation whose responses the model ignores."""
     meanings = dict(mapping.answers)
     for f, kind in mapping.names.items():
-        if kind in _ignored(choice) and _has_answers(history, kind):
+        if kind in _ignored_functions(choice) and _has_responses(history, kind):
             meanings[f] = {ALL: "ok", **meanings.get(f, {})}
     return replace(mapping, answers=meanings)
 
 
 def caveats_of(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> list[str]:
     """Return the caveats of a pass in which a bundled model ignored responses that may reveal the state."""
-    if mapping is None or not _name(choice):
+    if mapping is None or not _model_name(choice):
         return []
     caveats = []
     if refusals := sorted({*_refusals(mapping)}):
         caveats.append(f"these rejections were not checked: {', '.join(refusals)}")
-    if changes := [f for f in mapping.names if _may_answer_old_values(f, history, choice, mapping)]:
+    if changes := [f for f in mapping.names if _may_return_old_values(f, history, choice, mapping)]:
         option = ",".join(f"{option_token(f)}=exchange" for f in changes)
         caveats.append(
             f"the results of {' and '.join(changes)} were not checked: if they are previous values, pass --f {option}"
@@ -55,11 +55,11 @@ def caveats_of(history: History, choice: CheckerChoice, mapping: FieldMapping | 
 def has_only_writes(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> bool:
     """Return whether all successful operations are writes that the bundled model allows in any state."""
     succeeded = {f for f, outcome in history.counts if outcome == "ok"}
-    if _name(choice) in ("", *_MAY_REFUSE) or not succeeded <= _ALWAYS_POSSIBLE:
+    if _model_name(choice) in ("", *_MAY_REFUSE) or not succeeded <= _ALWAYS_POSSIBLE:
         return False
     counting = mapping.with_meaning(COUNT) if mapping else set()
-    checked = succeeded.difference(_ignored(choice)) | counting
-    return not any(_has_answers(history, f) for f in checked)
+    checked = succeeded.difference(_ignored_functions(choice)) | counting
+    return not any(_has_responses(history, f) for f in checked)
 
 
 def accepts_anything(choice: CheckerChoice) -> bool:
@@ -76,7 +76,13 @@ def _refusals(mapping: FieldMapping) -> Iterator[str]:
 
     A model allows a failure in any state. For example, a lock may reject a client while it is free.
     """
-    from splitbrain.histories.formats.vocabulary import CONDITIONAL, MUTATING_OPS, TAKEN, known_meaning, normalize_name
+    from splitbrain.histories.formats.vocabulary import (
+        CONDITIONAL,
+        LOCK_HELD_TOKENS,
+        MUTATING_OPS,
+        known_meaning,
+        normalize_name,
+    )
 
     for f, words in (*mapping.outcomes.items(), *mapping.answers.items()):
         kind = mapping.names.get(f)
@@ -84,41 +90,41 @@ def _refusals(mapping: FieldMapping) -> Iterator[str]:
             if kind not in MUTATING_OPS - {"exchange", "compare-exchange"} or meaning not in ("fail", "null", "absent"):
                 continue
             name = normalize_name(response)[0]
-            is_of_lock = kind in ("acquire", "release") and meaning == "fail" and name in TAKEN | _NO_LOCK
+            is_of_lock = kind in ("acquire", "release") and meaning == "fail" and name in LOCK_HELD_TOKENS | _NO_LOCK
             is_of_key = name in ("notstored", "exists") or known_meaning(response.strip('"')) == "absent"
             is_checked = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in mapping.doubted)
             if is_of_lock or (is_of_key and not is_checked):
                 yield f"{f} → {response}"
 
 
-def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, mapping: FieldMapping) -> bool:
+def _may_return_old_values(f: str, history: History, choice: CheckerChoice, mapping: FieldMapping) -> bool:
     """Return whether a write's unchecked responses resemble written values. They may be previous values or versions."""
     kind = mapping.names[f]
-    is_ignored = kind in ("write", "put", "delete") and kind in _ignored(choice)
+    is_ignored = kind in ("write", "put", "delete") and kind in _ignored_functions(choice)
     if not is_ignored or f in mapping.doubted or kind in mapping.with_meaning(COUNT):
         return False
     if kind == "put" and ECHO in mapping.answers.get(f, ()) and mapping.fields.get("output"):
         return True
-    responses = listed_answers(history, kind)
+    responses = listed_outputs(history, kind)
     nonempty = [*filter(None, responses)]
     written = listed_inputs(history, {"write", "put"}) if nonempty else []
     is_code = {*responses} <= {0, 1} and 1 not in written
     return not is_code and not {*map(type, nonempty)}.isdisjoint(map(type, written))
 
 
-def _ignored(choice: CheckerChoice) -> tuple[str, ...]:
+def _ignored_functions(choice: CheckerChoice) -> tuple[str, ...]:
     """A set with `remove` or `contains` checks the responses of `add` too."""
-    name = _name(choice)
+    name = _model_name(choice)
     if name == "set" and any(f in ("remove", "delete", "contains") for f, _ in choice.history.counts):
         return ()
     return _IGNORED.get(name, ())
 
 
-def _name(choice: CheckerChoice) -> str:
+def _model_name(choice: CheckerChoice) -> str:
     """Return the bundled model's name without its initial values, or "" if no bundled model is used."""
     model = choice.model
     return "" if model is None or model.is_own else model.name.replace(":", " ").partition(" ")[0]
 
 
-def _has_answers(history: History, f: str) -> bool:
-    return any(response is not None for response in listed_answers(history, f))
+def _has_responses(history: History, f: str) -> bool:
+    return any(response is not None for response in listed_outputs(history, f))

@@ -11,21 +11,21 @@ from splitbrain.systems.database import READS
 from .run_metrics import RunMetrics
 from .writes import acknowledged_writes, is_write
 
-SHOWN_KEYS: Final = 8
+MAX_LISTED_KEYS: Final = 8
 
 
 def unread_keys(run: RunMetrics) -> str:
     """Describe the written keys that lack a successful final read. Return "" if there are none."""
     final_reads = [op for op in run.final_operations if not is_write(op)]
     if keys := _keys_with_failed_reads(run, final_reads):
-        subject = "" if keys == [None] else f" of {_listed(keys)}"
+        subject = "" if keys == [None] else f" of {_format_keys(keys)}"
         return (
             f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs, "
             "or raise `liveness` if recovery takes longer"
         )
     if keys := _omitted_keys(run, final_reads):
         return (
-            f"the final reads omit {_listed(keys)}, so a lost write would go unnoticed: "
+            f"the final reads omit {_format_keys(keys)}, so a lost write would go unnoticed: "
             "read every written key in the workload's `final`"
         )
     return ""
@@ -43,7 +43,7 @@ def _keys_with_failed_reads(run: RunMetrics, final_reads: Sequence[Operation]) -
     if not unread:
         return []
     # Unlike `run.writes`, these include the warm-up.
-    writes = acknowledged_writes(run.played.history.operations, run.workload.checkers)
+    writes = acknowledged_writes(run.finished.history.operations, run.workload.checkers)
     written = _keys_of(writes or ())
     if writes is None or None in written:  # Any key may have been written.
         return unread
@@ -57,12 +57,12 @@ def _omitted_keys(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Val
     """
     reads_single_keys = all(read.f in READS and read.key is not None for read in final_reads)
     has_model = any(map(model_in, run.workload.checkers))
-    if not (run.effective and run.writes and final_reads and reads_single_keys and has_model):
+    if not (run.effective_faults and run.writes and final_reads and reads_single_keys and has_model):
         return []
     write_indices = {op.index for op in run.writes}
-    later = (op for op in run.operations if op.invoked >= run.end and op.outcome == "ok")
+    later = (op for op in run.operations if op.invoked >= run.faults_end and op.outcome == "ok")
     read = _keys_of(op for op in later if op.index not in write_indices)
-    written = _keys_of(op for op in run.writes if op.invoked < run.end)
+    written = _keys_of(op for op in run.writes if op.invoked < run.faults_end)
     return [key for key in written if key is not None and key not in read]
 
 
@@ -82,7 +82,7 @@ def _may_cover_many_keys(key: Value) -> bool:
     return key is None or isinstance(key, tuple)
 
 
-def _listed(keys: Sequence[Value]) -> str:
+def _format_keys(keys: Sequence[Value]) -> str:
     noun = "key" if len(keys) == 1 else "keys"
-    more = f" and {len(keys) - SHOWN_KEYS:,} more" if len(keys) > SHOWN_KEYS else ""
-    return f"{noun} {', '.join(map(str, keys[:SHOWN_KEYS]))}{more}"
+    more = f" and {len(keys) - MAX_LISTED_KEYS:,} more" if len(keys) > MAX_LISTED_KEYS else ""
+    return f"{noun} {', '.join(map(str, keys[:MAX_LISTED_KEYS]))}{more}"

@@ -10,7 +10,7 @@ from splitbrain.support.units import SECOND
 
 from .run_metrics import RunMetrics, span_of
 
-USUAL_FAILOVER: Final = 3 * SECOND
+DEFAULT_FAILOVER_NS: Final = 3 * SECOND
 """A shorter outage may be an election, in a system that declares no `failover`."""
 
 
@@ -34,22 +34,22 @@ class UnservedMajority:
 
 def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
     """The longest such outage that lasted until its partition ended, while no other fault was active."""
-    database, servers = run.system.database, run.played.world.servers
-    if database is None or servers is None or len(database.groups) > 1 or run.is_chosen:
+    database, servers = run.system.database, run.finished.runtime.servers
+    if database is None or servers is None or len(database.groups) > 1 or run.has_fixed_requests:
         return None
-    units = {unit.fault.unit: unit for unit in run.played.summary.units}
+    units = {unit.fault.unit: unit for unit in run.finished.summary.units}
     outages = []
-    partitions = [effect for effect in run.effective if effect.family == "partition" and effect.unit in units]
+    partitions = [effect for effect in run.effective_faults if effect.family == "partition" and effect.unit in units]
     for cut in partitions:
         # The outage begins after the last success, and after all other faults have ended.
-        start, stop = span_of(cut, run.end)
-        other_faults = (span_of(effect, run.end) for effect in run.effective if effect is not cut)
+        start, stop = span_of(cut, run.faults_end)
+        other_faults = (span_of(effect, run.faults_end) for effect in run.effective_faults if effect is not cut)
         responses = (op.completed or 0 for op in run.operations if op.outcome == "ok")
         start = max([start, *(end for begin, end in other_faults if begin < stop)])
         start = max([start, *(time for time in responses if time < stop)])
         tried = sum(start <= op.invoked < stop for op in run.operations)
         majority = _connected_majority(units[cut.unit], servers.names)
-        is_long = stop - start > (run.system.fault_model.failover or USUAL_FAILOVER)
+        is_long = stop - start > (run.system.fault_model.failover or DEFAULT_FAILOVER_NS)
         if majority and is_long and tried >= len(servers.names):
             outages.append(UnservedMajority(majority, stop - start, tried))
     return max(outages, key=lambda outage: outage.length, default=None)

@@ -22,7 +22,7 @@ from splitbrain.systems.system import System
 
 from ..runtimes.local.boot import codec_of
 from ..runtimes.local.disk import FileDisk
-from ..runtimes.local.node import Links, LocalNode
+from ..runtimes.local.node import LinkGuarantees, LocalNode
 from ..runtimes.maelstrom.operations import RequestedOperation, failure, operations_of, reply_of
 from ..runtimes.maelstrom.requests import Body
 from ..runtimes.maelstrom.services import error
@@ -30,11 +30,11 @@ from ..runtimes.nodes.clock import MonotonicClock
 from ..runtimes.nodes.host import Host
 from ..runtimes.processes.networks.framing import SocketAddress
 
-CLIENTS: Final = 50
+CLIENTS_PER_PROCESS: Final = 50
 """The maximum number of concurrent requests per process."""
-CARRIED: Final = "splitbrain"
+WRAPPER_TYPE: Final = "splitbrain"
 """The body type that wraps a bundled system's internal messages."""
-LARGEST: Final = 1 << 16
+READ_BYTES: Final = 1 << 16
 """The maximum number of bytes per read."""
 
 
@@ -44,8 +44,8 @@ def serve(system: System, bug: str | None, directory: Path | None) -> None:
     The server's storage is in `directory`, in files named after the node, or in memory if `directory` is None.
     """
     loop = asyncio.new_event_loop()
-    hosted = _Hosted(system, bug, directory, loop)
-    loop.add_reader(sys.stdin.fileno(), hosted.hear)
+    hosted = _NodeProcess(system, bug, directory, loop)
+    loop.add_reader(sys.stdin.fileno(), hosted.read_input)
     loop.run_forever()
 
 
@@ -53,16 +53,16 @@ class _LoggingHost(Host):
     """A node whose log goes to standard error."""
 
     def write(self, text: str) -> None:
-        sys.stderr.write(f"{self._world.now / 1e9:.6f} {self.name} {text}\n")
+        sys.stderr.write(f"{self._reference_clock.now / 1e9:.6f} {self.name} {text}\n")
 
 
-class _Way:
+class _Route:
     """A route to another node: directly within this process, or through a Maelstrom message."""
 
     def __init__(self, send: Callable[[bytes], None]) -> None:
         self.send = send
 
-    def goes_to(self, place: SocketAddress) -> None:
+    def set_address(self, address: SocketAddress) -> None:
         """Do nothing: the other node is found by its name."""
 
     def close(self) -> None:
@@ -72,14 +72,14 @@ class _Way:
 class _Request:
     """A request in progress, with its operations and their results so far."""
 
-    def __init__(self, src: str, body: Body, asked: list[RequestedOperation]) -> None:
+    def __init__(self, src: str, body: Body, operations: list[RequestedOperation]) -> None:
         self.src = src
         self.body = body
-        self.asked = asked
+        self.operations = operations
         self.outputs: list[Value] = []
 
 
-class _Hosted:
+class _NodeProcess:
     """The nodes of this process, which are created when `init` arrives."""
 
     def __init__(
@@ -93,15 +93,15 @@ class _Hosted:
         self._id = ""
         self._ids: list[str] = []
         self._nodes: dict[str, LocalNode] = {}
-        self._free: list[str] = []
-        self._busy: dict[str, _Request] = {}
-        self._count = 0
-        self._read = "value"
+        self._idle_clients: list[str] = []
+        self._requests: dict[str, _Request] = {}
+        self._invocations = 0
+        self._read_field = "value"
         """The result field of a `read` response. The broadcast workload uses `messages`."""
 
-    def hear(self) -> None:
+    def read_input(self) -> None:
         """Read the available input, and handle each complete message."""
-        data = os.read(sys.stdin.fileno(), LARGEST)
+        data = os.read(sys.stdin.fileno(), READ_BYTES)
         if not data:
             os._exit(0)
         self._unread += data
@@ -110,18 +110,18 @@ class _Hosted:
         for line in lines:
             if line.strip():
                 message = msgspec.json.decode(line)
-                self._take(message["src"], message["body"])
+                self._handle_message(message["src"], message["body"])
 
-    def _take(self, src: str, body: Body) -> None:
-        if body["type"] == CARRIED:
+    def _handle_message(self, src: str, body: Body) -> None:
+        if body["type"] == WRAPPER_TYPE:
             node = self._nodes.get(body["to"])
             if node is not None:
                 node.deliver(body["from"], base64.b64decode(body["data"]))
         elif body["type"] == "init":
-            self._begin(body["node_id"], body["node_ids"])
+            self._create_nodes(body["node_id"], body["node_ids"])
             self._reply(src, body, {"type": "init_ok"})
         elif body["type"] == "topology":
-            self._read = "messages"
+            self._read_field = "messages"
             self._reply(src, body, {"type": "topology_ok"})
         else:
             self._begin_request(src, body)
@@ -136,56 +136,56 @@ class _Hosted:
             return
         if operations is None:
             self._reply(src, body, error(10, f"{self._system.name} does not support {body['type']}"))
-        elif not self._free:
-            self._reply(src, body, error(11, f"too many pending requests (limit {CLIENTS})"))
+        elif not self._idle_clients:
+            self._reply(src, body, error(11, f"too many pending requests (limit {CLIENTS_PER_PROCESS})"))
         else:
-            client = self._free.pop()
-            self._busy[client] = _Request(src, body, list(operations))
-            self._go_on(client)
+            client = self._idle_clients.pop()
+            self._requests[client] = _Request(src, body, list(operations))
+            self._continue_request(client)
 
-    def _go_on(self, client: str) -> None:
+    def _continue_request(self, client: str) -> None:
         """Invoke the next operation of the client's request, or respond if none is left."""
-        request = self._busy[client]
+        request = self._requests[client]
         done = len(request.outputs)
-        if done < len(request.asked):
-            f, key, value = request.asked[done]
+        if done < len(request.operations):
+            f, key, value = request.operations[done]
             node = self._nodes[client]
-            self._count += 1
-            number = (node.host.epoch << 32) + self._count
+            self._invocations += 1
+            number = (node.host.epoch << 32) + self._invocations
             now = self._clock.now
             node.invoke(Invocation(operation=number, process=0, f=f, key=key, input=value, time=now, node=client))
         else:
-            self._end(client, reply_of(request.body, request.asked, request.outputs, self._read))
+            self._finish_request(client, reply_of(request.body, request.operations, request.outputs, self._read_field))
 
-    def _answered(
+    def _on_response(
         self, client: str, op: Invocation, outcome: Outcome, output: Value, error_text: str | None, _server: str
     ) -> None:
         if outcome != "ok":
-            self._end(client, failure(outcome, error_text))
+            self._finish_request(client, failure(outcome, error_text))
             return
-        self._busy[client].outputs.append(output)
-        self._loop.call_soon(self._go_on, client)
+        self._requests[client].outputs.append(output)
+        self._loop.call_soon(self._continue_request, client)
 
-    def _end(self, client: str, reply: Body) -> None:
-        request = self._busy.pop(client)
-        self._free.append(client)
+    def _finish_request(self, client: str, reply: Body) -> None:
+        request = self._requests.pop(client)
+        self._idle_clients.append(client)
         self._reply(request.src, request.body, reply)
 
     # Nodes
 
-    def _begin(self, node_id: str, ids: list[str]) -> None:
+    def _create_nodes(self, node_id: str, ids: list[str]) -> None:
         self._id, self._ids = node_id, ids
         deployment = self._system.deploy(len(ids), self._bug)
         self._clock = MonotonicClock(0)
         self._codec = codec_of(deployment)
         model = self._system.fault_model
-        self._links = Links(root=0, fifo=model.fifo, reliable=model.reliable)
+        self._links = LinkGuarantees(root=0, fifo=model.fifo, reliable=model.reliable)
         index = ids.index(node_id)
         epoch = 0 if self._directory is None else _epoch(self._directory / f"{node_id}.epoch")
 
         # Each node's name maps to the Maelstrom ID of the process that hosts it.
         servers = dict(zip(deployment.servers, ids, strict=True))
-        clients = {f"c{number}": ids[number % len(ids)] for number in range(CLIENTS * len(ids))}
+        clients = {f"c{number}": ids[number % len(ids)] for number in range(CLIENTS_PER_PROCESS * len(ids))}
         server = self._node(list(servers)[index], deployment.servers, epoch, {**servers, **clients})
         if self._directory is not None:
             server.host.disk = FileDisk(self._directory / f"{node_id}.disk")
@@ -193,7 +193,7 @@ class _Hosted:
         local_clients = [name for name, id_ in clients.items() if id_ == node_id]
         for name in reversed(local_clients):
             self._node(name, dict.fromkeys(local_clients, deployment.client), epoch, servers)
-            self._free.append(name)
+            self._idle_clients.append(name)
         for node in self._nodes.values():
             node.start()
 
@@ -209,12 +209,12 @@ class _Hosted:
             self._links,
             self._clock,
             self._loop,
-            moment=lambda moment, type_: None,
-            failed=_failed,
-            answered=partial(self._answered, name),
+            on_trigger=lambda moment, type_: None,
+            on_error=_exit_with_error,
+            on_completion=partial(self._on_response, name),
         )
         for other, id_ in others.items():
-            node.join(other, _Way(partial(self._send, name, other, id_)))
+            node.add_peer(other, _Route(partial(self._send, name, other, id_)))
         return node
 
     # Messages
@@ -224,7 +224,7 @@ class _Hosted:
             self._loop.call_soon(self._nodes[dst].deliver, src, data)
         else:
             carried = base64.b64encode(data).decode()
-            self._write(id_, {"type": CARRIED, "from": src, "to": dst, "data": carried})
+            self._write(id_, {"type": WRAPPER_TYPE, "from": src, "to": dst, "data": carried})
 
     def _reply(self, dst: str, request: Body, reply: Body) -> None:
         self._write(dst, {**reply, "in_reply_to": request.get("msg_id")})
@@ -243,7 +243,7 @@ def _epoch(path: Path) -> int:
     return epoch
 
 
-def _failed(problem: ContractError) -> NoReturn:
+def _exit_with_error(problem: ContractError) -> NoReturn:
     sys.stderr.write(f"{problem}\n")
     sys.stderr.flush()
     os._exit(1)

@@ -32,17 +32,17 @@ from ..definition import catalogue
 from ..exit_codes import BAD_INPUT, NOT_A_PASS, worst
 from ..runner.replay_command import replay_command
 from . import completion
-from .campaign_file import Contents, of_tests, read
-from .commands import keep_failing
+from .campaign_file import CampaignFile, options_parser, read
+from .commands import preserve_failure_exit
 from .common_options import runs_dir, shrinking
-from .help import COMMON_OF_TESTS, OF_TESTS, Command
+from .help import COMMON_TEST_OPTIONS, TEST_OPTION_GROUPS, Command
 from .jobs import jobs, jobs_option
 from .json_output import Document, Output, absent_document, json_option, path_of, tally_document
-from .option_types import length, number, size
+from .option_types import duration_option, integer_option, memory_option
 from .project_defaults import isolation
-from .result_files import WRITTEN, require_folder, written
+from .result_files import OUTPUT_FILE, require_folder, try_write
 from .run_options import RunOptions, run_options
-from .terminal import Status, show, shown_path
+from .terminal import Status, display_path, show
 from .verbosity import verbosity, verbosity_options
 
 DEFAULT_SEED_COUNT: Final = 100
@@ -56,39 +56,41 @@ MAX_NAME_LENGTH: Final = 40
         "splitbrain campaign nightly.toml --junit results.xml",
         "splitbrain campaign nightly.toml --resume",
     ),
-    groups=OF_TESTS,
-    common=f"{COMMON_OF_TESTS} --junit",
+    groups=TEST_OPTION_GROUPS,
+    common=f"{COMMON_TEST_OPTIONS} --junit",
 )
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
-@length(
+@duration_option(
     "--for",
     help="Run consecutive seeds for this long, including the time spent shrinking failures.",
 )
-@number("--seeds", help=f"Number of seeds per configuration. [default: {DEFAULT_SEED_COUNT}]")
-@number("--seed", low=0, help="First seed. [default: 0; with --for, continue from the previous campaign]")
+@integer_option("--seeds", help=f"Number of seeds per configuration. [default: {DEFAULT_SEED_COUNT}]")
+@integer_option("--seed", low=0, help="First seed. [default: 0; with --for, continue from the previous campaign]")
 @click.option("--resume", is_flag=True, help="Continue the last campaign with the same name.")
 @click.option("--name", help="Campaign name, also used for its directory. [default: the file name or the system names]")
 @jobs_option(formerly="--processes")
 @click.option("--cluster", metavar="ADDRESS", help="Run the tests on a Dask cluster, for example tcp://scheduler:8786.")
-@length(
+@duration_option(
     "--wait-for-workers", default="20s", help="Stop the campaign if the cluster has no usable worker for this long."
 )
 @click.option(
     "--keep-bundle", is_flag=True, help="Store the adapter and its programs with failures, for `replay --bundle`."
 )
-@number(
+@integer_option(
     "--max-failures",
     help="Stop after this many failures, not counting those that the campaign file lists as known.",
 )
-@number("--keep", low=0, default=3, help="Number of runs to save per failure group. The simplest runs are preferred.")
-@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML.")
-@click.option("--markdown", type=WRITTEN, help="Write the results to this file as Markdown.")
-@length(
+@integer_option(
+    "--keep", low=0, default=3, help="Number of runs to save per failure group. The simplest runs are preferred."
+)
+@click.option("--junit", type=OUTPUT_FILE, help="Write the results to this file as JUnit XML.")
+@click.option("--markdown", type=OUTPUT_FILE, help="Write the results to this file as Markdown.")
+@duration_option(
     "--test-time",
     default="10m",
     help="Time limit per run. In real time, the run's own duration is added to it.",
 )
-@size("--test-memory", default="4G", help="Memory limit per run.")
+@memory_option("--test-memory", default="4G", help="Memory limit per run.")
 @partial(shrinking, default="1m")
 @run_options
 @runs_dir
@@ -166,17 +168,17 @@ class _Console(Status):
         show([Line(""), *terminal.summary(triage)] if verbosity() == "verbose" else [*terminal.digest(triage)])
 
     def track_failures(self, tally: Tally) -> None:
-        keep_failing(lambda: tally.failures)
+        preserve_failure_exit(lambda: tally.failures)
 
     def write_file(self, path: Path, render: Callable[[], str]) -> bool:
-        return written(path, render)
+        return try_write(path, render)
 
 
 def _export(name: str, result: CampaignResult, junit: Path | None, markdown: Path | None) -> bool:
     """Write the requested result files, and return whether all were written."""
     render_junit = partial(junit_of, name, result.triage, interrupted=result.interrupted, seconds=result.seconds)
-    junit_ok = junit is None or written(junit, render_junit)
-    markdown_ok = markdown is None or written(markdown, lambda: markdown_of(name, result.triage))
+    junit_ok = junit is None or try_write(junit, render_junit)
+    markdown_ok = markdown is None or try_write(markdown, lambda: markdown_of(name, result.triage))
     return junit_ok and markdown_ok
 
 
@@ -191,9 +193,9 @@ def _print_result(settings: CampaignSettings, result: CampaignResult) -> None:
         show([Line(""), heading, Line(f"  {resume_command}", "command")])
     verdict = terminal.verdict_line(result.triage, result.time_summary)
     if not result.has_report:
-        show([Line(f"Results: {shown_path(result.directory / ROWS)}", "dim"), verdict])
+        show([Line(f"Results: {display_path(result.directory / ROWS)}", "dim"), verdict])
     elif verbosity() == "verbose":
-        show([Line(f"Report: {shown_path(result.directory / PAGE)}", "dim"), verdict])
+        show([Line(f"Report: {display_path(result.directory / PAGE)}", "dim"), verdict])
     else:
         show([verdict, command_line("Inspect", replay_command(result.directory, "show"))])
 
@@ -219,16 +221,16 @@ def _document(directory: Path, plan: CampaignPlan, triage: Triage, interrupted: 
     }
 
 
-def _load_tests(what: tuple[str, ...], requested: RunOptions, seed: int | None) -> Contents:
+def _load_tests(what: tuple[str, ...], requested: RunOptions, seed: int | None) -> CampaignFile:
     """Return the tests of a campaign file, or of the named systems. Command-line options override the file."""
     files = [each for each in what if each.lower().endswith(".toml")]
     if not files:
         tests = tuple(requested.job(requested.test(system, seed or 0)) for system in what)
-        return Contents(tests, has_seed=seed is not None)
+        return CampaignFile(tests, has_seed=seed is not None)
     if len(what) > 1:
         raise UsageError(f"{files[0]} already lists the systems to test: pass no other file or system")
     context = click.get_current_context()
-    test_options = {"seed", *(str(option.name) for option in of_tests.params)}
+    test_options = {"seed", *(str(option.name) for option in options_parser.params)}
     overridden = [
         name for name in test_options if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
     ]
@@ -248,8 +250,8 @@ def _directory_name(text: str) -> str:
 
 def _near_misses(known: tuple[str, ...], triage: Triage) -> Iterator[str]:
     """Yield a note for each unused `known` entry that nearly matches a failure group."""
-    unused = {*known} - {group.full_name for group in triage.memory.causes}
-    for group in triage.causes:
+    unused = {*known} - {group.full_name for group in triage.failure_db.failure_groups}
+    for group in triage.failure_groups:
         if group.known:
             continue
         same_suffix = [entry for entry in sorted(unused) if entry.endswith(f": {group.name}")]

@@ -30,13 +30,13 @@ SEED = "seed"
 SEEDS = "seeds"
 TIME = "for"
 KNOWN = "known"
-OWN: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
+CAMPAIGN_KEYS: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
 """The keys that this module handles itself. All others are parsed as test options."""
 _PAIRS: Final = ("options", "binaries")
 
 
 @dataclass(frozen=True)
-class Contents:
+class CampaignFile:
     """A parsed campaign file. `time` is in nanoseconds, and `has_seed` is true if the user chose the first seed."""
 
     tests: tuple[Job, ...]
@@ -46,7 +46,7 @@ class Contents:
     has_seed: bool = False
 
 
-def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
+def read(path: Path, overrides: Mapping[str, Any] | None = None) -> CampaignFile:
     """Read a campaign file. Raises UsageError with the file name and the problem.
 
     `overrides` holds command-line options by parameter name. They take precedence over the file.
@@ -76,7 +76,7 @@ def is_campaign_file(name: str) -> bool:
     return SYSTEM in data or TESTS in data
 
 
-def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents:
+def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> CampaignFile:
     tables = data.get(TESTS, [{}])
     if not isinstance(tables, list) or not tables or not all(isinstance(table, dict) for table in tables):
         raise UsageError(f"{TESTS} must be an array of tables: start each with [[{TESTS}]]")
@@ -86,13 +86,15 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
             if name in table:
                 raise UsageError(f"{name} applies to the whole campaign: move it above the first [[{TESTS}]]")
 
-    tests = tuple(job for table in tables for job in _matrix(_current(shared) | _current(table), overrides))
+    tests = tuple(
+        job for table in tables for job in _matrix(_normalize_keys(shared) | _normalize_keys(table), overrides)
+    )
     if SEEDS in data and TIME in data:
         raise UsageError(f"{SEEDS} and {TIME} are mutually exclusive: remove one")
     known = data.get(KNOWN, [])
     if not isinstance(known, list) or not all(isinstance(cause, str) for cause in known):
         raise UsageError(f"{KNOWN} must be a list of failure group names, as printed by the campaign")
-    return Contents(
+    return CampaignFile(
         tests=tests,
         seeds=_number(data, SEEDS, 1) if SEEDS in data else None,
         time=duration(str(data[TIME])) if TIME in data else None,
@@ -101,7 +103,7 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
     )
 
 
-def _current(table: Mapping[str, Any]) -> dict[str, Any]:
+def _normalize_keys(table: Mapping[str, Any]) -> dict[str, Any]:
     """Spell each key like its command-line option: `fail_on` and the former `goal` both become `fail-on`."""
     keys: dict[str, str] = {}
     for key in table:
@@ -115,10 +117,10 @@ def _current(table: Mapping[str, Any]) -> dict[str, Any]:
 
 def _validate_keys(table: Mapping[str, Any]) -> None:
     for name in table:
-        if name not in OWN and name not in _OPTIONS:
+        if name not in CAMPAIGN_KEYS and name not in _OPTIONS:
             if _is_command_line_option(name):
                 raise UsageError(f"{name} cannot be set in a campaign file: pass --{name} on the command line")
-            close = get_close_matches(name, {*OWN, *_OPTIONS} - RENAMED.keys(), 1)
+            close = get_close_matches(name, {*CAMPAIGN_KEYS, *_OPTIONS} - RENAMED.keys(), 1)
             hint = f": did you mean {close[0]}?" if close else ": the keys are the options of `splitbrain run`"
             raise UsageError(f"unknown key {name!r}{hint}")
     if SYSTEM not in table:
@@ -132,13 +134,13 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
     """Yield a job for every combination of the table's values."""
     _validate_keys(table)
     seed = overrides.get(SEED, _number(table, SEED, 0) if SEED in table else 0)
-    options = {name: _several(value) for name, value in table.items() if name not in OWN}
+    options = {name: _as_list(value) for name, value in table.items() if name not in CAMPAIGN_KEYS}
     if "include" in options:  # This list is one set of files, not a matrix dimension.
         options["include"] = [",".join(map(str, options["include"]))]
-    for system in _several(table[SYSTEM]):
+    for system in _as_list(table[SYSTEM]):
         for values in product(*options.values()):
-            words = [word for name, value in zip(options, values, strict=True) for word in _words(name, value)]
-            requested = _requested(words, overrides)
+            words = [word for name, value in zip(options, values, strict=True) for word in _as_arguments(name, value)]
+            requested = _parse_options(words, overrides)
             try:
                 yield requested.job(requested.test(str(system), seed))
             except UsageError as error:
@@ -152,16 +154,16 @@ def _is_command_line_option(name: str) -> bool:
     return context is not None and any(f"--{name}" in option.opts for option in context.command.params)
 
 
-def _requested(words: list[str], overrides: Mapping[str, Any]) -> RunOptions:
+def _parse_options(words: list[str], overrides: Mapping[str, Any]) -> RunOptions:
     """Parse the file's options as a command line, and apply the overrides. `-o a=1` replaces only the option `a`."""
-    with of_tests.make_context("campaign", words) as context:
+    with options_parser.make_context("campaign", words) as context:
         for name in context.params.keys() & overrides.keys():
             value = overrides[name]
             if name in _PAIRS:
                 replaced = set(map(_name_in, value))
                 value = (*(pair for pair in context.params[name] if _name_in(pair) not in replaced), *value)
             context.params[name] = value
-        requested: RunOptions = of_tests.invoke(context)
+        requested: RunOptions = options_parser.invoke(context)
     return requested
 
 
@@ -170,16 +172,16 @@ def _name_in(pair: str) -> str:
     return pair.partition("=")[0] if "=" in pair else ""
 
 
-def _several(value: object) -> Sequence[object]:
+def _as_list(value: object) -> Sequence[object]:
     """Wrap a single value in a list. List items are alternatives; a nested list holds values that apply together."""
     return value if isinstance(value, list) else [value]
 
 
-def _words(name: str, value: object) -> list[str]:
+def _as_arguments(name: str, value: object) -> list[str]:
     """Convert an option to command-line arguments."""
     if isinstance(value, bool):
         return [f"--{name}"] if value else []
-    return [f"--{name}={each}" for each in _several(value)]
+    return [f"--{name}={each}" for each in _as_list(value)]
 
 
 def _number(table: Mapping[str, Any], name: str, minimum: int) -> int:
@@ -191,9 +193,11 @@ def _number(table: Mapping[str, Any], name: str, minimum: int) -> int:
 
 @click.command(add_help_option=False)
 @run_options
-def of_tests(requested: RunOptions) -> RunOptions:
+def options_parser(requested: RunOptions) -> RunOptions:
     """The options that say what a test is, apart from any command."""
     return requested
 
 
-_OPTIONS: Final = [word.removeprefix("--") for option in of_tests.params for word in option.opts if word[:2] == "--"]
+_OPTIONS: Final = [
+    word.removeprefix("--") for option in options_parser.params for word in option.opts if word[:2] == "--"
+]

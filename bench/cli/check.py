@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import click
 
-from splitbrain.checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
+from splitbrain.checkers.checker import DEFAULT_BYTES, DEFAULT_CONFIGURATIONS, DEFAULT_SECONDS, Budget
 from splitbrain.checkers.linearizability.engines.registry import BY_NAME
 from splitbrain.checkers.models import NAMES
 from splitbrain.errors import RunDirectoryError
@@ -14,7 +14,7 @@ from splitbrain.support.units import SECOND
 
 from .checking import check_paths
 from .help import Command
-from .option_types import length, number, size
+from .option_types import duration_option, integer_option, memory_option
 from .project_defaults import isolation
 from .verbosity import verbosity_options
 
@@ -96,13 +96,15 @@ _GIBIBYTE: Final = 2**30
     type=click.Choice(list(BY_NAME)),
     help="Linearizability algorithm. [default: the cheapest applicable one]",
 )
-@length(
+@duration_option(
     "--time",
-    default=f"{SECONDS:g}s",
+    default=f"{DEFAULT_SECONDS:g}s",
     help="Time limit for reading and checking each history. If it is exceeded, the verdict is inconclusive.",
 )
-@size("--memory", default=f"{BYTES // _GIBIBYTE}G", help="Memory limit for the checker's search.")
-@number("--max-states", default=CONFIGURATIONS, help="Maximum number of states that the checker explores per key.")
+@memory_option("--memory", default=f"{DEFAULT_BYTES // _GIBIBYTE}G", help="Memory limit for the checker's search.")
+@integer_option(
+    "--max-states", default=DEFAULT_CONFIGURATIONS, help="Maximum number of states that the checker explores per key."
+)
 @click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON object per history, with its verdicts and counterexamples."
 )
@@ -133,9 +135,9 @@ def _located(path: str, runs: str) -> str:
     from pathlib import Path  # Checking a file does not need these imports.
 
     from ..storage.run_directory import find_run
-    from .terminal import shown_path
+    from .terminal import display_path
 
     try:
-        return shown_path(find_run(path, Path(runs)))
+        return display_path(find_run(path, Path(runs)))
     except RunDirectoryError:
         return path

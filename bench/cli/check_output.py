@@ -10,7 +10,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.field_mapping import FieldMapping, command_line
-from splitbrain.reports.formatting.clients import client_names, names_in_file, renamed
+from splitbrain.reports.formatting.clients import client_names, names_in_file, with_client_names
 from splitbrain.reports.formatting.labels import verdict_label, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.terminal.line import Line
@@ -18,8 +18,8 @@ from splitbrain.reports.terminal.verbose import TONES
 from splitbrain.support import output_file
 
 from ..checking.check_history import CheckResult
-from ..checking.checker_choice import assumed
-from ..checking.grades import beyond
+from ..checking.checker_choice import assumptions_of
+from ..checking.grades import format_guarantees
 from .verbosity import verbosity
 
 _Content = TypeVar("_Content")
@@ -32,9 +32,9 @@ def headline(checked: CheckResult) -> Line:
     verdicts = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
     checked_by = ""
     if verdicts:
-        checkers = dict.fromkeys(map(judge_of, verdicts))
-        checked_by = "; ".join((*checkers, *assumed(checked.choice.checkers)))
-    sentence = _as_in_file(checked, checked.sentence)
+        checkers = dict.fromkeys(map(checker_description, verdicts))
+        checked_by = "; ".join((*checkers, *assumptions_of(checked.choice.checkers)))
+    sentence = _with_client_names(checked, checked.sentence)
     text = f"{verdict_label(checked.grade):7}  {checked.path}  {sentence}{f' ({checked_by})' if checked_by else ''}"
     return Line(text, TONES.get(checked.grade, "unsure"), verdict=True)
 
@@ -47,17 +47,21 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     else:
         texts = [text for violation in violations for text in violation]
     if not texts and checked.sentence != first.sentence:
-        texts = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
+        texts = [_with_client_names(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
 
     texts += _named_rows(checked)
     if checked.stage.interrupted:
         texts.append("interrupted; the verdict holds")
-    if checked.instead is not None:
-        texts.append(hint(checked.instead))
+    if checked.alternative_model is not None:
+        texts.append(hint(checked.alternative_model))
 
-    lines = [Line(f"  {text}") for text in (*texts, *_beyond(checked))]
+    lines = [Line(f"  {text}") for text in (*texts, *_weaker_guarantees(checked))]
     remarks = [f"{'warning' if text in checked.lints else 'note'}: {text}" for text in checked.warnings]
-    return [*lines, *read_as(checked), *(Line(f"  {text}", "unsure") for text in _as_in_file(checked, remarks))]
+    return [
+        *lines,
+        *field_mapping_lines(checked),
+        *(Line(f"  {text}", "unsure") for text in _with_client_names(checked, remarks)),
+    ]
 
 
 def _violation_texts(checked: CheckResult) -> list[list[str]]:
@@ -68,7 +72,7 @@ def _violation_texts(checked: CheckResult) -> list[list[str]]:
             continue
         from splitbrain.reports.counterexample.explain import explanations
 
-        for explanation in explanations(verdict, checked.history, checked.began):
+        for explanation in explanations(verdict, checked.history, checked.started_at):
             sentence, *rest = explanation.lines()
             violations.append([f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest])
     return violations
@@ -91,9 +95,9 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
     ]
 
 
-def read_as(checked: CheckResult, *, briefly: bool = False) -> Sequence[Line]:
+def field_mapping_lines(checked: CheckResult, *, briefly: bool = False) -> Sequence[Line]:
     """Describe the field mapping of a third-party file. With `briefly`, omit it if nothing was inferred."""
-    mapping = checked.reading
+    mapping = checked.field_mapping
     if mapping is None or (briefly and mapping.format != "records" and not mapping.answers and not mapping.questions):
         return []
     counts = {"record": mapping.records, "operation": len(checked.history)}
@@ -119,19 +123,19 @@ def _named_rows(checked: CheckResult) -> list[str]:
         return []
     from splitbrain.reports.counterexample.explain import named_rows
 
-    return [row for verdict in bare for row in named_rows(verdict, checked.choice.history, checked.began)]
+    return [row for verdict in bare for row in named_rows(verdict, checked.choice.history, checked.started_at)]
 
 
-def _beyond(checked: CheckResult) -> Sequence[str]:
+def _weaker_guarantees(checked: CheckResult) -> Sequence[str]:
     """Describe the weaker guarantees that the history meets, naming clients as the counterexample does."""
-    lines = beyond(checked.stage.graded)
+    lines = format_guarantees(checked.stage.graded)
     if not any("process " in line for line in lines):
         return lines
     names = client_names(checked.history.operations, checked.history.labels)
-    return [renamed(line, names) for line in lines]
+    return [with_client_names(line, names) for line in lines]
 
 
-def _as_in_file(checked: CheckResult, content: _Content) -> _Content:
+def _with_client_names(checked: CheckResult, content: _Content) -> _Content:
     """Substitute the file's own client names in a message, or in nested data that contains messages."""
     names = names_in_file(checked.history.labels)
 
@@ -140,7 +144,7 @@ def _as_in_file(checked: CheckResult, content: _Content) -> _Content:
             return {key: each if key in _VALUES else named(each) for key, each in part.items()}
         if isinstance(part, list | tuple):
             return [*map(named, part)]
-        return renamed(part, names) if type(part) is str else part
+        return with_client_names(part, names) if type(part) is str else part
 
     return cast("_Content", named(content)) if names else content
 
@@ -157,31 +161,33 @@ def to_json(checked: CheckResult) -> str:
 
     verdicts = checked.verdicts
     first = next((verdict for verdict in verdicts if verdict.validity is not Validity.VALID), verdicts[0])
-    explained = [line for each in verdicts for line in explain(each, checked.history, checked.began)]
+    explained = [line for each in verdicts for line in explain(each, checked.history, checked.started_at)]
     return msgspec.json.encode(
         {
             "history": printable(checked.path),
             "grade": checked.grade,
             "verdict": checked.grade,
-            "reason": _as_in_file(checked, checked.sentence),
+            "reason": _with_client_names(checked, checked.sentence),
             "model": model_of(first),
             "engines": engines(first),
             "operations": len(checked.history),
-            "judged": checked.operations_judged,
+            "judged": checked.operations_checked,
             "evidence": [each for verdict in verdicts for each in verdict.evidence],
             "explanation": [*explained, *_named_rows(checked)],
-            "valid_instead": checked.instead,
-            "beyond": None if checked.stage.graded is None else _as_in_file(checked, as_data(checked.stage.graded)),
-            "reading": checked.reading and _as_data(checked.reading),
+            "valid_instead": checked.alternative_model,
+            "beyond": None
+            if checked.stage.graded is None
+            else _with_client_names(checked, as_data(checked.stage.graded)),
+            "reading": checked.field_mapping and _as_data(checked.field_mapping),
             "depends_on": checked.alternatives,
-            "warnings": _as_in_file(checked, checked.warnings),
+            "warnings": _with_client_names(checked, checked.warnings),
             "clients": {str(process): client for process, client in checked.history.labels.clients},
-            "details": _as_in_file(checked, first.details),
+            "details": _with_client_names(checked, first.details),
             "checkers": [
                 {
                     "name": verdict.checker,
                     "verdict": verdict.validity,
-                    "reason": _as_in_file(checked, verdict.reason),
+                    "reason": _with_client_names(checked, verdict.reason),
                     "judged": verdict.judged or 0,
                 }
                 for verdict in verdicts
@@ -195,22 +201,26 @@ def write_report(checked: CheckResult, report: str) -> None:
     """Write the HTML report. Raises RunDirectoryError on failure."""
     from splitbrain.reports.html.run_page import render_check
 
-    facts = [("checked by", "; ".join(dict.fromkeys(map(judge_of, checked.verdicts))))]
+    facts = [("checked by", "; ".join(dict.fromkeys(map(checker_description, checked.verdicts))))]
     if len(checked.verdicts) == 1 and "model" in checked.verdicts[0].details:
         facts = [("model", model_of(checked.verdicts[0])), ("decided by", engines_of(checked.verdicts[0]))]
-    if checked.reading is not None:
-        facts.append(("read as", str(checked.reading)))
+    if checked.field_mapping is not None:
+        facts.append(("read as", str(checked.field_mapping)))
 
     page = render_check(
         os.path.basename(os.path.normpath(checked.path)),
         checked.history,
         checked.verdicts,
-        checked.graded,
+        checked.grade_and_reason,
         facts,
-        _beyond(checked),
-        (*([] if checked.instead is None else [hint(checked.instead)]), *checked.notes, *checked.lints),
-        checked.began,
-        checked.record if checked.choice.from_run or checked.choice.guessed else None,
+        _weaker_guarantees(checked),
+        (
+            *([] if checked.alternative_model is None else [hint(checked.alternative_model)]),
+            *checked.notes,
+            *checked.lints,
+        ),
+        checked.started_at,
+        checked.record if checked.choice.is_from_workload or checked.choice.is_inferred else None,
         checked.choice.checkers,
         checked.choice.history,
     )
@@ -220,7 +230,7 @@ def write_report(checked: CheckResult, report: str) -> None:
         raise RunDirectoryError(f"{report}: cannot be written: {error.strerror}") from None
 
 
-def judge_of(verdict: Verdict) -> str:
+def checker_description(verdict: Verdict) -> str:
     """The model or the checker that decided, and with `-v` the engines."""
     if "model" not in verdict.details:
         return f"checker {verdict.checker}"

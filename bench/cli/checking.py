@@ -22,8 +22,14 @@ from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
 from ..checking.check_history import CheckOptions, CheckResult, check_history
 from ..checking.checker_choice import level_named, model_named
 from ..exit_codes import BAD_INPUT, NOT_A_PASS, exit_code_for, worst
-from .check_output import choices, details, headline, read_as, to_json, write_report
-from .histories import have_one_client_each, histories, judged_alone, parts, passed_over
+from .check_output import choices, details, field_mapping_lines, headline, to_json, write_report
+from .histories import (
+    checked_separately_warning,
+    have_one_client_each,
+    histories,
+    per_client_files,
+    skipped_files_warning,
+)
 from .output import echo
 from .terminal import show
 from .verbosity import verbosity
@@ -58,7 +64,7 @@ def check_paths(
     if level is not None and workload:
         raise UsageError("--level and --workload are mutually exclusive: pass only one")
 
-    by_pattern = [_model(text) for text in models]
+    by_pattern = [_parse_model(text) for text in models]
     chosen_level = None if level is None else level_named(level)
     names = parse_names(renames)
     if initial is not None:
@@ -66,7 +72,7 @@ def check_paths(
 
     chosen_workload = None if workload is None else _workload(workload)
     budget = budget or Budget()
-    files, codes = _found(paths)
+    files, codes = _find_histories(paths)
     if report is not None and len(files) > 1 and not join:
         raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(files)}")
     if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in files}:
@@ -97,21 +103,21 @@ def check_paths(
             codes.append(NOT_A_PASS)  # This code applies if the check is interrupted.
             try:
                 options = options_for(name)
-                command = _again(arguments, options, models, level, workload)
-                with memory_reserve(), _blaming(options.own_model):
+                command = _rerun_command(arguments, options, models, level, workload)
+                with memory_reserve(), _reporting_model_errors(options.own_model):
                     stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
-                    for checked in _told(stages, as_json, command, alone=len(checks) == 1):
+                    for checked in _print_stages(stages, as_json, command, alone=len(checks) == 1):
                         codes[-1] = exit_code_for(checked.grade)
             except MemoryError:
-                code = _refuse(name, HistoryError(OUT_OF_MEMORY))
+                code = _report_bad_input(name, HistoryError(OUT_OF_MEMORY))
                 codes[-1] = code if codes[-1] == NOT_A_PASS else codes[-1]  # A printed verdict stands.
                 continue
             except SplitbrainError as error:
-                codes[-1] = _refuse(name, error)  # Continue with the other histories.
+                codes[-1] = _report_bad_input(name, error)  # Continue with the other histories.
                 continue
-            unused.append({*checked.reading.unused} if checked.reading else set())
+            unused.append({*checked.field_mapping.unused} if checked.field_mapping else set())
             if len(unused) == len(checks):
-                require_effect(sorted(set.intersection(*unused)), options.options)
+                require_effect(sorted(set.intersection(*unused)), options.read_options)
             if report is not None and not _try_write_report(checked, report):
                 codes.append(BAD_INPUT)
             if checked.stage.interrupted:
@@ -150,10 +156,10 @@ def _checks(
     files = [*dict(checks)]
     if len(files) < 2 or join is False:
         return [check for _, check in checks]
-    from ..checking.joined_files import groups_among, judge_joined, name_of, question_about
+    from ..checking.joined_files import check_joined, compare_joined_and_separate, groups_among, name_of
 
     if join:
-        return [_Check(files[0], [*paths, "--join"], partial(judge_joined, files, options_for(files[0]), budget))]
+        return [_Check(files[0], [*paths, "--join"], partial(check_joined, files, options_for(files[0]), budget))]
     # Without --join or --no-join, compare both interpretations. If their verdicts differ, the user must choose.
     ambiguous = []
     compared = set()
@@ -161,23 +167,23 @@ def _checks(
     for group in groups_among(files, options_for(files[0]), budget):
         compared.update(group)
         options = options_for(group[0])
-        with _blaming(options.own_model):
-            ambiguity = question_about(group, options, budget)
+        with _reporting_model_errors(options.own_model):
+            ambiguity = compare_joined_and_separate(group, options, budget)
         if ambiguity is None:
             note = "may be parts of one history: --join checks them together, with the same verdict"
             echo(printable(f"splitbrain: {name_of(group)} {note}"), err=True)
         else:
             replaced.update(group)
             ambiguous.append(_Check(group[0], paths if len(group) == len(files) else group, [ambiguity].__iter__))
-    if client_files := parts([file for file in files if file not in compared]):
-        echo(printable(f"splitbrain: {judged_alone(client_files)}"), err=True)
+    if client_files := per_client_files([file for file in files if file not in compared]):
+        echo(printable(f"splitbrain: {checked_separately_warning(client_files)}"), err=True)
         if have_one_client_each(client_files):
             codes.append(NOT_A_PASS)
     return [*ambiguous, *(check for file, check in checks if file not in replaced)]
 
 
 @contextmanager
-def _blaming(model: Model | None) -> Iterator[None]:
+def _reporting_model_errors(model: Model | None) -> Iterator[None]:
     """Convert an exception in the user's model to ContractError, so that it is not reported as an internal error."""
     try:
         yield
@@ -193,7 +199,7 @@ def _blaming(model: Model | None) -> Iterator[None]:
         raise ContractError(f"the model raised {type(error).__name__}: {error} ({file}:{lines[-1]})") from error
 
 
-def _again(
+def _rerun_command(
     arguments: Sequence[str], options: CheckOptions, models: Sequence[str], level: str | None, workload: str | None
 ) -> list[str]:
     """Return the command line that repeats this check. Options that resolve an ambiguity are appended later."""
@@ -204,13 +210,13 @@ def _again(
         "initial": options.initial,
         "format": options.format,
         "fields": options.fields,
-        "answers": options.answers,
+        "answers": options.responses,
     }
     words = (word for flag, value in (*repeatable, *others.items()) if value for word in (f"--{flag}", value))
     return ["splitbrain", "check", *arguments, *words]
 
 
-def _told(
+def _print_stages(
     stages: Iterator[CheckResult], as_json: bool, command: Sequence[str], *, alone: bool
 ) -> Iterator[CheckResult]:
     """Print the results as the check progresses, starting with the verdict. Yield each result after printing it."""
@@ -220,7 +226,7 @@ def _told(
         echo(printable_json(to_json(checked)))
         yield checked
     elif alone:
-        with INTERRUPTS.held():
+        with INTERRUPTS.deferred():
             show([headline(first), *choices(first, command)])
             yield first
         checked = [first, *stages][-1]
@@ -229,12 +235,12 @@ def _told(
         yield checked
     else:
         checked = next(stages, first)  # One line needs only the anomaly's name, so skip the later stages.
-        with INTERRUPTS.held():
-            show([headline(checked), *choices(checked, command), *read_as(checked, briefly=True)])
+        with INTERRUPTS.deferred():
+            show([headline(checked), *choices(checked, command), *field_mapping_lines(checked, briefly=True)])
             yield checked
 
 
-def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
+def _find_histories(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
     """Return the (name, file) pair of each history, and an exit code for each path that has none."""
     named_files: list[tuple[str, str]] = []
     codes: list[int] = []
@@ -243,15 +249,15 @@ def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
             with memory_reserve():
                 files = histories(path)
         except HistoryError as error:
-            codes.append(_refuse(path, error))
+            codes.append(_report_bad_input(path, error))
         else:
             named_files += files.files
             if files.others:
-                echo(printable(f"splitbrain: {passed_over(files.others)}"), err=True)
+                echo(printable(f"splitbrain: {skipped_files_warning(files.others)}"), err=True)
     return named_files, codes
 
 
-def _model(text: str) -> tuple[str, Model | Checker]:
+def _parse_model(text: str) -> tuple[str, Model | Checker]:
     """Parse `[PATTERN=]MODEL` into a path pattern and a model."""
     kind = text.partition(":")[0]
     pattern, _, name = ("*", "", text) if kind in NAMES else text.partition("=")
@@ -279,7 +285,7 @@ def _try_write_report(checked: CheckResult, report: str) -> bool:
     return True
 
 
-def _refuse(path: str, error: SplitbrainError) -> int:
+def _report_bad_input(path: str, error: SplitbrainError) -> int:
     where = "" if isinstance(error, HistoryError) and error.path else f"{path}: "
     echo(printable(f"splitbrain: {where}{error}"), err=True)
     return BAD_INPUT

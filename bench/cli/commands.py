@@ -118,7 +118,7 @@ def dispatch(arguments: Sequence[str]) -> int:
     return INVALID
 
 
-def keep_failing(has_failed: Callable[[], object]) -> None:
+def preserve_failure_exit(has_failed: Callable[[], object]) -> None:
     """Make the command exit with 1 if `has_failed` is true at its end, even after an interrupt or an error."""
     if context := click.get_current_context(silent=True):
         context.ensure_object(list).append(has_failed)

@@ -9,11 +9,11 @@ from typing import Any, TypeVar, cast
 
 import click
 
-from splitbrain.checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
+from splitbrain.checkers.checker import DEFAULT_BYTES, DEFAULT_CONFIGURATIONS, DEFAULT_SECONDS, Budget
 from splitbrain.support.units import SECOND
 
 from ..definition.hosts import PYTHON, Remote, parse_host, read_hosts
-from .option_types import length, number, size
+from .option_types import duration_option, integer_option, memory_option
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -50,15 +50,17 @@ def budget(command: F) -> F:
         return command(budget=Budget(check_time / SECOND, max_states, memory), **others)
 
     options = (
-        length(
+        duration_option(
             "--check-time",
-            default=f"{SECONDS:g}s",
+            default=f"{DEFAULT_SECONDS:g}s",
             help="Time limit for checking the history. If it is exceeded, the verdict is inconclusive.",
         ),
-        size("--memory", default=f"{BYTES // 1024**3}G", help="Memory limit for the checker's search."),
-        number(
+        memory_option(
+            "--memory", default=f"{DEFAULT_BYTES // 1024**3}G", help="Memory limit for the checker's search."
+        ),
+        integer_option(
             "--max-states",
-            default=CONFIGURATIONS,
+            default=DEFAULT_CONFIGURATIONS,
             help="Maximum number of states that the checker explores per key.",
         ),
     )
@@ -78,7 +80,7 @@ def shrinking(command: F, default: str = "10s") -> F:
         show_envvar=True,
         help="Shrink a failed simulated run before explaining it (on by default).",
     )
-    @length("--shrink-time", default=default, may_be_zero=True, help="Maximum CPU time for shrinking one run.")
+    @duration_option("--shrink-time", default=default, may_be_zero=True, help="Maximum CPU time for shrinking one run.")
     @wraps(command)
     def combined(shrink: bool, shrink_time: int, **others: object) -> object:
         return command(shrink_seconds=shrink_time / SECOND if shrink else 0.0, **others)
@@ -134,7 +136,7 @@ def hosts(command: F) -> F:
     return cast(F, decorated)
 
 
-def draw_seed() -> int:
+def random_seed() -> int:
     """Return a random seed that is short enough to type."""
     import secrets
 

@@ -25,12 +25,12 @@ def systems(context: click.Context, parameter: click.Parameter, prefix: str) -> 
 
 def bugs(context: click.Context, parameter: click.Parameter, prefix: str) -> list[str]:
     """Complete the planted bugs of the systems on the command line."""
-    return _matching((name for system in _named(context) for name in system.bugs), prefix)
+    return _matching((name for system in _named_systems(context) for name in system.bugs), prefix)
 
 
 def workloads(context: click.Context, parameter: click.Parameter, prefix: str) -> list[str]:
     """Complete the workloads of the systems on the command line, or else all workloads."""
-    served = [name for system in _named(context) for name in catalogue.served(system)]
+    served = [name for system in _named_systems(context) for name in catalogue.supported_workloads(system)]
     return _matching(served or catalogue.WORKLOADS, prefix)
 
 
@@ -40,10 +40,10 @@ def faults(context: click.Context, parameter: click.Parameter, prefix: str) -> l
     return [before + comma + name for name in _matching((*FAMILIES, *PATTERNS, SWARM, NONE), last)]
 
 
-OF_OPTIONS: Final[Mapping[str, Completer]] = {"bug": bugs, "workload": workloads, "faults": faults}
+BY_OPTION: Final[Mapping[str, Completer]] = {"bug": bugs, "workload": workloads, "faults": faults}
 
 
-def _named(context: click.Context) -> Iterator[System]:
+def _named_systems(context: click.Context) -> Iterator[System]:
     """The bundled systems on the command line. Others are left out: a key press must not run the user's code."""
     for name in (context.params.get("system"), *(context.params.get("what") or ()), *context.args):
         if isinstance(name, str) and catalogue.bundled(name):

@@ -22,7 +22,7 @@ from .common_options import runs_dir
 from .run_output import run_and_show
 from .terminal import show
 
-CUT_OFF: Final = Fault(
+ISOLATE_LEADER: Final = Fault(
     unit=0, family="partition", on="leader", shape="isolate", at=400 * MILLISECOND, lasts=900 * MILLISECOND
 )
 DEMO: Final = Test(
@@ -34,7 +34,7 @@ DEMO: Final = Test(
     keys=1,
     operations=40,
     time=1500 * MILLISECOND,
-    schedule=CUT_OFF,
+    schedule=ISOLATE_LEADER,
 )
 """The fault schedule is fixed, so the seed determines only operations and message delays.
 
@@ -68,15 +68,15 @@ def command(runs_dir: Path) -> int:
     if broken.was_stopped:
         raise KeyboardInterrupt
     if broken.record.grade != "invalid" or not any(verdict.evidence for verdict in broken.verdicts):
-        return _disappointed(f"the planted bug was not found with seed {DEMO.seed}")
+        return _report_demo_failure(f"the planted bug was not found with seed {DEMO.seed}")
     correct = run(replace(DEMO, bug=None), runs_dir / CAMPAIGN / "without-bug")
     verdict = pass_lines(correct.record, len(correct.history)) if correct else [headline(correct.record)]
     show([Line(""), Line("The same seed and faults, without the bug:"), *verdict])
     if correct.record.grade != "valid":
-        return _disappointed(f"the correct system is {correct.record.grade} with seed {DEMO.seed}")
+        return _report_demo_failure(f"the correct system is {correct.record.grade} with seed {DEMO.seed}")
     return VALID
 
 
-def _disappointed(reason: str) -> int:
+def _report_demo_failure(reason: str) -> int:
     click.echo(f"splitbrain: the demo failed: {reason}: please report this", err=True)
     return OWN_ERROR

@@ -12,7 +12,7 @@ from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
 from splitbrain.reports.events.schema import Trace
-from splitbrain.reports.formatting.labels import group_name, shown_facts, verdict_name
+from splitbrain.reports.formatting.labels import display_facts, group_name, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
 from splitbrain.reports.terminal.event_table import conclusion_lines
@@ -21,11 +21,11 @@ from splitbrain.reports.terminal.verbose import (
     event_lines,
     finding_lines,
     headline,
-    place_lines,
+    key_event_lines,
+    location_lines,
     raw_response_lines,
     shrunk_lines,
-    story_lines,
-    trail_lines,
+    value_flow_lines,
     violation_lines,
 )
 from splitbrain.reports.trace.listing import Filter, listing
@@ -43,7 +43,7 @@ from ..runner.preparation import provenance_of, resolve
 from ..runner.replay_command import replay_command
 from ..runtimes.provenance import differences, host_changes
 from ..runtimes.registry import runtime_kind_for
-from ..secondary_failures import kept_second_failures
+from ..secondary_failures import saved_secondary_failures
 from ..shrinking.checkpoint import read_checkpoint
 from ..storage.file_names import HISTORY, REPORT, RESULTS, SHRUNK_DIR
 from ..storage.run_directory import Results, read_cost, read_results
@@ -54,18 +54,18 @@ from .foreign_runs import inspecting
 from .help import Command
 from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
-from .option_types import length
-from .recorded_runs import recorded_here, repeated, use_recorded_isolation, with_present_command
+from .option_types import duration_option
+from .recorded_runs import load_stored_test, rerun_saved, use_recorded_isolation, with_current_command
 from .run_argument import choose_run
-from .run_output import advice_lines, brief, explain_hint, shrink_hint, shrunk
+from .run_output import advice_lines, brief, explain_hint, shrink_hint, shrink_with_notes
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
-from .terminal import reporter, show, shown_path, table_width
+from .terminal import display_path, reporter, show, table_width
 from .verbosity import verbosity, verbosity_options
 
 KEY_EVENTS: Final = Filter()
 
-LEAST_RUNS: Final = 1.5
+MIN_SHRINK_RUNS: Final = 1.5
 """The minimum cost of shrinking, in runs: one rerun, one short shrink attempt, and a rerun of that attempt."""
 
 
@@ -81,8 +81,8 @@ LEAST_RUNS: Final = 1.5
 @click.option("--all", "every", is_flag=True, help="List every event and every change, not only the key events.")
 @click.option("--node", "nodes", multiple=True, metavar="NODE", help="List only this node's events. Can be repeated.")
 @click.option("--key", "keys", multiple=True, metavar="KEY", help="List only events with this key. Can be repeated.")
-@length("--since", help="List only events from this time on, such as 120ms.", may_be_zero=True)
-@length("--until", help="List only events up to this time.", may_be_zero=True)
+@duration_option("--since", help="List only events from this time on, such as 120ms.", may_be_zero=True)
+@duration_option("--until", help="List only events up to this time.", may_be_zero=True)
 @shrinking
 @jobs_option()
 @runs_dir
@@ -128,13 +128,13 @@ def explain_run(
 
     Passing the run's `result` can avoid a rerun before shrinking.
     """
-    path = Path(shown_path(directory))
-    test = recorded_here(path).test
+    path = Path(display_path(directory))
+    test = load_stored_test(path).test
     use_recorded_isolation(path)
-    results = with_present_command(_results(path, test), path)
-    smallest = _smallest(path)
+    results = with_current_command(_results(path, test), path)
+    smallest = _shrunk_results(path)
     remarks: list[Line] = []
-    can_rerun = catalogue.may_load() and runtime_kind_for(test).repeatable
+    can_rerun = catalogue.may_load() and runtime_kind_for(test).is_deterministic
     can_shrink = results.violation is not None and can_rerun and not test.requests
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
 
@@ -147,7 +147,7 @@ def explain_run(
         if (path / REPORT).exists():
             files.append(Line(f"Report: {path / REPORT}", "dim"))
         if verbosity() == "verbose" or (events and verbosity() == "normal"):
-            show([*_lines(path, results, smallest, event_filter if events else None), *hints, *files, *remarks])
+            show([*_verbose_lines(path, results, smallest, event_filter if events else None), *hints, *files, *remarks])
         else:
             show([*brief(results, smallest, remarks, path), *hints])
 
@@ -161,11 +161,11 @@ def explain_run(
             if differs:
                 results = replace(results, record=replace(results.record, again=NO_PROMISE))
         remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
-        former, smallest = smallest, _smallest(path)
+        former, smallest = smallest, _shrunk_results(path)
         is_printed = is_printed and smallest == former
     elif can_shrink and shrink_seconds and not _is_finished(path):
         remarks.append(shrink_hint(test, path, is_begun=smallest is not None))
-    remarks += kept_second_failures(path)
+    remarks += saved_secondary_failures(path)
     if is_printed:
         show(remarks)
     else:
@@ -173,9 +173,9 @@ def explain_run(
     return exit_code_for(results.record.grade), lambda: run_document(test, path, results, smallest)
 
 
-def _smallest(path: Path) -> Results | None:
+def _shrunk_results(path: Path) -> Results | None:
     results = read_results(path / SHRUNK_DIR)
-    return results and with_present_command(results, path / SHRUNK_DIR)
+    return results and with_current_command(results, path / SHRUNK_DIR)
 
 
 def _is_finished(path: Path) -> bool:
@@ -186,7 +186,7 @@ def _is_finished(path: Path) -> bool:
 
 def _is_worth_shrinking(path: Path, seconds: float) -> bool:
     """Return whether shrinking is unfinished, and `seconds` exceeds both its earlier budget and its minimum cost."""
-    return seconds > max(read_checkpoint(path).seconds, LEAST_RUNS * read_cost(path)) and not _is_finished(path)
+    return seconds > max(read_checkpoint(path).seconds, MIN_SHRINK_RUNS * read_cost(path)) and not _is_finished(path)
 
 
 def _results(path: Path, test: Test) -> Results:
@@ -215,9 +215,9 @@ def _shrink(
     time_budget = TimeBudget(seconds)
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         if result is not None and _is_reproduced(result, results):
-            return shrunk(result, path, time_budget, progress)[1], False
+            return shrink_with_notes(result, path, time_budget, progress)[1], False
         try:
-            rerun = repeated(test, path, time_budget, progress)
+            rerun = rerun_saved(test, path, time_budget, progress)
         except OutOfTime:
             replace(read_checkpoint(path), seconds=seconds).save(path)
             return [shrink_hint(test, path)], False
@@ -227,7 +227,7 @@ def _shrink(
             if rerun.was_stopped:
                 raise KeyboardInterrupt
             if rerun.found_by and rerun.record.event_log == results.record.event_log:
-                return shrunk(rerun, path, time_budget, progress)[1], False
+                return shrink_with_notes(rerun, path, time_budget, progress)[1], False
             problem = _how_it_differs(path, rerun)
             differs = True
     click.echo(printable(f"note: the run is explained as recorded, without shrinking: {problem}"), err=True)
@@ -242,7 +242,7 @@ def _is_reproduced(result: RunResult, stored: Results) -> bool:
 
 
 def _how_it_differs(path: Path, rerun: RunResult) -> str:
-    recorded = recorded_here(path).provenance
+    recorded = load_stored_test(path).provenance
     current = provenance_of(rerun.test)
     summary = f"a rerun behaved differently (verdict: {verdict_name(rerun.record.grade)})."
     changes = [*differences(recorded, current), *host_changes(recorded, current)]
@@ -250,13 +250,15 @@ def _how_it_differs(path: Path, rerun: RunResult) -> str:
     return " ".join((summary, *details, f"`{replay_command(path)}` shows more."))
 
 
-def _lines(path: Path, results: Results, smallest: Results | None, event_filter: Filter | None) -> Iterator[Line]:
+def _verbose_lines(
+    path: Path, results: Results, smallest: Results | None, event_filter: Filter | None
+) -> Iterator[Line]:
     explained = smallest or results
     yield headline(explained.record)
     if explained.size != results.size:
         operations = pluralize(results.size.operations, "operation")
         yield Line(f"Original run: {operations}, including any warm-up, recovery checks and final reads", "strong")
-    yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
+    yield from (Line(f"  {name}: {value}", "dim") for name, value in display_facts(results.record.facts))
     yield from (Line(""),) if explained.size == results.size else shrunk_lines(explained.size, results.size)
     if exit_code_for(explained.record.grade) != INVALID:
         yield from _without_violation(path, explained.record, lists_events=event_filter != KEY_EVENTS)
@@ -272,9 +274,9 @@ def _lines(path: Path, results: Results, smallest: Results | None, event_filter:
             yield from (
                 line for line in finding_lines(explained.record) if explained.violation.sentence not in line.text
             )
-        yield from place_lines(explained.record)
+        yield from location_lines(explained.record)
         if event_filter is None:
-            yield from story_lines(explained.record, table_width())
+            yield from key_event_lines(explained.record, table_width())
         else:
             yield from _events(path / SHRUNK_DIR if smallest else path, explained.record, event_filter)
     yield Line("")
@@ -325,10 +327,10 @@ def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterato
     if trace is None:
         if event_filter != KEY_EVENTS:
             raise UsageError(f"{directory} has no trace to filter: record one with `{replay_command(directory)}`")
-        yield from (*story_lines(record, table_width()), *event_lines(record))
+        yield from (*key_event_lines(record, table_width()), *event_lines(record))
     else:
         yield from raw_response_lines(record)
         yield from conclusion_lines(record.story) if record.story else ()
         yield from _listing(trace, event_filter)
     if event_filter == KEY_EVENTS:
-        yield from trail_lines(record)
+        yield from value_flow_lines(record)

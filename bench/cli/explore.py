@@ -18,30 +18,30 @@ from ..definition.test import Test
 from ..exit_codes import INVALID, NOT_A_PASS, VALID
 from ..model_checking.exploration import Strategy, explore
 from ..model_checking.problem import Bounds, Problem
-from ..model_checking.traces import as_test, described
+from ..model_checking.traces import as_test, format_result
 from ..run import Recording
 from ..runner.main_loop import Progress
 from ..runner.replay_command import replay_command
-from ..shrinking.regression_test import emitted
+from ..shrinking.regression_test import regression_test_source
 from ..storage.run_directory import link_latest, run_path
 from . import completion, former_names
 from .common_options import runs_dir
 from .help import Command
-from .option_types import length, number, size
+from .option_types import duration_option, integer_option, memory_option
 from .run_output import run_and_show
-from .terminal import reporter, show, shown_path
+from .terminal import display_path, reporter, show
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 CAMPAIGN: Final = "explored"
-LARGEST: Final = 1_000_000
+MAX_BOUND: Final = 1_000_000
 
 
 def search_options(command: F) -> F:
     """Add the options that `explore_and_show` needs."""
 
     def bound(name: str, help: str) -> Callable[[F], F]:
-        return click.option(name, type=click.IntRange(0, LARGEST), metavar="N", help=help)
+        return click.option(name, type=click.IntRange(0, MAX_BOUND), metavar="N", help=help)
 
     options: list[Callable[[F], F]] = [
         bound("--operations", "Maximum number of client operations. [default: 1]"),
@@ -49,7 +49,7 @@ def search_options(command: F) -> F:
         bound("--kills", "Maximum number of server restarts. [default: 0]"),
         click.option("--duplicates", metavar="N|any", help="Maximum number of duplicated messages. [default: 0]"),
         bound("--waits", "Maximum number of times that all clocks advance by --wait. [default: 0]"),
-        length("--wait", default="100ms", help="Duration of each wait."),
+        duration_option("--wait", default="100ms", help="Duration of each wait."),
         click.option(
             "--fail-on",
             "goals",
@@ -77,12 +77,14 @@ def search_options(command: F) -> F:
             type=click.Choice(["breadth", "walks", "both"]),
             help="Breadth first, random walks, or both. [default: breadth if a bound is given, else both]",
         ),
-        number("--servers", help="Number of servers. [default: at most 3; some random walks use the system's default]"),
-        number("--clients", help="Number of clients. [default: 3, or --operations if lower]"),
-        number("--keys", default=1, help="Number of keys."),
-        length("--for", default="60s", help="CPU time limit for the search."),
-        size("--memory", default="4G", help="Memory limit for the search."),
-        number("--seed", low=0, default=0, help="Seed for random walks and operation arguments."),
+        integer_option(
+            "--servers", help="Number of servers. [default: at most 3; some random walks use the system's default]"
+        ),
+        integer_option("--clients", help="Number of clients. [default: 3, or --operations if lower]"),
+        integer_option("--keys", default=1, help="Number of keys."),
+        duration_option("--for", default="60s", help="CPU time limit for the search."),
+        memory_option("--memory", default="4G", help="Memory limit for the search."),
+        integer_option("--seed", low=0, default=0, help="Seed for random walks and operation arguments."),
         click.option(
             "--emit-test",
             type=click.Path(dir_okay=False, path_type=Path),
@@ -126,17 +128,17 @@ def command(system: str, bug: str | None, workload: str | None, **options: Any) 
     )
 
 
-def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
+def explore_and_show(base_test: Test, options: dict[str, Any]) -> int:
     """Model-check a test with the values of `search_options`, print the result, and return the exit code."""
     file = options["emit_test"]
     runs = options["runs_dir"]
     if file is not None and (file.exists() or not file.parent.is_dir()):
         raise UsageError(f"--emit-test {file}: choose a new file in an existing directory")
-    problem, plan = _planned(usual, options)
-    with reporter(f"exploring {catalogue.system(usual.system).name}") as progress:
+    problem, plan = _problem_and_strategy(base_test, options)
+    with reporter(f"exploring {catalogue.system(base_test.system).name}") as progress:
         progress(Progress("searching", 0, 0))
         explored = explore(problem, plan, lambda words: progress(Progress("searching", 0, 0, words)))
-    show(list(described(problem, explored)))
+    show(list(format_result(problem, explored)))
     if explored.failed is None:
         return VALID if explored.verdict == "exhausted" else NOT_A_PASS
     show([Line("")])
@@ -149,12 +151,12 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
         show([Line("Replaying the trace did not confirm the violation.", "unsure")])
         return NOT_A_PASS
     if file is not None:
-        output_file.write(file, [emitted(result).encode()])
-        show([Line(f"Test: {shown_path(file)}", "dim")])
+        output_file.write(file, [regression_test_source(result).encode()])
+        show([Line(f"Test: {display_path(file)}", "dim")])
     return INVALID
 
 
-def _planned(base_test: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
+def _problem_and_strategy(base_test: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
     limits = {name: options[name] for name in vars(Bounds()) if options[name] is not None}
     if "duplicates" in limits:
         limits["duplicates"] = _duplicates(limits["duplicates"])
@@ -181,6 +183,6 @@ def _planned(base_test: Test, options: dict[str, Any]) -> tuple[Problem, Strateg
 
 
 def _duplicates(text: str) -> int | None:
-    if text != "any" and not (text.isdecimal() and int(text) <= LARGEST):
-        raise UsageError(f"--duplicates is {text!r}: expected a number up to {LARGEST:,}, or any")
+    if text != "any" and not (text.isdecimal() and int(text) <= MAX_BOUND):
+        raise UsageError(f"--duplicates is {text!r}: expected a number up to {MAX_BOUND:,}, or any")
     return None if text == "any" else int(text)

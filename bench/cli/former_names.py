@@ -8,7 +8,7 @@ import click
 
 from splitbrain.compat.option_names import RENAMED
 
-from ..definition.mode_names import MODES, mode_of, world_of
+from ..definition.mode_names import MODES, to_public_mode, to_stored_mode
 
 
 class Option(click.Option):
@@ -38,4 +38,4 @@ class Mode(click.Choice):  # type: ignore[type-arg]  # It is not generic in clic
         super().__init__(MODES)
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        return world_of(super().convert(mode_of(value), param, ctx))
+        return to_stored_mode(super().convert(to_public_mode(value), param, ctx))

@@ -15,8 +15,8 @@ import click
 from splitbrain.reports.formatting.text import printable
 from splitbrain.support.debugger import is_at_breakpoint
 
-SAY: Final = 5
-END: Final = 60
+WARN_SECONDS: Final = 5
+INTERRUPT_SECONDS: Final = 60
 
 SIMULATOR: Final = "bench.runtimes.simulated.loop"
 SERVICES: Final = ".bench.runtimes.services."
@@ -39,12 +39,12 @@ def _watch(thread: int) -> None:
         handler = None if is_at_breakpoint(frame) else handler_of(frame)
         seconds = seconds + 1 if handler is not None and handler is last else 0
         last = handler
-        if handler is not None and seconds in (SAY, END):
+        if handler is not None and seconds in (WARN_SECONDS, INTERRUPT_SECONDS):
             code = code_of(handler, frame)
             location = f"{code.f_code.co_qualname} ({code.f_code.co_filename}:{code.f_lineno})"
-            action = "Ctrl-C ends the run" if seconds == SAY else "the run is interrupted"
+            action = "Ctrl-C ends the run" if seconds == WARN_SECONDS else "the run is interrupted"
             click.echo(printable(f"splitbrain: {location} has not returned for {seconds} s: {action}"), err=True)
-            if seconds == END:
+            if seconds == INTERRUPT_SECONDS:
                 _thread.interrupt_main()
 
 

@@ -12,9 +12,9 @@ from typing import Final
 
 from splitbrain.support.debugger import is_under_debugger
 
-SIMULATING: Final = ("run", "replay", "shrink", "explain", "show", "demo", "explore", "lab")
-HASHES: Final = "PYTHONHASHSEED"
-BEFORE: Final = "SPLITBRAIN_HASHSEED"
+SIMULATING_COMMANDS: Final = ("run", "replay", "shrink", "explain", "show", "demo", "explore", "lab")
+HASH_SEED: Final = "PYTHONHASHSEED"
+ORIGINAL_HASH_SEED: Final = "SPLITBRAIN_HASHSEED"
 """Passes the original PYTHONHASHSEED to the restarted process, which restores it for its children."""
 
 
@@ -23,23 +23,23 @@ def fix_hashes(arguments: Sequence[str]) -> None:
 
     On POSIX it uses exec, which preserves the process ID, signal delivery and exit code.
     """
-    if BEFORE in os.environ:
-        before = os.environ.pop(BEFORE)
-        os.environ.pop(HASHES, None)
+    if ORIGINAL_HASH_SEED in os.environ:
+        before = os.environ.pop(ORIGINAL_HASH_SEED)
+        os.environ.pop(HASH_SEED, None)
         if before:
-            os.environ[HASHES] = before
+            os.environ[HASH_SEED] = before
         if os.name == "posix":
             signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
         return
     is_cli = os.path.splitext(os.path.basename(sys.argv[0]))[0] in ("splitbrain", "__main__")
     settled = not sys.flags.hash_randomization or sys.flags.ignore_environment
-    if not is_cli or settled or not arguments or arguments[0] not in SIMULATING:
+    if not is_cli or settled or not arguments or arguments[0] not in SIMULATING_COMMANDS:
         return
     if sys.gettrace() or is_under_debugger():  # A restart would lose the breakpoints or the coverage data.
         tool = "a debugger" if is_under_debugger() else "a coverage or tracing tool"
-        sys.stderr.write(f"note: under {tool}, set {HASHES}=0: otherwise set order varies, and runs may differ\n")
+        sys.stderr.write(f"note: under {tool}, set {HASH_SEED}=0: otherwise set order varies, and runs may differ\n")
         return
-    environment = {**os.environ, HASHES: "0", BEFORE: os.environ.get(HASHES, "")}
+    environment = {**os.environ, HASH_SEED: "0", ORIGINAL_HASH_SEED: os.environ.get(HASH_SEED, "")}
     command = [sys.executable, *sys.orig_argv[1:]]
     with suppress(OSError):  # If the restart fails, runs are merely less reproducible.
         if os.name == "posix":

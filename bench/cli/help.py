@@ -9,7 +9,7 @@ import click
 Groups = Mapping[str, str]
 """For each heading, the flags under it, separated by spaces."""
 
-OF_TESTS: Final[Groups] = {
+TEST_OPTION_GROUPS: Final[Groups] = {
     "Seeds and parallelism": "--seed --seeds --until-failure --for --max-failures --resume --name --keep "
     "--jobs --cluster --wait-for-workers --keep-bundle --test-time --test-memory",
     "System": "--bug --servers --option --binary --upgrade --include --mode --network --task-order --date",
@@ -21,7 +21,7 @@ OF_TESTS: Final[Groups] = {
     "Output": "--verbose --quiet --json --junit --markdown --coverage --runs-dir --pcap --keep-data",
 }
 
-COMMON_OF_TESTS: Final = (
+COMMON_TEST_OPTIONS: Final = (
     "--seed --seeds --until-failure --for --name --jobs --bug --servers --option --binary --mode --workload "
     "--faults --time --verbose --json"
 )

@@ -16,24 +16,24 @@ from splitbrain.histories.store import load
 from ..storage.file_names import CAMPAIGN, HISTORY, TEST
 
 
-class Found(Struct, frozen=True):
+class HistoryFiles(Struct, frozen=True):
     """`files` holds a (display name, path) pair per history. `others` lists the files that are not histories."""
 
     files: tuple[tuple[str, str], ...]
     others: tuple[str, ...] = ()
 
 
-def histories(path: str) -> Found:
+def histories(path: str) -> HistoryFiles:
     """Find the histories in a file, run directory, folder or archive.
 
     The output of one Jepsen or etcd robustness test counts as one history. Raises HistoryError if a folder or archive
     contains none.
     """
     if os.path.isfile(os.path.join(path, HISTORY)):
-        return Found(tuple(_beside_history(path, {os.path.realpath(path)})))
+        return HistoryFiles(tuple(_history_and_siblings(path, {os.path.realpath(path)})))
     archived = archives.members(path)
     if archived is None and (not os.path.isdir(path) or etcd_report.in_folder(path)):
-        return Found(((path, path),))
+        return HistoryFiles(((path, path),))
     entries = _walk(path, {os.path.realpath(path)}) if archived is None else _archived(archived)
     names = {file: name for name, file in entries}
     files: list[tuple[str, str]] = []
@@ -45,7 +45,7 @@ def histories(path: str) -> Found:
             others.append(file)
     if not files:
         raise HistoryError(f"{'a folder' if archived is None else 'an archive'} without a history", path)
-    return Found(tuple(files), tuple(others))
+    return HistoryFiles(tuple(files), tuple(others))
 
 
 def _histories_in(name: str, file: str) -> Sequence[tuple[str, str]]:
@@ -85,10 +85,10 @@ def _walk(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
         raise HistoryError(f"cannot be read: {error.strerror}", folder) from None
     for name in names:
         path = os.path.join(folder, name)
-        if os.path.isdir(path) and (not os.path.islink(path) or _leads_out(path, visited)):
+        if os.path.isdir(path) and (not os.path.islink(path) or _is_safe_to_follow(path, visited)):
             visited.add(os.path.realpath(path))
             if os.path.isfile(os.path.join(path, HISTORY)):
-                yield from _beside_history(path, visited)
+                yield from _history_and_siblings(path, visited)
             elif etcd_report.in_folder(path):
                 yield path, path
             else:
@@ -97,13 +97,13 @@ def _walk(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
             yield path, path
 
 
-def _leads_out(link: str, visited: set[str]) -> bool:
+def _is_safe_to_follow(link: str, visited: set[str]) -> bool:
     """Return whether a symbolic link's target is neither inside a visited folder nor an ancestor of one."""
     target = os.path.realpath(link)
     return all(os.path.commonpath((target, each)) not in (target, each) for each in visited)
 
 
-def _beside_history(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
+def _history_and_siblings(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
     """Yield a folder's `history.jsonl`, and its other histories unless it is a run directory."""
     yield folder, os.path.join(folder, HISTORY)
     if not os.path.isfile(os.path.join(folder, TEST)):
@@ -114,12 +114,12 @@ def _beside_history(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]
                 yield from _histories_in(names[file], file)
 
 
-_OF_CLIENT: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"
+_PER_CLIENT_NAME: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"
 
 
-def parts(files: Sequence[str]) -> Sequence[str]:
+def per_client_files(files: Sequence[str]) -> Sequence[str]:
     """Return the files with per-client names such as `client-1.log`, if there are at least two."""
-    matches = [file for file in files if len(files) > 1 and re.fullmatch(_OF_CLIENT, os.path.basename(file))]
+    matches = [file for file in files if len(files) > 1 and re.fullmatch(_PER_CLIENT_NAME, os.path.basename(file))]
     return matches if len(matches) > 1 else ()
 
 
@@ -134,13 +134,13 @@ def have_one_client_each(files: Sequence[str]) -> bool:
     return True
 
 
-def judged_alone(found: Sequence[str]) -> str:
+def checked_separately_warning(found: Sequence[str]) -> str:
     """Return the warning that per-client files were checked separately."""
     advice = "if they are parts of one history, pass --join"
     return f"{found[0]} and {len(found) - 1} more files are named after clients, and were checked separately: {advice}"
 
 
-def passed_over(others: Sequence[str]) -> str:
+def skipped_files_warning(others: Sequence[str]) -> str:
     """Return the warning about skipped files."""
     if len(others) == 1:
         return f"{others[0]}: skipped, unrecognized format"

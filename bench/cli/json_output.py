@@ -25,7 +25,7 @@ from ..exit_codes import exit_code_for
 from ..run_writer import results_of
 from ..storage.file_names import REPORT, SHRUNK_DIR
 from ..storage.run_directory import Results, read_results
-from .terminal import shown_path
+from .terminal import display_path
 
 if TYPE_CHECKING:
     from ..campaign.grouping.failure_groups import FailureGroup
@@ -89,12 +89,12 @@ def result_document(result: "RunResult") -> Document:
 
 def tally_document(tally: Tally, locate_run: Callable[[ResultRow], Path | None]) -> Document:
     """Build the verdict counts and failure groups of many runs. `locate_run` returns a run's directory."""
-    from ..campaign.grouping.failure_groups import causes_of  # A single run does not need this import.
+    from ..campaign.grouping.failure_groups import failure_groups_of  # A single run does not need this import.
 
-    groups = [_cause_document(group, locate_run) for group in causes_of(tally, locate_run)]
+    groups = [_group_document(group, locate_run) for group in failure_groups_of(tally, locate_run)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
     tested["assertions"] = tally.assertions
-    tested["excused"] = [text for _, text in tally.excuses.values()]
+    tested["excused"] = [text for _, text in tally.ignored.values()]
     tested["caveats"] = tally.caveats.listed()
     tested["sites"] = {
         system: {name: sorted(each) for name, each in vars(sites).items()} for system, sites in tally.sites.items()
@@ -105,7 +105,7 @@ def tally_document(tally: Tally, locate_run: Callable[[ResultRow], Path | None])
 
 def absent_document(absent: "UnseenFailure") -> Document:
     """Build the document of a tracked failure group that did not recur."""
-    group = absent.cause
+    group = absent.tracked
     signatures = [*dict.fromkeys(each.cause for each in group.examples)]
     names = {
         "system": group.system,
@@ -121,21 +121,21 @@ def absent_document(absent: "UnseenFailure") -> Document:
 
 def path_of(path: Path | None) -> str | None:
     """Return the path for display, or None if it does not exist."""
-    return shown_path(path) if path is not None and path.exists() else None
+    return display_path(path) if path is not None and path.exists() else None
 
 
-def _cause_document(group: "FailureGroup", locate_run: Callable[[ResultRow], Path | None]) -> Document:
+def _group_document(group: "FailureGroup", locate_run: Callable[[ResultRow], Path | None]) -> Document:
     example = group.explanation
     return {
         **_names(group),
         "grade": example.row.grade,
         "verdict": example.row.grade,
         "count": group.count,
-        "repeats": group.repeats,
+        "repeats": group.rerun_count,
         "new": group.new,
         "known": group.known,
         "shrunk": example.is_shrunk,
-        "needs_faults": example.needs,
+        "needs_faults": example.required_fault_types,
         "ends_in": example.function or None,
         "examples": [
             {"seed": row.seed, "reason": row.sentence, "run": path_of(locate_run(row)), "replay": row.command}
@@ -145,7 +145,7 @@ def _cause_document(group: "FailureGroup", locate_run: Callable[[ResultRow], Pat
 
 
 def _names(group: "FailureGroup") -> Document:
-    signatures = [each.group.symptom.cause for each in group.parts]
+    signatures = [each.bucket.signature.cause for each in group.parts]
     return {
         "system": group.system,
         "bug": group.bug,

@@ -19,7 +19,7 @@ from ..definition.test import Test
 from ..exit_codes import INVALID, VALID
 from ..labs import catalogue, grade_files, grading, handouts, submissions
 from ..labs.exam import Exam, read_secret
-from ..labs.grading import Grade, Mark
+from ..labs.grading import CaseResult, Grade
 from ..labs.lab import LABS, Case
 from ..labs.solutions import system_name
 from ..labs.sources import read_sources
@@ -28,7 +28,7 @@ from ..storage.run_directory import link_latest
 from .common_options import runs_dir
 from .explore import explore_and_show, search_options
 from .jobs import jobs, jobs_option
-from .option_types import number
+from .option_types import integer_option
 from .terminal import announce, show
 
 FOLDER: Final = click.Path(exists=True, file_okay=False, path_type=Path)
@@ -58,15 +58,15 @@ def start(lab: str, folder: Path) -> None:
     )
     names = handouts.start(definition, folder)
     show([Line(f"Wrote {', '.join(names)} to {folder}. Read the handout, complete solution.py, and run:")])
-    lab_option = ["--lab", lab] if definition.own else []
+    lab_option = ["--lab", lab] if definition.is_custom else []
     show([Line(f"  splitbrain lab check {shell.join([str(folder), *lab_option])}", "command")])
 
 
 @command.command()
 @click.argument("folder", type=FOLDER)
 @click.option("--case", "chosen", multiple=True, metavar="N|NAME", help="Run only this case; repeatable.")
-@number("--seed", low=0, help="First seed to use instead of the public seeds.")
-@number("--seeds", help="Number of seeds, from --seed or from 1.")
+@integer_option("--seed", low=0, help="First seed to use instead of the public seeds.")
+@integer_option("--seeds", help="Number of seeds, from --seed or from 1.")
 @click.option(
     "--trusted", is_flag=True, help="Skip the sandbox for faster runs with the same results. Use only on your own code."
 )
@@ -87,7 +87,7 @@ def check(
     """Run the test cases against the solution in FOLDER and show the score."""
     lab = catalogue.from_folder(own) if own else None
     exam = replace(read_secret(secret, lab) if secret else Exam(handouts.lab_of(folder, lab)), trusted=trusted)
-    read_sources(folder, exam.lab.given)
+    read_sources(folder, exam.lab.provided_files)
     if seed is not None or seeds is not None:
         first = 1 if seed is None else seed
         exam = replace(exam, seeds=range(first, first + (seeds or 1)))
@@ -101,13 +101,13 @@ def check(
     selected = sorted({numbers[name] for name in chosen or numbers})
     with Workers(min(jobs(), len(selected) * len(exam.seeds))) as pool:
         results = []
-        for result in _marks(pool, exam, selected, folder):
+        for result in _case_results(pool, exam, selected, folder):
             results.append(result)
             show(list(_lines(result)))
         total = grading.grade("", results)
         show([Line(f"{total.points} of {total.possible} points", "strong")])
         failed = [result for result in results if result.reason]
-        for wait in pool.begin([partial(grading.with_page, exam, result, folder, runs_dir) for result in failed]):
+        for wait in pool.submit([partial(grading.with_report, exam, result, folder, runs_dir) for result in failed]):
             if (result := wait()).page:
                 show([Line(f"Report of case {result.number}: {result.page}", "dim")])
                 link_latest(runs_dir, Path(result.page).parent)
@@ -149,23 +149,25 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
         raise UsageError("grading needs the sandbox: use Linux on x86-64 or ARM64")
     exam = read_secret(secret, catalogue.from_folder(own) if own else None)
     others = {out: "the results", secret: "the secret", exam.lab.folder: "the lab"}
-    if one or submissions.is_one(handed_in):
+    if one or submissions.is_single_submission(handed_in):
         entries = [handed_in if handed_in.name not in ("", "..") else handed_in.resolve()]
     else:
         entries = _entries(handed_in, others)
 
-    may_hold_solutions = [each for each in entries if each.is_dir() or each.suffix.lower() in submissions.CARRIERS]
+    may_hold_solutions = [
+        each for each in entries if each.is_dir() or each.suffix.lower() in submissions.SOLUTION_SUFFIXES
+    ]
     for entry in entries:
         ungraded = _ungraded(entry, exam.lab.name, others)
         if ungraded and len(may_hold_solutions) == 1 and not one:
-            raise UsageError(_may_be_a_class(entry, ungraded))
+            raise UsageError(_several_students_message(entry, ungraded))
         submission = submissions.name_of(entry)
         show([Line(f"warning: {file} in {submission} is not graded", "unsure") for file in ungraded])
     out.mkdir(parents=True, exist_ok=True)
     grades: list[Grade] = []
     try:
         with Workers(jobs()) as pool:
-            started = [(entry, _begin(pool, exam, entry, out)) for entry in entries]
+            started = [(entry, _start_grading(pool, exam, entry, out)) for entry in entries]
             for entry, wait in started:
                 result = wait()
                 grades.append(result)
@@ -177,20 +179,20 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
         if grades:
             show([Line(f"{out / 'unfinished.csv'} has {len(grades)} of {pluralize(len(entries), 'grade')}", "unsure")])
         raise
-    with INTERRUPTS.held():
+    with INTERRUPTS.deferred():
         for suffix in ("json", "csv"):
             os.replace(out / f"unfinished.{suffix}", out / f"grades.{suffix}")
     show([Line(f"Grades: {out / 'grades.json'} and {out / 'grades.csv'}. For students: {out / 'feedback'}", "dim")])
 
 
-def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
+def _case_results(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[CaseResult]:
     """Yield the case results in order. Most bugs appear with any seed, so every case runs its first seed first."""
     if len(numbers) == 1 or len(exam.seeds) == 1:
         yield from _case_by_case(pool, exam, numbers, folder)
         return
     announce(f"running {len(numbers)} cases, first with seed {exam.seeds[0]}")
-    failed: dict[int, Mark] = {}
-    small_first = sorted(numbers, key=lambda number: _size(exam.cases[number - 1]))
+    failed: dict[int, CaseResult] = {}
+    small_first = sorted(numbers, key=lambda number: _estimated_cost(exam.cases[number - 1]))
     for result in _case_by_case(pool, replace(exam, seeds=exam.seeds[:1]), small_first, folder):
         if result.reason:
             if not failed:
@@ -201,12 +203,14 @@ def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> I
     yield from (failed.get(number) or next(later) for number in numbers)
 
 
-def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
+def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[CaseResult]:
     """Yield the case results in order. If workers outnumber cases, split each case's seeds among them."""
     workers_per_case = max(1, pool.count // len(numbers))
     size = -(-len(exam.seeds) // workers_per_case)  # Rounded up.
     shares = [replace(exam, seeds=exam.seeds[first : first + size]) for first in range(0, len(exam.seeds), size)]
-    started = [pool.begin([partial(grading.mark, share, number, folder) for share in shares]) for number in numbers]
+    started = [
+        pool.submit([partial(grading.score_case, share, number, folder) for share in shares]) for number in numbers
+    ]
 
     for waits in started:  # A case's result is that of its first failing share, or else of its last share.
         for wait in waits:
@@ -216,18 +220,18 @@ def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Pat
         yield result
 
 
-def _size(case: Case) -> int:
+def _estimated_cost(case: Case) -> int:
     """Estimate a case's relative duration: the servers exchange messages for every client request."""
     return case.servers * case.clients
 
 
-def _announce_first(failed: Mark) -> None:
+def _announce_first(failed: CaseResult) -> None:
     announce("The first failure; the results of all cases follow:")
     for line in _lines(failed):
         announce(line.text)
 
 
-def _lines(result: Mark) -> Iterator[Line]:
+def _lines(result: CaseResult) -> Iterator[Line]:
     if not result.reason:
         yield Line(grade_files.heading(result), "good")
         return
@@ -242,7 +246,9 @@ def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
     entries = []
     for entry in sorted(folder.iterdir()):
         description = (
-            "a generated file or directory" if entry.name in submissions.LITTER else known.get(os.path.realpath(entry))
+            "a generated file or directory"
+            if entry.name in submissions.GENERATED_ENTRIES
+            else known.get(os.path.realpath(entry))
         )
         if description:
             show([Line(f"warning: {submissions.name_of(entry)} is not graded: it is {description}", "unsure")])
@@ -256,11 +262,11 @@ def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
 def _ungraded(entry: Path, lab: str, others: Collection[Path]) -> list[str]:
     """Return the submission's other possible solution files, excluding the teacher's files."""
     teachers = [path.resolve() for path in others if not entry.resolve().is_relative_to(path.resolve())]
-    files = submissions.passed_over(entry, lab)
+    files = submissions.ungraded_files(entry, lab)
     return [str(file) for file in files if not any(map((entry.resolve() / file).is_relative_to, teachers))]
 
 
-def _may_be_a_class(entry: Path, ungraded: Sequence[str]) -> str:
+def _several_students_message(entry: Path, ungraded: Sequence[str]) -> str:
     advice = "pass a folder with one entry per student" if entry.is_dir() else "unpack it, and grade the folder"
     if os.path.lexists(entry / submissions.SOLUTION):
         advice = f"rename {submissions.SOLUTION} after its student"
@@ -270,18 +276,18 @@ def _may_be_a_class(entry: Path, ungraded: Sequence[str]) -> str:
     )
 
 
-def _begin(pool: Workers, exam: Exam, entry: Path, out: Path) -> Callable[[], Grade]:
+def _start_grading(pool: Workers, exam: Exam, entry: Path, out: Path) -> Callable[[], Grade]:
     """Start grading a submission, and return a function that waits for the grade."""
     name = submissions.name_of(entry)
     try:
         folder = submissions.solution_in(entry, exam.lab.name, out / "unpacked" / entry.name)
-        read_sources(folder, exam.lab.given)
+        read_sources(folder, exam.lab.provided_files)
     except UsageError as error:
-        return partial(grading.refused, exam, name, encodable(str(error)))
+        return partial(grading.zero_grade, exam, name, encodable(str(error)))
     if exam.secret and exam.secret.resolve().parent == folder.resolve():
         raise UsageError(f"{exam.secret} is inside a submission, which could import it: move it")
     numbers = range(1, len(exam.cases) + 1)
-    waits = pool.begin([partial(grading.mark_with_page, exam, number, folder, out) for number in numbers])
+    waits = pool.submit([partial(grading.score_case_with_report, exam, number, folder, out) for number in numbers])
     return lambda: grading.grade(name, (wait() for wait in waits))
 
 

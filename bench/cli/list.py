@@ -10,7 +10,7 @@ import click
 
 from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.models.catalogue import CHECKERS, MODELS
-from splitbrain.checkers.transactions.levels import MEANINGS
+from splitbrain.checkers.transactions.levels import DEFINITIONS
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.selection import KINDS as KINDS_OF_FAULTS
@@ -29,7 +29,7 @@ from .common_options import runs_dir
 from .help import Command
 from .hints import LISTS, closest
 from .json_output import Document, Output, json_option
-from .terminal import show, shown_path, width
+from .terminal import display_path, show, width
 
 SUMMARIES = {
     "systems": "systems to run, with descriptions",
@@ -44,7 +44,7 @@ SUMMARIES = {
 }
 KINDS = tuple(SUMMARIES)
 
-NARROWEST = 40
+MIN_LAST_COLUMN_WIDTH = 40
 """The minimum width of a table's last column. With less room, it moves to its own lines."""
 
 ORIGINS = {
@@ -98,13 +98,15 @@ def command(kind: str | None, system: str | None, runs_dir: Path) -> Output:
     if kind == "options":
         items = options(str(system))
     elif kind == "bugs":
-        items = bugs(loaded() if system is None else [(catalogue.canonical(system), catalogue.system(system))])
+        items = bugs(
+            loadable_systems() if system is None else [(catalogue.canonical(system), catalogue.system(system))]
+        )
     elif kind == "systems":
         items = systems()
     elif kind == "faults":
         items = faults()
     elif system is not None:
-        items = shown(workloads(catalogue.served(catalogue.system(system))))
+        items = print_summaries(workloads(catalogue.supported_workloads(catalogue.system(system))))
     elif kind == "runs":
         items = runs(runs_dir)
     else:
@@ -117,10 +119,10 @@ def overview() -> list[Document]:
     groups = {"Bundled systems": catalogue.SYSTEMS, "Real databases": DATABASES, "Fault types": KINDS_OF_FAULTS}
     for heading, members in groups.items():
         show([Line(heading, "strong")])
-        echo([("", ", ".join(members))])
+        print_columns([("", ", ".join(members))])
         click.echo()
     show([Line("More lists", "strong")])
-    echo([(f"  splitbrain list {kind}", summary) for kind, summary in SUMMARIES.items()])
+    print_columns([(f"  splitbrain list {kind}", summary) for kind, summary in SUMMARIES.items()])
     return [{"name": kind, "summary": summary} for kind, summary in SUMMARIES.items()]
 
 
@@ -129,23 +131,23 @@ def names(kind: str) -> list[Document]:
     tables = {table.__name__: table for table in (workloads, models, levels, checkers)}
     rows = list(tables[kind]())
     if kind != "models":
-        return shown(rows)
-    echo(rows)
+        return print_summaries(rows)
+    print_columns(rows)
     return [{"name": name, "operations": known.split(", "), "summary": text} for name, known, text in rows]
 
 
-def shown(rows: Iterable[Sequence[str]]) -> list[Document]:
+def print_summaries(rows: Iterable[Sequence[str]]) -> list[Document]:
     """Show names with their summaries, and return them as items."""
     table = list(rows)
     if table:
-        echo(table)
+        print_columns(table)
     return [{"name": name, "summary": text} for name, text in table]
 
 
 def systems() -> list[Document]:
     """Show the systems by their origin, and return them as items."""
     items: list[Document] = [
-        {"name": name, "summary": system.summary, "origin": _origin(name)} for name, system in loaded()
+        {"name": name, "summary": system.summary, "origin": _origin(name)} for name, system in loadable_systems()
     ]
     lacking = {name: missing for name in DATABASES if (missing := missing_driver(name))}
     items += [{"name": name, "summary": missing, "origin": "database"} for name, missing in lacking.items()]
@@ -153,7 +155,7 @@ def systems() -> list[Document]:
     for origin, heading in ORIGINS.items():
         if rows := [(f"  {each['name']}", str(each["summary"])) for each in items if each["origin"] == origin]:
             show([*gap, Line(heading, "strong")])
-            echo(rows)
+            print_columns(rows)
             gap = [Line("")]
     return items
 
@@ -175,7 +177,7 @@ def options(name: str) -> list[Document]:
     kind = ALIASES.get(name, name)
     client = client_named(kind) if kind in CLIENTS else None
     system = client.system if client and not catalogue.bundled(name) else catalogue.system(name)
-    click.echo(f"Workloads (--workload NAME): {', '.join(catalogue.served(system))}\n")
+    click.echo(f"Workloads (--workload NAME): {', '.join(catalogue.supported_workloads(system))}\n")
     click.echo("Options (-o NAME=VALUE; the first value is the default)" if system.options else "No options")
     for option, values in system.options.items():
         running = options_of(client).get(option, ()) if client else values
@@ -188,7 +190,9 @@ def options(name: str) -> list[Document]:
         click.echo(f"A run uses only the {client.data.format(prefix='splitbrain_<id>')}.\n")
         click.echo("Settings (in the URL, in the cluster file, or in the environment)")
         settings = {**COMMON, **client.settings}
-        echo([(f"  {each}", f"{about} ({', '.join(variables_of(client, each))})") for each, about in settings.items()])
+        print_columns(
+            [(f"  {each}", f"{about} ({', '.join(variables_of(client, each))})") for each, about in settings.items()]
+        )
     return [{"name": option, "values": values} for option, values in system.options.items()]
 
 
@@ -199,14 +203,14 @@ def workloads(chosen: Iterable[str] = catalogue.WORKLOADS) -> Iterable[Sequence[
 def faults() -> list[Document]:
     """Show the kinds of faults, then all other names, and return them as items."""
     show([Line("Fault types (--faults kill,partition)", "strong")])
-    items = shown(KINDS_OF_FAULTS.items())
+    items = print_summaries(KINDS_OF_FAULTS.items())
     others: dict[str, str] = {
         "swarm": "the default: each run injects a random subset of the faults in the system's fault model",
-        **{str(family): about.does for family, about in FAMILIES.items() if family not in KINDS_OF_FAULTS},
+        **{str(family): about.summary for family, about in FAMILIES.items() if family not in KINDS_OF_FAULTS},
         **PATTERNS,
     }
     show([Line(""), Line("Specific faults and patterns, for --faults and fault schedules", "strong")])
-    return items + shown(others.items())
+    return items + print_summaries(others.items())
 
 
 def models() -> Iterable[Sequence[str]]:
@@ -226,7 +230,9 @@ def models() -> Iterable[Sequence[str]]:
 def levels() -> Iterable[Sequence[str]]:
     """The levels of `splitbrain check --level`, the weakest first."""
     single = {name: f"single operations: {promise}" for name, promise in consistency_levels.MEANINGS.items()}
-    both = {name: f"{promise}; {single.pop(name)}" if name in single else promise for name, promise in MEANINGS.items()}
+    both = {
+        name: f"{promise}; {single.pop(name)}" if name in single else promise for name, promise in DEFINITIONS.items()
+    }
     return (both | single).items()
 
 
@@ -245,12 +251,12 @@ def runs(directory: Path) -> list[Document]:
         list_saved_runs(directory), key=lambda run: (-SEVERITY.index(run.exit_code), run.ended), reverse=True
     )
     if saved:
-        echo(list(map(_row, saved)))
+        print_columns(list(map(_row, saved)))
     else:
         click.echo(f"no saved runs in {directory}", err=True)
     return [
         {
-            "run": shown_path(run.directory),
+            "run": display_path(run.directory),
             "ended": round(run.ended, 3),
             "grade": run.grade,
             "verdict": run.grade,
@@ -265,7 +271,7 @@ def runs(directory: Path) -> list[Document]:
 
 def _row(run: SavedRun) -> Sequence[str]:
     when = datetime.fromtimestamp(run.ended).strftime("%Y-%m-%d %H:%M")
-    return shown_path(run.directory), when, verdict_name(run.grade), f"{run.name}, seed {run.seed}: {run.sentence}"
+    return display_path(run.directory), when, verdict_name(run.grade), f"{run.name}, seed {run.seed}: {run.sentence}"
 
 
 def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:
@@ -275,14 +281,14 @@ def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:
         planted = system.bugs.values()
         if planted:
             click.echo(printable(name))
-            echo([(f"  {bug.name}", bug.breaks) for bug in planted])
+            print_columns([(f"  {bug.name}", bug.breaks) for bug in planted])
             items += ({"system": name, "name": bug.name, "summary": bug.breaks} for bug in planted)
     if not items:
         click.echo("there are no planted bugs", err=True)
     return items
 
 
-def loaded() -> Iterator[tuple[str, System]]:
+def loadable_systems() -> Iterator[tuple[str, System]]:
     """Yield (name, system) pairs. Skip systems without a driver, and warn about those that fail to load."""
     for name in filterfalse(missing_driver, catalogue.system_names()):
         try:
@@ -291,11 +297,11 @@ def loaded() -> Iterator[tuple[str, System]]:
             click.echo(printable(f"warning: {error}"), err=True)
 
 
-def echo(rows: Sequence[Sequence[str]]) -> None:
+def print_columns(rows: Sequence[Sequence[str]]) -> None:
     """Print the rows as columns; the last one is wrapped within the terminal's width, or gets its own lines."""
     *widths, _ = (max(map(len, column)) + 2 for column in zip(*rows, strict=True))
     indent = sum(widths)
-    is_below = width() - indent < NARROWEST
+    is_below = width() - indent < MIN_LAST_COLUMN_WIDTH
     margin = " " * (4 if is_below else indent)
     for row in rows:
         head = "".join(cell.ljust(width) for cell, width in zip(row, widths, strict=False))

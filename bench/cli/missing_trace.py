@@ -19,7 +19,7 @@ from ..storage.file_names import REPORT
 from ..storage.run_directory import read_plan, wrap_os_errors
 from ..traced_rerun import traced_run
 from .foreign_runs import is_foreign
-from .recorded_runs import recorded_here
+from .recorded_runs import load_stored_test
 from .terminal import announce
 
 
@@ -28,8 +28,8 @@ def record_trace(directory: Path, record: RunRecord, since: int = 0) -> tuple[Pr
     if is_foreign(directory) or not catalogue.may_load():
         advice = f"if you trust it, rerun it with `{replay_command(directory)}`"
         raise UsageError(f"this run's code is outside the current project: {advice}")
-    recorded = recorded_here(directory)
-    if not (record.is_complete and runtime_kind_for(recorded.test).repeatable):
+    recorded = load_stored_test(directory)
+    if not (record.is_complete and runtime_kind_for(recorded.test).is_deterministic):
         raise UsageError("only a complete simulated run can be traced afterward: see its report and logs")
     announce("rerunning to record the trace")
     prepared = prepare(recorded.test, read_plan(directory))
@@ -41,6 +41,6 @@ def add_trace(directory: Path, record: RunRecord) -> None:
     prepared, run = record_trace(directory, record)
     assert run.trace is not None
     page = report_of(prepared.test, run, prepared.workload.checkers)
-    with INTERRUPTS.held(), wrap_os_errors(directory):
+    with INTERRUPTS.deferred(), wrap_os_errors(directory):
         output_file.write(directory / REPORT, [page.encode()])
         output_file.write(directory / TRACE, [trace_bytes(run.trace)])

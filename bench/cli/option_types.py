@@ -22,7 +22,7 @@ def duration(text: str) -> int:
     return length
 
 
-def number(name: str, *, help: str, default: int | None = None, low: int = 1) -> Callable[[F], F]:
+def integer_option(name: str, *, help: str, default: int | None = None, low: int = 1) -> Callable[[F], F]:
     """Declare an integer option with the minimum `low`."""
     has_default = default is not None
     return click.option(
@@ -36,7 +36,7 @@ def number(name: str, *, help: str, default: int | None = None, low: int = 1) ->
     )
 
 
-def length(name: str, *, help: str, default: str | None = None, may_be_zero: bool = False) -> Callable[[F], F]:
+def duration_option(name: str, *, help: str, default: str | None = None, may_be_zero: bool = False) -> Callable[[F], F]:
     """Declare a duration option, whose value is in nanoseconds."""
     has_default = default is not None
     convert = _duration_or_zero if may_be_zero else duration
@@ -60,6 +60,6 @@ def byte_count(text: str) -> int:
     return round(amount)
 
 
-def size(name: str, *, help: str, default: str) -> Callable[[F], F]:
+def memory_option(name: str, *, help: str, default: str) -> Callable[[F], F]:
     """Declare a memory size option, whose value is in bytes."""
     return click.option(name, type=byte_count, metavar="SIZE", default=default, show_default=True, help=help)

@@ -3,7 +3,7 @@
 import sys
 from contextlib import suppress
 
-from splitbrain.support.standard_output import lost
+from splitbrain.support.standard_output import output_error
 
 from ..exit_codes import BAD_INPUT, worst
 
@@ -16,9 +16,9 @@ def echo(text: str, *, err: bool = False) -> None:
         stream.flush()
 
 
-def unless_lost(code: int) -> int:
+def with_output_status(code: int) -> int:
     """Return `code`. If standard output failed, report why, and return the worse of `code` and `BAD_INPUT`."""
-    reason = lost()
+    reason = output_error()
     if not reason:
         return code
     with suppress(OSError):

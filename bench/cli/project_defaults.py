@@ -13,13 +13,13 @@ import click
 
 from splitbrain.errors import UsageError
 
-from ..definition.paths import command_from, name_from, path_from
-from ..definition.project import HARMLESS, ISOLATED, SHARED, project_table
+from ..definition.paths import rebase_command, rebase_name, rebase_path
+from ..definition.project import ISOLATED, SHARED_KEYS, TEST_NEUTRAL_KEYS, project_table
 from .output import echo
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-TESTING: Final = ("run", "campaign")
+TEST_COMMANDS: Final = ("run", "campaign")
 """The commands that take all their options from the main table."""
 
 
@@ -37,11 +37,11 @@ def defaults_for(
     main = {key: value for key, value in table.items() if not (key in names and isinstance(value, dict))}
     own = table.get(name, {}) if name not in main else {}
     _require_known(own, options, f"{path}: [tool.splitbrain.{name}]")
-    if not main.keys() <= {*SHARED, *(options if name in TESTING else ())}:
-        known = [key for each in TESTING for key in _options(load(each))]
+    if not main.keys() <= {*SHARED_KEYS, *(options if name in TEST_COMMANDS else ())}:
+        known = [key for each in TEST_COMMANDS for key in _options(load(each))]
         _require_known(main, known, f"{path}: [tool.splitbrain]", tables=names)
-    if name not in TESTING:
-        main = {key: value for key, value in main.items() if key in SHARED}
+    if name not in TEST_COMMANDS:
+        main = {key: value for key, value in main.items() if key in SHARED_KEYS}
     if name == "run":
         main.pop("for", None)  # In the main table this sets a campaign's duration. It predates `run --for`.
 
@@ -49,7 +49,7 @@ def defaults_for(
     applied = _not_overridden(applicable, options, name, arguments)
     defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in applied.items()}
     is_quiet = applied.get("quiet") or not {"-q", "--quiet"}.isdisjoint(arguments)
-    if applied and not (is_quiet and applied.keys() <= {*HARMLESS}):
+    if applied and not (is_quiet and applied.keys() <= {*TEST_NEUTRAL_KEYS}):
         echo(_note(path, applied), err=True)
     return defaults
 
@@ -71,7 +71,7 @@ def _not_overridden(
     if not flags.isdisjoint(("--seeds", "--for")):  # They exclude each other, so each replaces both defaults.
         flags |= {"--seeds", "--for"}
     if ISOLATED in flags or (name == "campaign" and any(word.lower().endswith(".toml") for word in arguments)):
-        defaults = {key: value for key, value in defaults.items() if key in HARMLESS}
+        defaults = {key: value for key, value in defaults.items() if key in TEST_NEUTRAL_KEYS}
     overridden = {key for key in defaults if not flags.isdisjoint((*options[key].opts, *options[key].secondary_opts))}
     return {key: value for key, value in defaults.items() if key not in overridden}
 
@@ -91,7 +91,7 @@ def _options(command: click.Command) -> dict[str, click.Parameter]:
     for each in command.params:
         if isinstance(each, click.Option):
             by_key |= {flag[2:]: each for flag in each.opts if flag.startswith("--") and flag != ISOLATED}
-        elif (key := str(each.name).replace("_", "-")) in SHARED:
+        elif (key := str(each.name).replace("_", "-")) in SHARED_KEYS:
             by_key[key] = each
     return by_key
 
@@ -136,13 +136,13 @@ def _from_folder(folder: str, option: click.Parameter, word: str) -> str:
         return os.path.relpath(os.path.join(folder, word))
     match option.name:
         case "faults" | "identity" | "known_hosts":
-            return path_from(folder, word)
+            return rebase_path(folder, word)
         case "workload" if ":" in word:
-            return name_from(folder, word)
+            return rebase_name(folder, word)
         case "binaries":
-            return command_from(folder, word)
+            return rebase_command(folder, word)
         case "include":
             return ",".join(os.path.join(folder, pattern) for pattern in word.split(","))
         case "upgrade":
-            return ":".join(command_from(folder, program) for program in word.split(":"))
+            return ":".join(rebase_command(folder, program) for program in word.split(":"))
     return word

@@ -10,11 +10,11 @@ import click
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.schedule_file import is_plan
+from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import PLANNER
 
 from ..definition.catalogue import may_load, without_loading
-from ..definition.paths import command_from, name_from, path_from
+from ..definition.paths import rebase_command, rebase_name, rebase_path
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import Test
 from ..definition.user_files import hashes, module_file
@@ -22,13 +22,13 @@ from ..run import Progress, Recording, RunResult, run
 from ..runner.replay_command import replay_command
 from ..runtimes.bundle import relocated
 from ..runtimes.provenance import changed_files, changed_inputs
-from ..runtimes.tracer.isolation import as_recorded
+from ..runtimes.tracer.isolation import recorded_isolation
 from ..storage.run_directory import Results, StoredTest, read_plan, read_recorded, read_results
 from ..storage.stored_bundles import find_bundle, require_readable_bundles, unpack_bundle
 from ..time_budget import TimeBudget
 
 
-def recorded_here(directory: Path) -> StoredTest:
+def load_stored_test(directory: Path) -> StoredTest:
     """Read a run's test, and adjust its project paths for the current working directory.
 
     Raises RunDirectoryError if it cannot be read.
@@ -47,8 +47,8 @@ def recorded_here(directory: Path) -> StoredTest:
         test,
         system=_name_here(test.system, origin, paths),
         workload=_name_here(test.workload, origin, paths),
-        binaries=tuple((name, command_from(origin, command)) for name, command in test.binaries),
-        upgrade=":".join(command_from(origin, program) for program in test.upgrade.split(":")),
+        binaries=tuple((name, rebase_command(origin, command)) for name, command in test.binaries),
+        upgrade=":".join(rebase_command(origin, program) for program in test.upgrade.split(":")),
         include=",".join(os.path.join(origin, pattern) for pattern in test.include.split(",") if pattern),
     )
     inputs = {os.path.relpath(Path(origin, path)): digest for path, digest in recorded.provenance.inputs.items()}
@@ -59,7 +59,7 @@ def use_recorded_isolation(directory: Path) -> None:
     """Simulate with the isolation of this stored run until the current command ends."""
     with without_loading():  # Importing the local adapter now would hide the one in a bundle.
         isolation = read_recorded(directory).provenance.host.get("isolation")
-    click.get_current_context().with_resource(as_recorded(isolation))
+    click.get_current_context().with_resource(recorded_isolation(isolation))
 
 
 @contextmanager
@@ -81,23 +81,23 @@ def in_bundle(directory: Path) -> Iterator[StoredTest]:
         yield recorded
 
 
-def repeated(test: Test, path: Path, allowance: TimeBudget, progress: Callable[[Progress], None]) -> RunResult:
+def rerun_saved(test: Test, path: Path, time_budget: TimeBudget, progress: Callable[[Progress], None]) -> RunResult:
     """Rerun a saved run before shrinking it. Raises OutOfTime, or any error that `run` raises."""
     results = read_results(path)
     of_all = f"the run had {results.operations:,}; " if results and results.operations else ""
 
     def show(now: Progress) -> None:
-        allowance.watch(now)
+        time_budget.check(now)
         progress(Progress("rerunning before shrinking", now.now, now.operations, f"{of_all}Ctrl-C keeps it"))
 
     recording = Recording(read_plan(path), replay_command(path) if results is None else results.record.command)
     return run(test, progress=show, recording=recording)
 
 
-def with_present_command(results: Results, directory: Path) -> Results:
+def with_current_command(results: Results, directory: Path) -> Results:
     """Adjust the reproduction command to work here, and qualify its description if project files have changed."""
     record = results.record
-    recorded = recorded_here(directory)
+    recorded = load_stored_test(directory)
     if not may_load():
         return replace(results, record=replace(record, command=replay_command(directory)))
     command = _command(record.command, recorded, directory)
@@ -127,7 +127,7 @@ def _command(stored: str, recorded: StoredTest, directory: Path) -> str:
     is_elsewhere = not all(map(os.path.isfile, recorded.provenance.paths))
     draws_other_faults = test.planner != PLANNER and " --planner " not in stored
     # Replay the stored fault schedule, because its source file may have changed.
-    if is_elsewhere or draws_other_faults or is_plan(test.faults):
+    if is_elsewhere or draws_other_faults or is_schedule_file(test.faults):
         return replay_command(directory)
     return f"{stored} {ISOLATED}" if changes_tests() and not stored.endswith(ISOLATED) else stored
 
@@ -144,9 +144,9 @@ def _name_here(name: str, origin: str, paths: Sequence[str]) -> str:
     """Adjust a system or workload name for this directory. Extend `sys.path` if its module is not importable."""
     module = name.rpartition(":")[0]
     if not module:
-        return path_from(origin, name) if "." in name else name
+        return rebase_path(origin, name) if "." in name else name
     if module.endswith(".py"):
-        return name_from(origin, name)
+        return rebase_name(origin, name)
     if module_file(name) is None:
         stem = module.replace(".", os.sep)
         for path in paths:

@@ -12,7 +12,7 @@ from splitbrain.support import output_file
 
 from ..storage.run_directory import wrap_os_errors
 
-WRITTEN: Final = click.Path(dir_okay=False, path_type=Path)
+OUTPUT_FILE: Final = click.Path(dir_okay=False, path_type=Path)
 
 
 def require_folder(path: Path | None) -> None:
@@ -21,7 +21,7 @@ def require_folder(path: Path | None) -> None:
         raise UsageError(f"{path}: there is no directory {path.parent}")
 
 
-def written(path: Path, text: Callable[[], str]) -> bool:
+def try_write(path: Path, text: Callable[[], str]) -> bool:
     """Write a file, and return whether that worked. If not, print the reason: no verdict depends on the file."""
     try:
         with wrap_os_errors(path):

@@ -16,11 +16,11 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from ..campaign.execution.job import Job
 from ..campaign.execution.row import ResultRow
-from ..campaign.grouping.failure_groups import causes_of
+from ..campaign.grouping.failure_groups import failure_groups_of
 from ..campaign.grouping.tally import Tally
 from ..campaign.output.junit import junit as junit_of
 from ..campaign.output.terminal import last_line
-from ..campaign.seed_series import Search
+from ..campaign.seed_series import SeriesRunner
 from ..campaign.tracking.triage import Triage
 from ..definition import catalogue
 from ..definition.test import Test
@@ -32,15 +32,15 @@ from ..storage.run_directory import run_path
 from ..verdict_guard import VerdictGuard
 from . import completion
 from .campaign_file import is_campaign_file
-from .commands import keep_failing
-from .common_options import draw_seed, runs_dir, shrinking
+from .commands import preserve_failure_exit
+from .common_options import random_seed, runs_dir, shrinking
 from .explain import explain_run
-from .help import COMMON_OF_TESTS, OF_TESTS, Command
+from .help import COMMON_TEST_OPTIONS, TEST_OPTION_GROUPS, Command
 from .jobs import jobs, jobs_option
 from .json_output import Document, Output, json_option, result_document, tally_document
-from .option_types import length, number
+from .option_types import duration_option, integer_option
 from .project_defaults import isolation
-from .result_files import WRITTEN, require_folder, written
+from .result_files import OUTPUT_FILE, require_folder, try_write
 from .run_options import RunOptions, run_options
 from .run_output import run_and_show
 from .series import Series, row_lines
@@ -48,7 +48,7 @@ from .terminal import announce, reporter, show
 from .verbosity import verbosity_options
 
 CAMPAIGN = "default"
-SEARCHED: Final = 1000
+UNTIL_FAILURE_SEEDS: Final = 1000
 """Number of seeds that --until-failure tries by default."""
 
 
@@ -60,22 +60,22 @@ SEARCHED: Final = 1000
         "splitbrain run raft --bug reads-locally --until-failure",
         "splitbrain run etcd --faults kill,partition --time 30s",
     ),
-    groups=OF_TESTS,
-    common=f"{COMMON_OF_TESTS} --operations",
+    groups=TEST_OPTION_GROUPS,
+    common=f"{COMMON_TEST_OPTIONS} --operations",
 )
 @click.argument("system", shell_complete=completion.systems)
-@number(
+@integer_option(
     "--seed",
     low=0,
     help="Random seed. In simulated mode, the same seed reproduces the same run. [default: random; printed]",
 )
-@number(
+@integer_option(
     "--seeds",
-    help=f"Number of runs, with consecutive seeds starting at --seed. [default: 1; with --until-failure {SEARCHED}]",
+    help=f"Number of runs, with consecutive seeds starting at --seed. [default: 1; with --until-failure {UNTIL_FAILURE_SEEDS}]",
 )
-@length("--for", help="Run consecutive seeds for this much wall-clock time, then finish the runs in progress.")
+@duration_option("--for", help="Run consecutive seeds for this much wall-clock time, then finish the runs in progress.")
 @click.option("--until-failure", is_flag=True, help="Stop at the first run that is invalid or crashes, and explain it.")
-@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML.")
+@click.option("--junit", type=OUTPUT_FILE, help="Write the results to this file as JUnit XML.")
 @jobs_option()
 @shrinking
 @run_options
@@ -106,9 +106,9 @@ def command(
     if is_campaign_file(system):
         raise UsageError(f"{system} is a campaign file: use `splitbrain campaign {shell.quote(system)}`")
     if not seeds and not time_limit:
-        seeds = SEARCHED if until_failure else 1
+        seeds = UNTIL_FAILURE_SEEDS if until_failure else 1
 
-    test = requested.test(system, draw_seed() if seed is None else seed)
+    test = requested.test(system, random_seed() if seed is None else seed)
     if catalogue.is_simulated_compose_file(test.system, test.world):
         _announce_services(test)
     elif note := runtime_kind_for(test).machine_note():
@@ -127,7 +127,7 @@ def command(
 
 def _run_series(job: Job, series: Series, seed_note: str, shrink_seconds: float, junit: Path | None) -> Output:
     """Run several seeds, explain the failure that `--until-failure` found, and print the totals."""
-    keep_failing(lambda: series.has_failed or series.tally.failures)
+    preserve_failure_exit(lambda: series.has_failed or series.tally.failures)
     last_failure = run_many(job, series, seed_note)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
@@ -138,12 +138,12 @@ def _run_series(job: Job, series: Series, seed_note: str, shrink_seconds: float,
             failure = build_document()
         if guard.notes:
             show([*row_lines(replace(series.failure, warnings=guard.notes))])
-    with INTERRUPTS.held():
+    with INTERRUPTS.deferred():
         interrupted = series.failure is None and not series.is_complete
         show([last_line(series.tally, series.seconds, interrupted=interrupted)])
-        stored = junit is None or written(junit, partial(_junit, job.test.system, series.tally, interrupted))
+        stored = junit is None or try_write(junit, partial(_junit, job.test.system, series.tally, interrupted))
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
-    return code, lambda: {"kind": "series", **tally_document(series.tally, _place_of), "failure": failure}
+    return code, lambda: {"kind": "series", **tally_document(series.tally, _directory_of), "failure": failure}
 
 
 def _announce_services(test: Test) -> None:
@@ -155,20 +155,20 @@ def _announce_services(test: Test) -> None:
 
 def _junit(name: str, tally: Tally, interrupted: bool) -> str:
     """Render JUnit XML. Unlike in a campaign, even one inconclusive run prevents a pass."""
-    groups = causes_of(tally, _place_of)
+    groups = failure_groups_of(tally, _directory_of)
     reason = "a run was inconclusive" if any(group.is_inconclusive for group in groups) else ""
-    return junit_of(name, Triage(tally, groups, objection=reason), interrupted=interrupted)
+    return junit_of(name, Triage(tally, groups, inconclusive_reason=reason), interrupted=interrupted)
 
 
-def _place_of(row: ResultRow) -> Path | None:
+def _directory_of(row: ResultRow) -> Path | None:
     return Path(row.directory) if row.directory else None
 
 
 def run_one(
-    test: Test, runs: Path, drawn: str, budget: Budget, pcap: bool, keep_data: bool, shrink_seconds: float = 0.0
+    test: Test, runs: Path, seed_note: str, budget: Budget, pcap: bool, keep_data: bool, shrink_seconds: float = 0.0
 ) -> RunResult:
     """Run a test, save it, and print the result."""
-    label = f"{catalogue.declared_name(test.system)}, seed {test.seed}{drawn}"
+    label = f"{catalogue.declared_name(test.system)}, seed {test.seed}{seed_note}"
     announce(f"running {label}")
     where = run_path(runs, CAMPAIGN, test)
     return run_and_show(
@@ -176,17 +176,17 @@ def run_one(
     )
 
 
-def run_many(job: Job, series: Series, drawn: str) -> RunResult | None:
+def run_many(job: Job, series: Series, seed_note: str) -> RunResult | None:
     """Run every seed of the series, save the runs that do not pass, and return `Search.last_failure`."""
     name = series.tally.name_of(job.test.system)
     extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
-    announce(f"running {name}{extent} seeds starting at {job.test.seed}{drawn}")
+    announce(f"running {name}{extent} seeds starting at {job.test.seed}{seed_note}")
     search = None
     guard = VerdictGuard("the search", lambda: series.tally.failures)
     with reporter(name) as progress, guard, suppress(KeyboardInterrupt):
-        search = Search(job, series, CAMPAIGN, progress, jobs())
+        search = SeriesRunner(job, series, CAMPAIGN, progress, jobs())
         search.run()
-    with INTERRUPTS.held():
+    with INTERRUPTS.deferred():
         series.close()
         show([Line(f"note: {text}", "unsure") for text in guard.notes])
     return None if search is None else search.last_failure

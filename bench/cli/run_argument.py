@@ -8,13 +8,13 @@ from splitbrain.reports.terminal.line import Line
 from ..exit_codes import INVALID
 from ..storage.run_directory import LATEST, find_run
 from ..storage.saved_runs import list_saved_runs, load_saved_run
-from .terminal import show, shown_path
+from .terminal import display_path, show
 
 
 def choose_run(name: str | None, runs: Path) -> Path:
     """The named run, or else the latest failure. Prints the choice, unless the user passed that very path."""
     directory, reason = _latest_failure(runs) if name is None else (find_run(name, runs), "")
-    path = Path(shown_path(directory.resolve()))  # `latest` may move while the command runs.
+    path = Path(display_path(directory.resolve()))  # `latest` may move while the command runs.
     if name is None or path.absolute() != Path(name).absolute():
         show([Line(f"Run: {path.as_posix()}" + (f" ({reason})" if reason else ""), "dim")])
     return path

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.schedule_file import is_plan
+from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE
 from splitbrain.systems.database import programs_of
 
@@ -18,13 +18,13 @@ from ..campaign.execution.job import Job
 from ..definition import arguments, catalogue
 from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
-from ..runner.preparation import families, resolve, scheduled
+from ..runner.preparation import families, resolve, with_loaded_schedule
 from ..runner.prepared_run import deploy
 from ..runtimes.registry import kind_of
 from ..search.sizes import SIZES
 from . import completion, former_names
 from .common_options import budget, hosts
-from .option_types import length, number
+from .option_types import duration_option, integer_option
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -63,7 +63,7 @@ class RunOptions:
         )
         tested, _ = resolve(test)
         deployment = deploy(tested, test)
-        test = scheduled(test, deployment)
+        test = with_loaded_schedule(test, deployment)
         families(test, tested, deployment, kind_of(tested, test))  # Raises if a fault is outside the fault model.
         return test
 
@@ -94,7 +94,7 @@ def run_options(command: F) -> F:
         return command(requested=requested, **others)
 
     decorated: Any = budget(combined)
-    for decorate in reversed((*(_option(name, option) for name, option in _FIELDS.items()), *_FURTHER)):
+    for decorate in reversed((*(_option(name, option) for name, option in _FIELDS.items()), *_EXTRA_OPTIONS)):
         decorated = decorate(decorated)
     return cast(F, decorated)
 
@@ -104,11 +104,11 @@ def client_options(command: F) -> F:
 
     @wraps(command)
     def combined(budget: Budget, **others: Any) -> object:
-        fields = {name: others.pop(name) for name in _OF_CLIENTS}
+        fields = {name: others.pop(name) for name in _CLIENT_FIELDS}
         return command(requested=RunOptions(fields, None, budget, pcap=False, keep_data=False), **others)
 
     decorated: Any = budget(combined)
-    for name in reversed(_OF_CLIENTS):
+    for name in reversed(_CLIENT_FIELDS):
         about = _FIELDS[name].help.partition(" [default")[0]  # the defaults depend on the database
         decorated = _option(name, replace(_FIELDS[name], help=about))(decorated)
     return cast(F, decorated)
@@ -118,9 +118,9 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
     """Declare the command-line option for a field of `Test`."""
     flags = option.flags or (f"--{name.replace('_', '-')}",)
     if option.convert in (arguments.count, arguments.planner):
-        return number(*flags, help=option.help)
+        return integer_option(*flags, help=option.help)
     if option.convert is arguments.duration:
-        return length(*flags, help=option.help)
+        return duration_option(*flags, help=option.help)
     if option.convert is arguments.flag:
         return click.option(*flags, is_flag=True, help=option.help)
 
@@ -132,14 +132,14 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
         type=choice if option.choices else str,
         multiple=option.convert in (arguments.pairs, arguments.fault_names, arguments.file_patterns),
         metavar=option.metavar,
-        shell_complete=completion.OF_OPTIONS.get(name),
+        shell_complete=completion.BY_OPTION.get(name),
         help=option.help,
     )
 
 
 _FIELDS: Final = {name: option for name, option in OPTIONS.items() if option.help}
-_OF_CLIENTS: Final = ("workload", "options", "clients", "keys", "rate", "operations", "timeout")
-_FURTHER: Final = (
+_CLIENT_FIELDS: Final = ("workload", "options", "clients", "keys", "rate", "operations", "timeout")
+_EXTRA_OPTIONS: Final = (
     click.option(
         "--availability",
         metavar="PART",
@@ -162,7 +162,7 @@ def _merged_faults(values: Sequence[str]) -> str:
     """The values of a repeated `--faults` as one list of names."""
     distinct = list(dict.fromkeys(values))
     for value in distinct:
-        if len(distinct) > 1 and (value == NONE or is_plan(value)):
+        if len(distinct) > 1 and (value == NONE or is_schedule_file(value)):
             raise UsageError(f"--faults {value} cannot be combined with another --faults: pass only one of them")
     return ",".join(distinct)
 

@@ -21,16 +21,16 @@ from ..run import Recording, RunResult, run
 from ..run_writer import results_of
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
-from ..secondary_failures import kept_second_failures
+from ..secondary_failures import saved_secondary_failures
 from ..storage.file_names import HISTORY, REPORT
 from ..storage.run_directory import CAPTURE, DATA, LOGS, Results, link_latest
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
-from .commands import keep_failing
+from .commands import preserve_failure_exit
 from .jobs import jobs
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
-from .terminal import Reporter, announce, reporter, show, shown_path, table_width
+from .terminal import Reporter, announce, display_path, reporter, show, table_width
 from .verbosity import verbosity
 
 ADVICE: Final = {
@@ -43,7 +43,7 @@ ADVICE: Final = {
 
 def run_and_show(
     test: Test,
-    place: Path,
+    directory: Path,
     label: str,
     *,
     budget: Budget,
@@ -63,7 +63,7 @@ def run_and_show(
     write_errors: list[OSError] = []
     verbose = verbosity() == "verbose"
 
-    keep_failing(lambda: any(each.found_by for each in reported))
+    preserve_failure_exit(lambda: any(each.found_by for each in reported))
 
     def on_result(result: RunResult) -> None:
         if not reported and verbose:
@@ -72,7 +72,7 @@ def run_and_show(
                     show([headline(result.record)])
             except OSError as error:
                 write_errors.append(error)
-        elif not reported and result.found_by and runtime_kind_for(test).repeatable:
+        elif not reported and result.found_by and runtime_kind_for(test).is_deterministic:
             with progress.silent():
                 announce(failure_notice(test.seed, result.found_by))
         progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"
@@ -82,7 +82,7 @@ def run_and_show(
         try:
             result = run(
                 test,
-                place,
+                directory,
                 progress,
                 budget,
                 pcap,
@@ -97,20 +97,20 @@ def run_and_show(
             result = reported[-1]
             shrink_seconds = 0.0
         if latest_in is not None:
-            with INTERRUPTS.held():
+            with INTERRUPTS.deferred():
                 link_latest(latest_in, result.directory)
         smallest, remarks = None, list[Line]()
         is_complete = not (result.interrupted or result.unwritten)
-        can_shrink = result.found_by and is_complete and runtime_kind_for(test).repeatable
+        can_shrink = result.found_by and is_complete and runtime_kind_for(test).is_deterministic
         if shrink_seconds and can_shrink and result.directory is not None and not write_errors:
-            smallest, remarks = shrunk(result, result.directory, TimeBudget(shrink_seconds), progress)
-            remarks += kept_second_failures(result.directory)
+            smallest, remarks = shrink_with_notes(result, result.directory, TimeBudget(shrink_seconds), progress)
+            remarks += saved_secondary_failures(result.directory)
     if write_errors:
         raise write_errors[0]
 
     with suppress(KeyboardInterrupt):
         results = results_of(result.record, result.history, result.verdicts)
-        remarks += (*_losses(result), *stale_read_hint(test, results.violation))
+        remarks += (*_missing_file_notes(result), *stale_read_hint(test, results.violation))
         if verbose:
             whole_run = details(result.record, result.history, result.verdicts, smallest, table_width())
             show((*whole_run, *remarks, Line(""), *report_lines(result.record, result.directory), *_next_steps(result)))
@@ -154,7 +154,7 @@ def brief(
     lines += (Line(f"  {line.text}") for line in advice_lines(record, directory))
     if directory is not None and (directory / REPORT).exists():
         lines.append(digest.command_line("Inspect", replay_command(directory, "show")))
-    return lines + digest.again_lines(explained.record if is_shrunk else record)
+    return lines + digest.reproduce_lines(explained.record if is_shrunk else record)
 
 
 def failure_notice(seed: int, found_by: Sequence[str]) -> str:
@@ -178,19 +178,19 @@ def report_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     """Return the end of the verbose output: the advice, the `explain` command and the path of the report."""
     if directory is None or not (directory / REPORT).exists():
         return []
-    report = Line(f"Report: {shown_path(directory / REPORT)}", "dim")
+    report = Line(f"Report: {display_path(directory / REPORT)}", "dim")
     return [*advice_lines(record, directory), *explain_hint(record, directory), report]
 
 
-def shrunk(
-    result: RunResult, directory: Path, allowance: TimeBudget, progress: Reporter
+def shrink_with_notes(
+    result: RunResult, directory: Path, time_budget: TimeBudget, progress: Reporter
 ) -> tuple[CheckedRun | None, list[Line]]:
     """Shrink a failed run. Return the shrunk run, if any, and notes for the user if shrinking did not finish."""
     from ..shrinking.stored_run import shrink_and_save  # Valid runs do not need this import.
 
     small = None
     finished = False
-    investigation = Investigation(allowance, progress)
+    investigation = Investigation(time_budget, progress)
     with VerdictGuard("shrinking") as guard:
         try:
             small, finished = shrink_and_save(result, directory, investigation, jobs())
@@ -205,7 +205,7 @@ def shrunk(
 def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
     """Suggest `splitbrain shrink`, which has no time limit. `is_begun` is true if a smaller run was already found."""
     stopped = "Shrinking stopped early. To finish it"
-    advice = "To shrink it, which may take minutes" if runtime_kind_for(test).costly and not is_begun else stopped
+    advice = "To shrink it, which may take minutes" if runtime_kind_for(test).is_expensive and not is_begun else stopped
     return Line(f"{advice}: {replay_command(directory, 'shrink')}", "command")
 
 
@@ -215,7 +215,7 @@ def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     return [Line(f"Details: {replay_command(directory, 'explain')}", "dim")] if has_events else []
 
 
-def _losses(result: RunResult) -> list[Line]:
+def _missing_file_notes(result: RunResult) -> list[Line]:
     """Return notes about the run's missing or incomplete files."""
     cut_short = ("interrupted; the verdict holds",) if result.interrupted and result.directory else ()
     return [Line(f"note: {text}", "unsure") for text in (*cut_short, *result.unwritten)]
@@ -225,7 +225,7 @@ def _next_steps(result: RunResult) -> list[Line]:
     """The lines that name the other files of a run, and how to reproduce a real-time failure."""
     if result.directory is None:
         return []
-    history = shown_path(result.directory / HISTORY)
+    history = display_path(result.directory / HISTORY)
     if result.record.grade == "interrupted":
         command = replay_command(result.directory / HISTORY, "check")
         return [Line(f"The partial history is saved; check it with: {command}", "strong")]
@@ -236,7 +236,7 @@ def _next_steps(result: RunResult) -> list[Line]:
         artifacts.append(("Packets", CAPTURE))
     if runtime_kind_for(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
         artifacts.append(("Logs", LOGS))
-    more = (Line(f"{label}: {shown_path(result.directory / name)}", "dim") for label, name in artifacts)
+    more = (Line(f"{label}: {display_path(result.directory / name)}", "dim") for label, name in artifacts)
     return [*simulator_hint(result.test, result.record), *more, *_packet_hints(result.record)]
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import UNWEIGHED
+from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import TONES
@@ -20,21 +20,23 @@ from splitbrain.support.units import SECOND
 
 from ..campaign.execution.early_verdicts import early_sentence, is_certain
 from ..campaign.execution.row import INCONCLUSIVE, NOT_STARTED, ResultRow
-from ..campaign.grouping.inconclusive import ONE_IN, objection_to
+from ..campaign.grouping.inconclusive import RUNS_PER_INCONCLUSIVE, inconclusive_reason_of
 from ..campaign.grouping.tally import Tally
-from ..campaign.output.terminal import counted, excuse_lines, totals
+from ..campaign.output.terminal import format_verdict_counts, ignored_lines, totals
 from ..campaign.output.totals_table import totals_table
 from ..definition.catalogue import declared_name
 from ..exit_codes import INVALID, NOT_A_PASS, worst
-from ..secondary_failures import second_failure_lines
+from ..secondary_failures import secondary_failure_lines
 from ..storage.run_directory import link_latest
 from .run_output import failure_notice
 from .terminal import announce, show
 from .verbosity import verbosity
 
-LISTED: Final = {True: 8, False: 3}
+MAX_LISTED_SEEDS: Final = {True: 8, False: 3}
 """The maximum number of seeds listed without `-v`: failed (True), and otherwise not passed (False)."""
-REPEATS: Final = "Rerunning to find which fault causes this failure (the key may change). Ctrl-C keeps the failure."
+RERUN_NOTICE: Final = (
+    "Rerunning to find which fault causes this failure (the key may change). Ctrl-C keeps the failure."
+)
 
 
 class Series:
@@ -52,15 +54,15 @@ class Series:
         self.tally = Tally(keep=3, names={system: declared_name(system)})
         self.failure: ResultRow | None = None
         self.has_failed = False
-        self._begun = monotonic()
+        self._started_at = monotonic()
         self._verbose = verbosity() == "verbose"
         self._unpassed: Counter[bool] = Counter()
         """The number of runs that failed (True), and that neither failed nor passed (False)."""
         self._unlisted = 0
         self.runs = runs
         self.until_failure = until_failure
-        self._early: dict[int, ResultRow] = {}
-        self._foretold: ResultRow | None = None
+        self._buffered: dict[int, ResultRow] = {}
+        self._announced: ResultRow | None = None
         self._has_output = False
 
     @property
@@ -69,7 +71,7 @@ class Series:
 
     @property
     def seconds(self) -> float:
-        return monotonic() - self._begun
+        return monotonic() - self._started_at
 
     @property
     def is_complete(self) -> bool:
@@ -80,37 +82,37 @@ class Series:
 
     @property
     def exit_code(self) -> int:
-        return worst([*self.tally.codes, *([] if self.is_complete else [NOT_A_PASS])])
+        return worst([*self.tally.exit_codes, *([] if self.is_complete else [NOT_A_PASS])])
 
-    def tell(self, row: ResultRow) -> None:
+    def on_result(self, row: ResultRow) -> None:
         """Buffer a result until all earlier seeds are shown. Raises ContractError if the first run did not start."""
         if row.grade == NOT_STARTED and row.number == 0:
             raise ContractError(row.sentence)  # The next seed would not start either.
-        self._early[row.number] = row
+        self._buffered[row.number] = row
         self.has_failed |= self.until_failure and row.exit_code == INVALID
-        while self.count in self._early:
-            self._show(self._early.pop(self.count))
+        while self.count in self._buffered:
+            self._show(self._buffered.pop(self.count))
 
-    def foretell(self, row: ResultRow) -> None:
+    def on_early_failure(self, row: ResultRow) -> None:
         """Announce the first failure while its job still runs, and once more when it has become certain."""
         if row.directory and not self.tally.failures:
             link_latest(self.runs, Path(row.directory))
-        if self._foretold is None or (is_certain(row) and not is_certain(self._foretold)):
-            self._foretold = row
+        if self._announced is None or (is_certain(row) and not is_certain(self._announced)):
+            self._announced = row
             will_rerun = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind != "drawn"
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
             announce(notice)
             if will_rerun:
-                announce(REPEATS)
+                announce(RERUN_NOTICE)
 
     def close(self) -> None:
         """Print the results that are still buffered behind an unfinished run, and then the totals."""
-        for _, row in sorted(self._early.items()):
+        for _, row in sorted(self._buffered.items()):
             self._show(row)
         self._print(self._campaign_hint())
         if self._verbose:
-            show([*totals(self.tally, verbose=True), Line(counted(self.tally), "strong")])
+            show([*totals(self.tally, verbose=True), Line(format_verdict_counts(self.tally), "strong")])
             return
         elsewhere = "" if self.runs == Path("runs") else f" --runs-dir {shell.quote(str(self.runs))}"
         if self._unlisted:
@@ -119,7 +121,7 @@ class Series:
         if self.failure is None or self.tally.coverage:
             self._print([*totals_table(self.tally), *totals(self.tally)])
         else:
-            self._print([replace(line, tone="dim") for line in excuse_lines(self.tally)])  # From other seeds.
+            self._print([replace(line, tone="dim") for line in ignored_lines(self.tally)])  # From other seeds.
         if self._unpassed[True] and self.failure is None:
             self._print([command_line("Inspect", f"splitbrain show latest{elsewhere}")])
 
@@ -131,11 +133,16 @@ class Series:
     def _campaign_hint(self) -> list[Line]:
         """Advice for a series that does not pass only because a few of its runs were inconclusive."""
         unpassed = self.tally.grades.keys() - {"valid"}
-        if not self.is_complete or not unpassed or not unpassed.issubset(INCONCLUSIVE) or objection_to(self.tally):
+        if (
+            not self.is_complete
+            or not unpassed
+            or not unpassed.issubset(INCONCLUSIVE)
+            or inconclusive_reason_of(self.tally)
+        ):
             return []
-        if not all(group.is_inconclusive for group in self.tally.groups.values()):  # Some may hide a failure.
+        if not all(group.is_inconclusive for group in self.tally.buckets.values()):  # Some may hide a failure.
             return []
-        advice = f"`splitbrain campaign` allows up to {1 / ONE_IN:.0%} of them"
+        advice = f"`splitbrain campaign` allows up to {1 / RUNS_PER_INCONCLUSIVE:.0%} of them"
         return [Line(f"note: any inconclusive run gives exit code {NOT_A_PASS}; {advice}", "dim")]
 
     def _show(self, row: ResultRow) -> None:
@@ -153,11 +160,11 @@ class Series:
             listed = not (self.until_failure and row.passed)
         else:
             explained = row is self.failure and row.directory and not row.warnings
-            listed = not row.passed and not explained and self._unpassed[failed] <= LISTED[failed]
+            listed = not row.passed and not explained and self._unpassed[failed] <= MAX_LISTED_SEEDS[failed]
             if not (row.passed or explained or listed or row.is_doubted):
                 self._unlisted += 1
 
-        is_announced = self._foretold is not None and self._foretold.number == row.number
+        is_announced = self._announced is not None and self._announced.number == row.number
         if listed or row.is_doubted:
             self._print(list(row_lines(row)))
         elif row is self.failure and not is_announced:  # Its trace follows after shrinking, which takes seconds.
@@ -176,8 +183,8 @@ def row_lines(row: ResultRow) -> Iterator[Line]:
     yield Line(f"{verdict_label(row.grade):8} seed {row.seed}  {row.sentence}", TONES.get(row.grade, "unsure"))
     yield from (Line(f"  note: {text}", "unsure") for text in row.warnings)
     if not is_certain(row):
-        yield Line(f"  note: {UNWEIGHED}", "unsure")
+        yield Line(f"  note: {CONTROL_PENDING_WARNING}", "unsure")
     if row.exit_code:
         yield Line(f"  {row.command}", "command")
     for other in row.others or ():
-        yield from second_failure_lines(other.sentence, other.command, other.doubts)
+        yield from secondary_failure_lines(other.sentence, other.command, other.doubts)

@@ -100,7 +100,7 @@ def _write_redacted(page: Path, target: Path) -> None:
     checkers: Sequence[Checker] = ()
     with suppress(SplitbrainError):  # A user's own workload is not loaded, so it gets no linearization diagram.
         choice = checkers_of_run(run.history, directory)
-        checkers = choice.checkers if choice.from_run else ()
+        checkers = choice.checkers if choice.is_from_workload else ()
     parts = run.record, run.history, run.verdicts, run.servers, smallest
     text = render(*parts, checkers=checkers, trace=run.trace, redact=redaction.redacted)
     with wrap_os_errors(target):

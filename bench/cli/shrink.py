@@ -28,22 +28,22 @@ from ..run_writer import results_of
 from ..runner.main_loop import Progress
 from ..runner.preparation import resolve
 from ..runtimes.registry import runtime_kind_for
-from ..secondary_failures import second_failure_lines
-from ..shrinking.checkpoint import keep_original
+from ..secondary_failures import secondary_failure_lines
+from ..shrinking.checkpoint import save_original
 from ..shrinking.history import smallest
-from ..shrinking.regression_test import emitted
+from ..shrinking.regression_test import regression_test_source
 from ..shrinking.shrinker import renumbered
-from ..shrinking.stored_run import Shrinking, size_of
+from ..shrinking.stored_run import StoredRunShrinker, size_of
 from ..storage.run_directory import HISTORY, link_latest, run_path
-from .commands import keep_failing
+from .commands import preserve_failure_exit
 from .common_options import budget, runs_dir
 from .help import Command
 from .jobs import jobs, jobs_option
 from .json_output import Output, json_option, path_of, result_document
-from .recorded_runs import recorded_here, repeated, use_recorded_isolation
+from .recorded_runs import load_stored_test, rerun_saved, use_recorded_isolation
 from .run_argument import choose_run
 from .run_output import brief, run_and_show, shrink_hint
-from .terminal import Reporter, announce, reporter, show, shown_path
+from .terminal import Reporter, announce, display_path, reporter, show
 from .verbosity import verbosity_options
 
 CAMPAIGN = "shrunk"
@@ -76,28 +76,28 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     run in real or remote mode cannot be reproduced, so its history is reduced to a counterexample instead.
     """
     path = choose_run(recorded, runs_dir)
-    test = recorded_here(path).test
+    test = load_stored_test(path).test
     use_recorded_isolation(path)
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} already exists: choose a different name")
-    if not runtime_kind_for(test).repeatable:
+    if not runtime_kind_for(test).is_deterministic:
         if emit_test is not None:
-            raise UsageError(f"--emit-test: {shown_path(path)} was not simulated, so a test cannot reproduce it")
-        return _history(path, test, runs_dir, budget)
+            raise UsageError(f"--emit-test: {display_path(path)} was not simulated, so a test cannot reproduce it")
+        return _shrink_history(path, test, runs_dir, budget)
 
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         investigation = Investigation(progress=progress)
-        before = repeated(test, path, investigation.allowance, progress)
+        before = rerun_saved(test, path, investigation.time_budget, progress)
         if not before.found_by and not before.was_stopped:
             raise UsageError(
-                f"{shown_path(path)} does not fail with this code: it is {verdict_name(before.record.grade)}"
+                f"{display_path(path)} does not fail with this code: it is {verdict_name(before.record.grade)}"
             )
-        keep_failing(lambda: before.found_by)
+        preserve_failure_exit(lambda: before.found_by)
         if before.was_stopped:
             raise KeyboardInterrupt
-        on_result = _teller(progress)
+        on_result = _size_announcer(progress)
         on_result(before)
-        shrinking = Shrinking(before, path, investigation)
+        shrinking = StoredRunShrinker(before, path, investigation)
         shrunk = shrinking.search(jobs(), on_result)
         if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
             shrinking.smallest = renumbered(shrunk.result, investigation)
@@ -106,33 +106,33 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     if shrunk.interrupted and size_of(shrinking.smallest) == size_of(before):
         result = replace(before, directory=path)
     elif shrunk.interrupted or shrinking.smallest.interrupted:
-        result = _stored(shrinking, target)
+        result = _save_without_rerun(shrinking, target)
     else:
         result = _rerun_and_save(shrinking, investigation, target, budget, minimal=shrunk.minimal)
 
     original = shrinking.checkpoint.original or before.test
     if result.directory is not None and result.directory != path:
-        keep_original(original, result.directory)
+        save_original(original, result.directory)
     link_latest(runs_dir, result.directory)
     for other in investigation.other_failures(before, result.directory):
-        show(second_failure_lines(other.record.sentence, other.record.command, other.record.doubts))
-    show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
+        show(secondary_failure_lines(other.record.sentence, other.record.command, other.record.doubts))
+    show([Line(""), Line(_size_summary(before, result, shrunk.runs), "strong")])
     if shrunk.interrupted:
         show([shrink_hint(test, result.directory or path, is_begun=True)])
     if emit_test is not None:
-        _write(emit_test, emitted(result, emit_test.parent, original))
-        show([Line(f"Test: {shown_path(emit_test)}", "dim")])
+        _write(emit_test, regression_test_source(result, emit_test.parent, original))
+        show([Line(f"Test: {display_path(emit_test)}", "dim")])
     search = {"attempts": shrunk.runs, "finished": not shrunk.interrupted}
-    more = {"recorded": shown_path(path), **search, "emitted": path_of(emit_test)}
+    more = {"recorded": display_path(path), **search, "emitted": path_of(emit_test)}
     return result.exit_code, lambda: {**result_document(result), **more}
 
 
-def _teller(progress: Reporter) -> Callable[[RunResult], None]:
+def _size_announcer(progress: Reporter) -> Callable[[RunResult], None]:
     """Return a callback that announces each new size while a run of external servers is shrunk."""
     announced: set[str] = set()
 
     def on_result(result: RunResult) -> None:
-        if runtime_kind_for(result.test).costly and (size := _progress(result)) not in announced:
+        if runtime_kind_for(result.test).is_expensive and (size := _progress(result)) not in announced:
             announced.add(size)
             with progress.silent():
                 announce(size)
@@ -141,7 +141,7 @@ def _teller(progress: Reporter) -> Callable[[RunResult], None]:
 
 
 def _rerun_and_save(
-    shrinking: Shrinking, investigation: Investigation, directory: Path, budget: Budget, *, minimal: bool
+    shrinking: StoredRunShrinker, investigation: Investigation, directory: Path, budget: Budget, *, minimal: bool
 ) -> RunResult:
     """Rerun the smallest run to record its logs and trace, and print it."""
     recording = shrinking.recording(directory, minimal=minimal)
@@ -150,18 +150,18 @@ def _rerun_and_save(
     saved = investigation.save(shrinking.smallest, rerun)
     if isinstance(saved, NotSaved):
         show([Line("The rerun had a different result. The shrunk run that failed:")])
-        return _stored(shrinking, directory)
+        return _save_without_rerun(shrinking, directory)
     return saved
 
 
-def _stored(shrinking: Shrinking, directory: Path) -> RunResult:
+def _save_without_rerun(shrinking: StoredRunShrinker, directory: Path) -> RunResult:
     """Save and print the smallest run without rerunning it."""
     result = shrinking.store(directory)
     show(brief(results_of(result.record, result.history, result.verdicts), None, (), result.directory))
     return result
 
 
-def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
+def _shrink_history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     """Reduce a real-time run's history to a counterexample, and save and print it."""
     history = load(path / HISTORY)
     _, workload = resolve(test)
@@ -172,7 +172,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     small = smallest(checked.verdicts)
     if small is None:
         reasons = "; ".join(verdict.reason for verdict in checked.verdicts)
-        raise UsageError(f"{shown_path(path)}: the history has no small counterexample: {reasons}")
+        raise UsageError(f"{display_path(path)}: the history has no small counterexample: {reasons}")
     target = runs / CAMPAIGN / f"{path.resolve().name}.jsonl"
     try:
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -181,8 +181,8 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     save(small, target)
     show([Line(line) for verdict in checked.verdicts for line in explain(verdict, history)])
     text = f"Reduced the history from {len(history):,} to {len(small):,} operations. Only simulated runs are rerun."
-    show([Line(""), Line(text, "strong", verdict=True), Line(f"History: {shown_path(target)}", "dim")])
-    files = {"recorded": shown_path(path), "history": shown_path(target)}
+    show([Line(""), Line(text, "strong", verdict=True), Line(f"History: {display_path(target)}", "dim")])
+    files = {"recorded": display_path(path), "history": display_path(target)}
     grade = {"grade": "invalid", "verdict": "invalid"}
     return INVALID, lambda: {"kind": "history", **grade, "operations": len(small), **files}
 
@@ -195,7 +195,7 @@ def _progress(result: RunResult) -> str:
     return f"it fails with {operations} and {faults} in {length}"
 
 
-def _compared(before: RunResult, after: RunResult, runs: int) -> str:
+def _size_summary(before: RunResult, after: RunResult, runs: int) -> str:
     """Summarize the size reduction and the number of shrink attempts."""
     small = size_of(after)
     recorded = size_of(before)

@@ -14,7 +14,7 @@ from ..diagnosis.snapshot import Snapshot, take_snapshot
 from ..runner.preparation import prepare
 from ..storage.run_directory import CAPTURE, DATA, LOGS, read_plan
 from .json_output import Output
-from .terminal import reporter, show, shown_path
+from .terminal import display_path, reporter, show
 
 
 def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str, *, pcap: bool) -> Output:
@@ -28,12 +28,12 @@ def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str
     show(list(_lines(snapshot, folder, time, is_same=is_same)))
     return 0, lambda: {
         "kind": "snapshot",
-        "recorded": shown_path(recorded),
+        "recorded": display_path(recorded),
         "same": is_same,
         "t": snapshot.time / SECOND,
-        "folder": shown_path(folder),
+        "folder": display_path(folder),
         "cores": [
-            {"node": core.server, "program": core.program, "core": shown_path(core.path)} for core in snapshot.cores
+            {"node": core.server, "program": core.program, "core": display_path(core.path)} for core in snapshot.cores
         ],
         "warnings": snapshot.warnings,
     }
@@ -50,7 +50,7 @@ def _lines(snapshot: Snapshot, folder: Path, requested_time: int, *, is_same: bo
     if snapshot.down:
         yield Line(f"Down at that time: {' '.join(snapshot.down)}")
     for core in snapshot.cores:
-        yield Line(f"  {shlex.join(('gdb', core.program, shown_path(core.path)))}", "command")
+        yield Line(f"  {shlex.join(('gdb', core.program, display_path(core.path)))}", "command")
     for label, name in (("Data", DATA), ("Logs", LOGS), ("Packets", CAPTURE)):
         if (folder / name).exists():
-            yield Line(f"{label}: {shown_path(folder / name)}", "dim")
+            yield Line(f"{label}: {display_path(folder / name)}", "dim")

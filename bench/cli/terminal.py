@@ -14,7 +14,7 @@ from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import STYLES, paint
 from splitbrain.support.units import SECOND
 
-from ..definition.paths import shown_path as shown_path
+from ..definition.paths import display_path as display_path
 from .output import echo
 from .verbosity import verbosity
 
@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
     from ..run import Progress
 
-LIVE_EVERY = 0.1
+LIVE_INTERVAL_SECONDS = 0.1
 """Seconds between two updates of the progress on a terminal."""
-PLAIN_EVERY = {"verbose": (1.0, 10.0), "normal": (60.0, 600.0), "quiet": (60.0, 600.0)}
+LOG_INTERVAL_SECONDS = {"verbose": (1.0, 10.0), "normal": (60.0, 600.0), "quiet": (60.0, 600.0)}
 """The initial and maximum seconds between progress lines in a file. The interval grows, to keep logs short."""
 
 COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
@@ -33,7 +33,7 @@ COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
 
 ANSI = {"bold": "1", "dim": "2", "red": "31", "green": "32", "yellow": "33", "cyan": "36"}
 
-RUNNING = {
+PHASE_LABELS = {
     "warm-up": "warming up",
     "faults": "running the workload",
     "probes": "checking recovery",
@@ -56,14 +56,14 @@ class Status:
             self._console = Console(stderr=True)
 
     @property
-    def in_place(self) -> bool:
+    def is_live(self) -> bool:
         return self._console is not None and self._console.is_terminal
 
-    def say(self, text: str) -> None:
+    def set_progress(self, text: str) -> None:
         """Set the progress text."""
         if self._quiet:
             return
-        if not self.in_place:
+        if not self.is_live:
             echo(printable(text), err=True)
             return
         from rich.live import Live
@@ -88,7 +88,7 @@ class Status:
         self.clear()
         announce(text)
 
-    def complain(self, text: str) -> None:
+    def warn(self, text: str) -> None:
         self.clear()
         echo(f"splitbrain: {printable(text)}", err=True)
 
@@ -99,12 +99,16 @@ class Reporter:
     def __init__(self, label: str) -> None:
         self.label = label
         self._status = Status()
-        self._intervals = (LIVE_EVERY, LIVE_EVERY) if self._status.in_place else PLAIN_EVERY[verbosity()]
+        self._intervals = (
+            (LIVE_INTERVAL_SECONDS, LIVE_INTERVAL_SECONDS)
+            if self._status.is_live
+            else LOG_INTERVAL_SECONDS[verbosity()]
+        )
         self._lock = threading.Lock()
-        self._over = threading.Event()
+        self._closed = threading.Event()
         self._progress: Progress | None = None
-        self._since = time.monotonic()
-        self._thread = threading.Thread(target=self._go, daemon=True)
+        self._phase_started_at = time.monotonic()
+        self._thread = threading.Thread(target=self._update_periodically, daemon=True)
         self._thread.start()
 
     def __call__(self, progress: "Progress") -> None:
@@ -114,7 +118,7 @@ class Reporter:
                 echo(printable(progress.waits), err=True)
             return
         if self._progress is None or self._progress.phase != progress.phase:
-            self._since = time.monotonic()
+            self._phase_started_at = time.monotonic()
         self._progress = progress
 
     @contextmanager
@@ -126,27 +130,27 @@ class Reporter:
 
     def close(self) -> None:
         """Stop the updates, and clear the progress line."""
-        self._over.set()
+        self._closed.set()
         self._thread.join()
         self._status.clear()
 
-    def _go(self) -> None:
+    def _update_periodically(self) -> None:
         interval, max_interval = self._intervals
-        while not self._over.wait(interval):
+        while not self._closed.wait(interval):
             interval = min(interval * 1.5, max_interval)
             if self._progress is not None:
                 with self._lock, suppress(OSError):
-                    self._status.say(f"{self.label}: {self._words(self._progress)}")
+                    self._status.set_progress(f"{self.label}: {self._describe(self._progress)}")
 
-    def _words(self, progress: "Progress") -> str:
-        if progress.phase in RUNNING:
+    def _describe(self, progress: "Progress") -> str:
+        if progress.phase in PHASE_LABELS:
             return (
-                f"{pluralize(progress.operations, 'operation')}, {RUNNING[progress.phase]}, "
+                f"{pluralize(progress.operations, 'operation')}, {PHASE_LABELS[progress.phase]}, "
                 f"{progress.now / SECOND:.1f} s into the run"
             )
         operations = f", {pluralize(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""
-        seconds = time.monotonic() - self._since
+        seconds = time.monotonic() - self._phase_started_at
         phase = "checking" if progress.phase == "judging" else progress.phase
         return f"{phase}{operations}{f', {seconds:.0f} s elapsed' if seconds >= 1 else ''}{waits}"
 
@@ -165,7 +169,7 @@ def announce(text: str) -> None:
     """Print a status message to standard error, unless the command is quiet."""
     if verbosity() != "quiet":
         line = Line(printable(text), "strong")
-        parts = folded(line) if sys.stderr is not None and sys.stderr.isatty() else [line]
+        parts = wrap_line(line) if sys.stderr is not None and sys.stderr.isatty() else [line]
         echo("\n".join(part.text for part in parts), err=True)
 
 
@@ -180,12 +184,12 @@ def show(lines: Sequence[Line]) -> None:
         echo("\n".join(line.text for line in safe))
         return
     if _is_usual_terminal():
-        echo("\n".join(_coloured(part) for line in safe for part in folded(line)))
+        echo("\n".join(_coloured(part) for line in safe for part in wrap_line(line)))
         return
     from rich.console import Console  # This import takes as long as a small check.
 
     console = Console(highlight=False, soft_wrap=True)
-    wrapped = [part for line in safe for part in folded(line)] if console.is_terminal else safe
+    wrapped = [part for line in safe for part in wrap_line(line)] if console.is_terminal else safe
     console.print(paint(wrapped), soft_wrap=True)
 
 
@@ -200,7 +204,7 @@ def _coloured(line: Line) -> str:
     return f"\x1b[{codes}m{line.text}\x1b[0m" if codes and line.text else line.text
 
 
-def folded(line: Line) -> list[Line]:
+def wrap_line(line: Line) -> list[Line]:
     """Wrap a line to the terminal width, preserving its indent. Commands stay on one line, so they can be copied."""
     if len(line.text) <= width() or line.tone == "command":
         return [line]

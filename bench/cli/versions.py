@@ -16,7 +16,7 @@ from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.database import programs_of
 
-from ..campaign.grouping.versions import Tally, comparisons
+from ..campaign.grouping.versions import VersionTally, comparisons
 from ..definition.test import Test
 from ..exit_codes import INVALID, NOT_A_PASS, VALID
 from ..run import Recording, run
@@ -27,8 +27,8 @@ from ..runtimes.registry import runtime_kind_for
 from ..storage.run_directory import find_run, read_checkers, read_plan, read_record, read_recorded, run_path
 from .common_options import budget, runs_dir
 from .help import Command
-from .option_types import number
-from .terminal import show, shown_path
+from .option_types import integer_option
+from .terminal import display_path, show
 
 CAMPAIGN = "versions"
 
@@ -47,7 +47,7 @@ CAMPAIGN = "versions"
     help="A version to try, as in 3.5=/opt/etcd-3.5/etcd; repeatable.",
 )
 @click.option("--program", metavar="NAME", help="Which program to replace, if a server has several.")
-@number("--runs", default=20, help="Number of runs per version.")
+@integer_option("--runs", default=20, help="Number of runs per version.")
 @budget
 @runs_dir
 def command(
@@ -62,7 +62,7 @@ def command(
     tests = _tests(read_recorded(path).test, binaries, program)
     checks = _failed_checks(path)
     plan = read_plan(path)
-    tallies = [Tally(label) for label in tests]
+    tallies = [VersionTally(label) for label in tests]
     with suppress(KeyboardInterrupt):
         for attempt, tally in product(range(1, runs + 1), tallies):
             test = tests[tally.label]
@@ -89,7 +89,7 @@ def command(
             Line(f"Runs that failed the check {' or '.join(checks)}:"),
             *(Line(f"  {tally}", "strong") for tally in tallies),
             *map(Line, comparisons(tallies)),
-            *(Line(f"A failed run of {each.label}: {shown_path(each.example)}") for each in tallies if each.example),
+            *(Line(f"A failed run of {each.label}: {display_path(each.example)}") for each in tallies if each.example),
         ]
     )
     if any(tally.found for tally in tallies):
@@ -100,7 +100,11 @@ def command(
 def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:
     """Return one test per binary, by a label that includes the program's reported version."""
     database = resolve(test)[0].database
-    if database is None or not runtime_kind_for(test).abilities(test).local or not (programs := programs_of(database)):
+    if (
+        database is None
+        or not runtime_kind_for(test).capabilities(test).is_local
+        or not (programs := programs_of(database))
+    ):
         raise UsageError(
             f"{test.system} has no real servers that Splitbrain starts on this machine: use `splitbrain replay`"
         )

@@ -22,11 +22,11 @@ from splitbrain.support.units import length_of
 from splitbrain.systems.running.names import public
 from splitbrain.systems.system import Bug, System
 
-from .catalogue import OWN, WORKLOADS
-from .explicit_requests import chosen
+from .catalogue import BUNDLED, WORKLOADS
+from .explicit_requests import to_request
 from .generators import Request
 from .hosts import Remote
-from .mode_names import world_of
+from .mode_names import to_stored_mode
 from .moves import parse
 from .probe import Probe
 from .workload import Workload
@@ -54,14 +54,14 @@ def unchanged(_: str, argument: Any) -> Any:
 
 
 def mode(_: str, argument: Any) -> str:
-    return world_of(argument)
+    return to_stored_mode(argument)
 
 
 def system_name(_: str, argument: object) -> str:
     if isinstance(argument, str):
         return public(argument)
     if isinstance(argument, System):
-        return _place_of(argument, "system")
+        return _reference_to(argument, "system")
     raise argument_error("system must be a name such as 'raft', 'module:attribute' or a splitbrain.System", argument)
 
 
@@ -69,13 +69,13 @@ def workload_name(_: str, argument: object) -> str | None:
     if argument is None or isinstance(argument, str):
         return argument
     if isinstance(argument, Workload):
-        return _place_of(argument, "workload")
+        return _reference_to(argument, "workload")
     raise argument_error("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", argument)
 
 
-def _place_of(target: System | Workload, what: str) -> str:
+def _reference_to(target: System | Workload, what: str) -> str:
     """Return the name or `module:attribute` of a system or workload, since a test holds only plain data."""
-    cached = _places.get(id(target), ":")
+    cached = _references.get(id(target), ":")
     module_name, _, attribute = cached.partition(":")
     if getattr(sys.modules.get(module_name), attribute, None) is target:
         return cached
@@ -86,17 +86,17 @@ def _place_of(target: System | Workload, what: str) -> str:
         for attribute, value in [*getattr(module, "__dict__", {}).items()]
         if value is target
     ]
-    bundled = {reference: name for name, reference in {**OWN, **WORKLOADS}.items()}
+    bundled = {reference: name for name, reference in {**BUNDLED, **WORKLOADS}.items()}
     named = [bundled[reference] for reference in references if reference in bundled]
     imported = sorted(references, key=lambda reference: reference.startswith("__main__:"))
     best = next(iter((*named, *imported)), None)
     if best is None:
         raise UsageError(f"the {what} {target.name} cannot be imported: assign it to a module-level variable")
-    _places[id(target)] = best
+    _references[id(target)] = best
     return best
 
 
-_places: Final[dict[int, str]] = {}
+_references: Final[dict[int, str]] = {}
 """Caches references by object `id`. Searching all modules takes a tenth of a short test's time."""
 
 
@@ -177,7 +177,7 @@ def _text(name: str, text: str) -> str:
 def requests(_: str, argument: object) -> tuple[Request, ...]:
     """Convert Request objects or their JSON form."""
     items = argument if isinstance(argument, Iterable) and not isinstance(argument, str | Mapping) else (argument,)
-    return tuple(chosen(position, request) for position, request in enumerate(items))
+    return tuple(to_request(position, request) for position, request in enumerate(items))
 
 
 def trace(_: str, argument: object) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ SEEDED: Final = "seeded"
 YEARS: Final = range(1980, 2100)
 
 
-def usual_date() -> str:
+def default_date() -> str:
     """Return the default date for users' servers: tomorrow, since a certificate issued today was invalid at 0:00."""
     tomorrow = datetime.now(UTC).date() + timedelta(days=1)
     return checked_date("SPLITBRAIN_DATE", os.environ.get("SPLITBRAIN_DATE") or tomorrow)

@@ -9,10 +9,10 @@ from splitbrain.errors import SplitbrainError
 from splitbrain.support.loading import resolve
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Database
-from splitbrain.systems.maelstrom import impatient, speaks
+from splitbrain.systems.maelstrom import is_maelstrom, timeout_override
 
 from . import catalogue
-from .dates import SEEDED, usual_date
+from .dates import SEEDED, default_date
 from .mode_names import RUNNING
 from .network_names import AUTO
 
@@ -33,52 +33,52 @@ GENERAL: Final[Mapping[str, object]] = {
 REAL_TIME: Final[Mapping[str, object]] = {"operations": 300}
 """Real processes take a second to restart, so fault injection must last longer."""
 
-UNCAPPED: Final = 1_000_000
+UNCAPPED_OPERATIONS: Final = 1_000_000
 """The default of `operations` for a test with an explicit `time`. It only bounds the memory of a run."""
 
-SIMULATED_RATE: Final = 50
+MAX_SIMULATED_RATE: Final = 50
 """The highest default rate of a simulated database. Operations cost CPU time there, and few suffice to show a bug."""
 
 
 def defaults_of(
-    system: str, workload: str | None = None, world: str | None = None, options: Iterable[tuple[str, str]] = ()
+    system: str, workload: str | None = None, mode: str | None = None, options: Iterable[tuple[str, str]] = ()
 ) -> Mapping[str, object]:
     """Return the defaults for this system, workload and mode, keyed by `Test` field.
 
     An unknown system gets GENERAL. The error is reported when the test runs.
     """
-    date = usual_date()
+    date = default_date()
     with suppress(SplitbrainError):
-        tested = catalogue.system(system, world, workload, options)
-        if world is None and tested.world == "simulated":
-            world = tested.world
-        if world not in (None, "simulated") and tested.processes is not None:
+        tested = catalogue.system(system, mode, workload, options)
+        if mode is None and tested.world == "simulated":
+            mode = tested.world
+        if mode not in (None, "simulated") and tested.processes is not None:
             tested = tested.processes
         default_mode = tested.world or ("local" if tested.database or tested.program else GENERAL["world"])
         defaults: dict[str, object] = {
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
             "world": RUNNING if tested.cluster else default_mode,
-            "network": _network(tested.database, world) if tested.database else GENERAL["network"],
+            "network": _network(tested.database, mode) if tested.database else GENERAL["network"],
             "servers": tested.servers,
         }
 
         # Each step overrides the earlier ones.
-        if world not in (None, "simulated"):
+        if mode not in (None, "simulated"):
             defaults.update(REAL_TIME)
         defaults.update(tested.defaults)
-        if tested.database and world == "simulated":
-            defaults.update(_slower(tested.defaults))
+        if tested.database and mode == "simulated":
+            defaults.update(_capped_rate(tested.defaults))
             if not catalogue.bundled(system):
                 defaults["date"] = date
-        if speaks(system):
-            defaults.update(impatient(workload))
+        if is_maelstrom(system):
+            defaults.update(timeout_override(workload))
         return defaults
     return {**GENERAL, "workload": None}
 
 
-def _slower(defaults: Mapping[str, int]) -> Mapping[str, int]:
-    return {"rate": min(defaults["rate"], SIMULATED_RATE)} if "rate" in defaults else {}
+def _capped_rate(defaults: Mapping[str, int]) -> Mapping[str, int]:
+    return {"rate": min(defaults["rate"], MAX_SIMULATED_RATE)} if "rate" in defaults else {}
 
 
 def _network(database: Database, mode: str | None) -> str:
@@ -87,10 +87,10 @@ def _network(database: Database, mode: str | None) -> str:
     return "proxies" if database.shares_memory else AUTO
 
 
-def best_network(system: str, workload: str | None, world: str, options: Iterable[tuple[str, str]]) -> str:
+def best_network(system: str, workload: str | None, mode: str, options: Iterable[tuple[str, str]]) -> str:
     """Resolve the network `auto` for a test with these fields."""
-    if world != "local" or not sys.platform.startswith("linux"):
+    if mode != "local" or not sys.platform.startswith("linux"):
         return "loopback"
-    is_external = defaults_of(system, workload, world, options)["network"] != GENERAL["network"]
+    is_external = defaults_of(system, workload, mode, options)["network"] != GENERAL["network"]
     best: str = resolve(catalogue.BEST_NETWORK)(external=is_external)
     return best

@@ -11,7 +11,7 @@ from splitbrain.support.units import SECOND, length_of
 from .generators import Request
 
 
-def chosen(position: int, argument: object) -> Request:
+def to_request(position: int, argument: object) -> Request:
     """Validate a Request or its JSON mapping, and normalize its values as in histories.
 
     Raises UsageError that names the `position` of a request with invalid fields.

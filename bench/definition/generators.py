@@ -352,7 +352,7 @@ class Reserve:
         return [group for group in groups if group]
 
 
-class Anybody:
+class RandomThread:
     """Assigns requests to random free threads, so that some threads stay idle for a long time."""
 
     def __init__(self, random: random.Random, generator: Generator) -> None:

@@ -9,7 +9,7 @@ import msgspec
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories import files
 
-SSH: Final = 22
+SSH_PORT: Final = 22
 PYTHON: Final = "python3"
 
 
@@ -33,16 +33,16 @@ class Host(msgspec.Struct, frozen=True):
     user: str | None
     name: str
     port: int
-    says_22: bool = False
+    names_default_port: bool = False
 
     @property
     def has_port(self) -> bool:
         """Whether the port was given."""
-        return self.says_22 or self.port != SSH
+        return self.names_default_port or self.port != SSH_PORT
 
     def __str__(self) -> str:
         user = "" if self.user is None else f"{self.user}@"
-        return f"{user}{self.name}" + ("" if self.port == SSH else f":{self.port}")
+        return f"{user}{self.name}" + ("" if self.port == SSH_PORT else f":{self.port}")
 
 
 def parse_host(text: str) -> Host:
@@ -50,13 +50,13 @@ def parse_host(text: str) -> Host:
     user, at, address = text.rpartition("@")
     name, colon, port = address.rpartition(":")
     if not colon:
-        name, port = address, str(SSH)
+        name, port = address, str(SSH_PORT)
     number = int(port) if port.isascii() and port.isdigit() else 0
     has_empty_part = not name or (at and not user)
     has_invalid_character = set(text) & set(" \t/[],") or ":" in name
     if has_empty_part or has_invalid_character or not 0 < number < 1 << 16:
         raise UsageError(f"{text!r} is not a valid host: expected [user@]host[:port]")
-    return Host(user or None, name, number, says_22=bool(colon) and number == SSH)
+    return Host(user or None, name, number, names_default_port=bool(colon) and number == SSH_PORT)
 
 
 def read_hosts(path: Path) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ from pathlib import Path
 from .catalogue import is_simulated_compose_file
 from .project import project_root
 from .test import Test
-from .user_files import is_in_project, named_paths, own_files, short_hash
+from .user_files import is_in_project, named_paths, project_files_of, short_hash
 
 
 def input_hashes(test: Test, files_read: Sequence[str]) -> dict[str, str]:
@@ -20,7 +20,7 @@ def input_hashes(test: Test, files_read: Sequence[str]) -> dict[str, str]:
     if not files_read or is_simulated_compose_file(test.system, test.world):  # Compose files have their own hashes.
         return {}
     roots = [Path(project_root()), *(Path(os.path.abspath(path)).parent for path in named_paths(test))]
-    paths = {Path(os.path.normpath(name)) for name in files_read} - {file.path for file in own_files(test)}
+    paths = {Path(os.path.normpath(name)) for name in files_read} - {file.path for file in project_files_of(test)}
     inputs = {}
     for path in sorted(paths):
         if any(_is_project_file(path, root) for root in roots) and (digest := short_hash(path)):

@@ -9,7 +9,7 @@ from msgspec import StructMeta
 
 from splitbrain.errors import UsageError
 
-from .mode_names import mode_of
+from .mode_names import to_public_mode
 
 if TYPE_CHECKING:
     from inspect import Signature
@@ -19,7 +19,7 @@ KEYWORD_OF_FIELD: Final = {"world": "mode", "goal": "fail_on"}
 
 def as_keyword(field: str, value: Any) -> tuple[str, Any]:
     """Spell a field of `Test` as users do: `("world", "local")` becomes `("mode", "real")`."""
-    return KEYWORD_OF_FIELD.get(field, field), mode_of(value) if field == "world" else value
+    return KEYWORD_OF_FIELD.get(field, field), to_public_mode(value) if field == "world" else value
 
 
 class KeywordAliases(StructMeta):

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-WORLDS: Final = ("simulated", "local", "remote")
+STORED_MODES: Final = ("simulated", "local", "remote")
 RUNNING: Final = "running"
 """The mode for a cluster that is already running. It is implied by the system name and cannot be selected."""
 
@@ -10,11 +10,11 @@ MODES: Final = ("simulated", "real", "remote")
 """The public names of the modes. Stored tests use `local` for `real`."""
 
 
-def world_of(mode: str) -> str:
+def to_stored_mode(mode: str) -> str:
     """The stored value for a mode."""
     return "local" if mode == "real" else mode
 
 
-def mode_of(world: str) -> str:
+def to_public_mode(stored_mode: str) -> str:
     """Return the public name for a stored mode."""
-    return "real" if world == "local" else world
+    return "real" if stored_mode == "local" else stored_mode

@@ -7,7 +7,7 @@ from typing import Final
 
 from splitbrain.nemesis.family import PACKETS, Family
 
-CARRIED: Final[dict[str, frozenset[Family]]] = {
+FAULTS_BY_NETWORK: Final[dict[str, frozenset[Family]]] = {
     "loopback": frozenset(),
     "proxies": frozenset(
         {"partition", "links.hold", "packets.loss", "packets.delay", "packets.bandwidth", "packets.reset"}
@@ -17,7 +17,7 @@ CARRIED: Final[dict[str, frozenset[Family]]] = {
 }
 """The fault types that each network injects itself, at packet level."""
 
-NETWORKS: Final = tuple(CARRIED)
+NETWORKS: Final = tuple(FAULTS_BY_NETWORK)
 CAPTURING: Final = ("namespaces",)
 """The networks that can write packets to a file."""
 AUTO: Final = "auto"

@@ -15,7 +15,7 @@ def staged_path(staging: "Path", destination: str) -> str:
     return os.path.join(staging, (_STAGED_ABSOLUTE if os.path.isabs(destination) else _STAGED_RELATIVE) + destination)
 
 
-def shown_path(path: "Path") -> str:
+def display_path(path: "Path") -> str:
     """Format a path with forward slashes, which need no quoting, and relative to the working directory if inside it."""
     for marker in (_STAGED_RELATIVE, _STAGED_ABSOLUTE):
         if destination := os.fspath(path).partition(marker)[2]:
@@ -26,7 +26,7 @@ def shown_path(path: "Path") -> str:
         return path.as_posix()
 
 
-def path_from(folder: str, path: str) -> str:
+def rebase_path(folder: str, path: str) -> str:
     """Rebase a file path from `folder` to the working directory. Other strings may be names, and are unchanged."""
     joined = os.path.join(folder, path)
     if not path or os.path.isabs(path) or not os.path.isfile(joined) or os.path.samefile(folder, "."):
@@ -36,9 +36,9 @@ def path_from(folder: str, path: str) -> str:
     return relative if os.sep in relative else os.path.join(".", relative)
 
 
-def command_from(folder: str, command: str) -> str:
+def rebase_command(folder: str, command: str) -> str:
     """Apply `rebase_path` to a program path, or to each word of a command such as `python3 node.py --config=n.toml`."""
-    if (program := path_from(folder, command)) != command:
+    if (program := rebase_path(folder, command)) != command:
         return program
     import shlex  # Imported lazily to keep `check` fast.
 
@@ -47,13 +47,13 @@ def command_from(folder: str, command: str) -> str:
     except ValueError:
         return command
     halves = (word.rpartition("=") for word in words)
-    moved = [before + sign + path_from(folder, path) for before, sign, path in halves]
+    moved = [before + sign + rebase_path(folder, path) for before, sign, path in halves]
     return command if moved == words else shlex.join(moved)
 
 
-def name_from(folder: str, name: str) -> str:
+def rebase_name(folder: str, name: str) -> str:
     """Rebase a system or workload name: from `..`, `store:system` and `store.py:system` give `../store.py:system`."""
     module, colon, attribute = name.rpartition(":") if ":" in name else (name, "", "")
     file = module if not colon or module.endswith(".py") else f"{module}.py"
-    moved = path_from(folder, file)
+    moved = rebase_path(folder, file)
     return name if moved == file else moved + colon + attribute

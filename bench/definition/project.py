@@ -9,7 +9,7 @@ from splitbrain.errors import UsageError
 
 ISOLATED: Final = "--isolated"
 
-SHARED: Final = (
+SHARED_KEYS: Final = (
     "runs-dir",
     "verbose",
     "quiet",
@@ -22,8 +22,8 @@ SHARED: Final = (
 )
 """The keys that every command with such an option takes from the main table. They do not change a test."""
 
-HARMLESS: Final = (
-    *SHARED,
+TEST_NEUTRAL_KEYS: Final = (
+    *SHARED_KEYS,
     "jobs",
     "processes",
     "keep",
@@ -73,7 +73,7 @@ def changes_tests() -> bool:
     keys = [key for key, value in table.items() if key == "option" or not isinstance(value, dict)]
     if isinstance(own, dict):
         keys.extend(own)
-    return any(key not in HARMLESS for key in keys)
+    return any(key not in TEST_NEUTRAL_KEYS for key in keys)
 
 
 @lru_cache(maxsize=1)

@@ -10,7 +10,7 @@ from functools import lru_cache
 from itertools import pairwise
 from typing import Final
 
-LONGEST_PATH: Final = 200
+MAX_PATH_LENGTH: Final = 200
 _THIS_FILE: Final = "__file__"
 
 
@@ -57,7 +57,7 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
     programs = frozenset(word for node in nodes for command in _commands(node) for word in _words(command)[:1])
     # Importing `a.b` also imports `a`.
     modules = frozenset(".".join(parts[:length]) for parts in imported for length in range(1, len(parts) + 1))
-    plausible = frozenset(path for path in paths | programs if 0 < len(path) < LONGEST_PATH and path.isprintable())
+    plausible = frozenset(path for path in paths | programs if 0 < len(path) < MAX_PATH_LENGTH and path.isprintable())
     return Mentions(modules, plausible, programs)
 
 

@@ -43,9 +43,9 @@ class UserFile:
         return self.folder / self.name
 
 
-def own_files(test: Test) -> set[UserFile]:
+def project_files_of(test: Test) -> set[UserFile]:
     """The files that the test names, and the modules and programs that these use."""
-    return _reached_from([*_modules(test), *_others(test), *included(test.include)])
+    return _with_dependencies([*_modules(test), *_non_module_files(test), *included(test.include)])
 
 
 def included(patterns: str) -> Iterator[UserFile]:
@@ -55,14 +55,14 @@ def included(patterns: str) -> Iterator[UserFile]:
 
 def unbundled_data(test: Test) -> list[Path]:
     """The project files that the user's modules name, but that are neither code nor included."""
-    files = own_files(test)
+    files = project_files_of(test)
     named = {each.path for file in files for each in _named_by(file)}
     return sorted(filter(is_in_project, named - {file.path for file in files}))
 
 
 def programs_on_path(test: Test) -> dict[str, str]:
     """The paths of the installed programs that the user's commands start. Python is identified by its version."""
-    names = {name for file in own_files(test) for name in _mentions(file).programs}
+    names = {name for file in project_files_of(test) for name in _mentions(file).programs}
     names |= {word for _, command in test.binaries for word in command.split()[:1]}
     bare_names = (name for name in sorted(names) if os.sep not in name and not name.startswith("python"))
     return {name: path for name in bare_names if (path := shutil.which(name))}
@@ -71,7 +71,7 @@ def programs_on_path(test: Test) -> dict[str, str]:
 def hashes(test: Test) -> dict[str, str]:
     """A short hash of the content of each of the user's files, by the file's name."""
     digests_by_name: dict[str, list[str]] = {}
-    for file in own_files(test):
+    for file in project_files_of(test):
         if digest := short_hash(file.path):
             digests_by_name.setdefault(file.name, []).append(digest)
     if is_simulated_compose_file(test.system, test.world):
@@ -102,7 +102,7 @@ def file_at(path: str | Path) -> UserFile | None:
 
 def named_paths(test: Test) -> tuple[str, ...]:
     """The paths, from the working directory, of the files that the test names and that are not installed."""
-    files = (*_modules(test), *_others(test))
+    files = (*_modules(test), *_non_module_files(test))
     return tuple(os.path.relpath(file.path) for file in files if not is_installed(file.path))
 
 
@@ -136,7 +136,7 @@ def _modules(test: Test) -> Iterator[UserFile]:
     return filter(None, map(module_file, (test.system, test.workload)))
 
 
-def _others(test: Test) -> Iterator[UserFile]:
+def _non_module_files(test: Test) -> Iterator[UserFile]:
     """The programs, the file that describes a cluster, and the files of a lab's solution."""
     paths = [path for _, command in test.binaries for path in _words(command)]
     paths += test.upgrade.rpartition("=")[2].split(":")
@@ -175,7 +175,7 @@ def _module(module: str, folders: Sequence[Path]) -> UserFile | None:
     return file_at(path)
 
 
-def _reached_from(first: Sequence[UserFile]) -> set[UserFile]:
+def _with_dependencies(first: Sequence[UserFile]) -> set[UserFile]:
     """Return `first` and its transitive dependencies. Installed files count only if they share a package with it."""
     packages = {file.name.partition("/")[0] for file in first}
     reached = set(first)

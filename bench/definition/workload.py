@@ -12,7 +12,7 @@ from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation
 from splitbrain.support.loading import resolve
-from splitbrain.support.tracebacks import is_mistake, line_of
+from splitbrain.support.tracebacks import is_programming_error, line_of
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import READS
 from splitbrain.systems.random_streams import stream
@@ -90,7 +90,9 @@ class Workload:
         try:
             calls = self.calls(test, stream(test.seed, "workload", "calls"))
         except Exception as error:
-            if not resolve("splitbrain.bench.definition.catalogue:is_users")(test.workload) or not is_mistake(error):
+            if not resolve("splitbrain.bench.definition.catalogue:is_users")(test.workload) or not is_programming_error(
+                error
+            ):
                 raise
             raise ContractError(f"{subject} raised {type(error).__name__}: {error} ({line_of(error)})") from error
         if not isinstance(calls, Calls):

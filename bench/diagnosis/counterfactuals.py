@@ -13,20 +13,20 @@ from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.reports.model.failure import inner_failures
 from splitbrain.reports.model.record import RunRecord
 
-from ..checking.guarded_checker import Guarded
+from ..checking.guarded_checker import GuardedChecker
 from ..runner.prepared_run import PreparedRun
-from .rerun import Noise, varied
+from .rerun import Noise, run_variant
 
-DRAWS: Final = 16
+SAMPLE_SIZE: Final = 16
 """The number of reruns in a sample, each with a different `Noise` seed."""
 
 NEARLY_ALL: Final = 15
 """A failure counts as inevitable if at least this many reruns of a sample fail."""
 
-AFTER: Final = 100_000_000
+OVERRUN_NS: Final = 100_000_000
 """How long a rerun continues past the original violation, in nanoseconds, because its events may come later."""
 
-SECONDS: Final = 10.0
+CHECK_TIMEOUT_SECONDS: Final = 10.0
 """The time limit for checking one rerun."""
 
 
@@ -55,52 +55,56 @@ class Counterfactuals:
     ) -> None:
         self._prepared = prepared
         self._record = record
-        self._wrong = {verdict.checker for verdict in verdicts}
+        self._failed_checkers = {verdict.checker for verdict in verdicts}
         self._keys = keys
-        self._first, self._last = period
+        self._first_event_at, self._last_event_at = period
         self._culprit = culprit
-        self._until = deadline
-        self._wait = check_limits
+        self._deadline = deadline
+        self._check_limits = check_limits
 
     def fails(self, faults: Sequence[Fault], noise: Noise | None = None) -> bool:
         """Return whether a rerun with these faults and this noise has the same failure."""
-        self._wait()
-        events, summary = varied(self._prepared, faults, noise, self._last + AFTER)
-        if not self._wrong:
+        self._check_limits()
+        events, summary = run_variant(self._prepared, faults, noise, self._last_event_at + OVERRUN_NS)
+        if not self._failed_checkers:
             failure = next(inner_failures(self._record.crashes, self._record.findings), None)
             return failure is not None and any(map(failure.is_same, inner_failures(summary.crashes, summary.findings)))
-        history = History.from_events(_about(events, self._keys))
-        if noise is None and self._culprit is not None and not _answers_again(history, self._culprit):
+        history = History.from_events(_events_on_keys(events, self._keys))
+        if noise is None and self._culprit is not None and not _has_same_response(history, self._culprit):
             return False
-        budget = Budget(max(0.1, min(SECONDS, self._until - monotonic())))
-        checkers = (Guarded(checker) for checker in self._prepared.workload.checkers if checker.name in self._wrong)
+        budget = Budget(max(0.1, min(CHECK_TIMEOUT_SECONDS, self._deadline - monotonic())))
+        checkers = (
+            GuardedChecker(checker)
+            for checker in self._prepared.workload.checkers
+            if checker.name in self._failed_checkers
+        )
         return any(next(stages(checker, history, budget)).validity is Validity.INVALID for checker in checkers)
 
-    def at_least(self, count: int, faults: Sequence[Fault], since: int) -> bool:
+    def fails_at_least(self, count: int, faults: Sequence[Fault], since: int) -> bool:
         """Return whether at least `count` reruns of a sample fail when their randomness is reseeded at time `since`."""
         failures = 0
-        for seed in range(1, DRAWS + 1):
+        for seed in range(1, SAMPLE_SIZE + 1):
             failures += self.fails(faults, Noise(since, seed))
-            remaining = DRAWS - seed
+            remaining = SAMPLE_SIZE - seed
             if failures >= count or failures + remaining < count:
                 break
         return failures >= count
 
-    def takes(self, effect: Effect) -> bool | None:
+    def requires(self, effect: Effect) -> bool | None:
         """Return whether the failure requires a fault. Return None if this exact run does, but reseeded runs rarely
         fail.
         """
         faults = self._prepared.plan.faults
-        since = max(effect.started or 0, self._first)
+        since = max(effect.started or 0, self._first_event_at)
         without = tuple(fault for fault in faults if fault.unit != effect.unit)
-        half = DRAWS // 2
-        if self.at_least(half, without, since):
+        half = SAMPLE_SIZE // 2
+        if self.fails_at_least(half, without, since):
             return False
-        if self.at_least(half, faults, since):
+        if self.fails_at_least(half, faults, since):
             return True
         return False if self.fails(without) else None
 
-    def lost_since(self, times: Sequence[int]) -> int | None:
+    def point_of_no_return(self, times: Sequence[int]) -> int | None:
         """Bisect for the first of these times after which nearly every reseeded rerun fails.
 
         Return None if there is no such time, or if nearly every rerun fails even when reseeded from the start.
@@ -109,16 +113,16 @@ class Counterfactuals:
         end = len(times)
         while first < end:
             middle = (first + end) // 2
-            if self.at_least(NEARLY_ALL, self._prepared.plan.faults, times[middle] + 1):
+            if self.fails_at_least(NEARLY_ALL, self._prepared.plan.faults, times[middle] + 1):
                 end = middle
             else:
                 first = middle + 1
-        if first == len(times) or (first == 0 and self.at_least(NEARLY_ALL, self._prepared.plan.faults, 0)):
+        if first == len(times) or (first == 0 and self.fails_at_least(NEARLY_ALL, self._prepared.plan.faults, 0)):
             return None
         return times[first]
 
 
-def _answers_again(history: History, culprit: Operation) -> bool:
+def _has_same_response(history: History, culprit: Operation) -> bool:
     """Return whether the same operation got the same response."""
     return any(
         (op.index, op.f, op.key, op.output) == (culprit.index, culprit.f, culprit.key, culprit.output)
@@ -126,7 +130,7 @@ def _answers_again(history: History, culprit: Operation) -> bool:
     )
 
 
-def _about(events: Sequence[Event], keys: Collection[Value]) -> Sequence[Event]:
+def _events_on_keys(events: Sequence[Event], keys: Collection[Value]) -> Sequence[Event]:
     """Drop the events of operations on other keys. If `keys` is empty, keep all events."""
     chosen = {event.operation for event in events if isinstance(event, Invocation) and event.key in keys}
     return [

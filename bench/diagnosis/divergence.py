@@ -18,7 +18,7 @@ from ..storage.file_names import CALLS, HISTORY
 
 T = TypeVar("T")
 
-NAMED: Final = 3
+MAX_LISTED_FILES: Final = 3
 """The number of changed files that are named."""
 UNSEEDED: Final = (
     "a program uses something that the seed does not control: "
@@ -48,7 +48,7 @@ class RunObservation:
 def divergence(first: RunObservation, second: RunObservation, changes: Sequence[str] = ()) -> list[str]:
     """Describe how the second run differs. `changes` lists known changes to the code and the machine."""
     sentences = [_first_operation(first.operations, second.operations)]
-    before, now = CallLog.of(first.calls), CallLog.of(second.calls)
+    before, now = CallLog.decode(first.calls), CallLog.decode(second.calls)
     if before is not None and now is not None:
         sentences.append(_first_call(before, now))
         changes = [*changes, *_changed_files(before.head.files, now.head.files)]
@@ -62,7 +62,7 @@ def divergence(first: RunObservation, second: RunObservation, changes: Sequence[
     return [printable(sentence) for sentence in sentences if sentence]
 
 
-def _first_pair(first: Iterable[T], second: Iterable[T]) -> tuple[T | None, T | None] | None:
+def _first_difference(first: Iterable[T], second: Iterable[T]) -> tuple[T | None, T | None] | None:
     return next(((old, new) for old, new in zip_longest(first, second) if old != new), None)
 
 
@@ -70,36 +70,40 @@ def _first_operation(first: Sequence[Operation], second: Sequence[Operation]) ->
     if not first or not second:
         return ""
     for old, new in zip_longest(first, second):
-        old_text = "none" if old is None else _operation(old)
-        new_text = "none" if new is None else _operation(new)
+        old_text = "none" if old is None else _format_operation(old)
+        new_text = "none" if new is None else _format_operation(new)
         if old_text != new_text or old.index != new.index:
             return f"First differing operation: number {(old or new).index}. Recorded: {old_text}. Now: {new_text}."
     return "All operations are identical."
 
 
-def _operation(operation: Operation) -> str:
-    end = "" if operation.completed is None else f" to {_seconds(operation.completed)}"
-    return f"{keyed_request(operation)} → {format_response(operation)} ({_seconds(operation.invoked)}{end})"
+def _format_operation(operation: Operation) -> str:
+    end = "" if operation.completed is None else f" to {_format_seconds(operation.completed)}"
+    return f"{keyed_request(operation)} → {format_response(operation)} ({_format_seconds(operation.invoked)}{end})"
 
 
 def _first_call(before: CallLog, now: CallLog) -> str:
-    pair = _first_pair(before.calls(), now.calls())
+    pair = _first_difference(before.calls(), now.calls())
     if pair is None:
         return "No system call differs, but the bytes that clients write are not compared."
     old, new = pair
     if old and new and old._replace(data=new.data) == new:
-        return f"First differing system call: {_call(old)} writes different bytes."
-    return f"First differing system call. Recorded: {_call(old)}. Now: {_call(new)}."
+        return f"First differing system call: {_format_call(old)} writes different bytes."
+    return f"First differing system call. Recorded: {_format_call(old)}. Now: {_format_call(new)}."
 
 
-def _call(call: Call | None) -> str:
+def _format_call(call: Call | None) -> str:
     if call is None:
         return "none"
-    when = f"at {_seconds(call.time)}" if call.time >= 0 else f"{_seconds(-call.time)} before the clients began"
+    when = (
+        f"at {_format_seconds(call.time)}"
+        if call.time >= 0
+        else f"{_format_seconds(-call.time)} before the clients began"
+    )
     return f"{call.name} of {call.machine} (thread {call.thread}) {when}"
 
 
-def _seconds(nanoseconds: int) -> str:
+def _format_seconds(nanoseconds: int) -> str:
     """Format a time at full precision, because the first difference is often tiny."""
     return f"{nanoseconds / SECOND:.9f}".rstrip("0").rstrip(".") + " s"
 
@@ -114,5 +118,5 @@ def _changed_files(before: Mapping[str, str], now: Mapping[str, str]) -> list[st
         for path, digest in now.items()
         if (name := PurePosixPath(path).name) in replaced and (name, digest) not in old
     ]
-    more = f" and {len(changed) - NAMED} more files" if len(changed) > NAMED else ""
-    return [f"the contents of {', '.join(changed[:NAMED])}{more}, which the run reads"] if changed else []
+    more = f" and {len(changed) - MAX_LISTED_FILES} more files" if len(changed) > MAX_LISTED_FILES else ""
+    return [f"the contents of {', '.join(changed[:MAX_LISTED_FILES])}{more}, which the run reads"] if changed else []

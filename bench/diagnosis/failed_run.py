@@ -7,7 +7,7 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Verdict
-from splitbrain.reports.metrics.crash_points import faults_at_place
+from splitbrain.reports.metrics.crash_points import last_faults_at_points
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.external.faults import injected_faults
@@ -29,32 +29,32 @@ class FailedRun:
         required_fault_count: How many of the last faults at crash or suspension points the failure is known to require.
     """
 
-    played: FinishedRun
+    finished: FinishedRun
     record: RunRecord
     verdicts: Sequence[Verdict]
     groups: Mapping[str, str] = field(default_factory=dict)
     is_application: bool = False
     minimal: bool = False
-    blamed: int = 0
+    required_fault_count: int = 0
 
     @cached_property
-    def judged(self) -> CheckedRun:
-        runtime = self.played.world
-        history = self.played.history.with_source(began=self.record.started_at)
+    def checked(self) -> CheckedRun:
+        runtime = self.finished.runtime
+        history = self.finished.history.with_source(began=self.record.started_at)
         servers = runtime.servers and replace(runtime.servers, events=runtime.events)
         return CheckedRun(self.record, history, self.verdicts, servers)
 
-    def explained(self, execution: Execution | None = None) -> Explained:
-        run = self.played
-        required, are_sufficient = faults_at_place(self.record.effects, self.blamed)
+    def build_trace(self, execution: Execution | None = None) -> Explained:
+        run = self.finished
+        required, are_sufficient = last_faults_at_points(self.record.effects, self.required_fault_count)
         faults = injected_faults(
             run.history,
             run.effects,
             power_failures={effect.unit: time for effect, time in run.power_failures},
-            blamed=[effect.unit for effect in required if are_sufficient],
+            localized_ids=[effect.unit for effect in required if are_sufficient],
         )
         observed = ExternalTimeline(
-            self.judged,
+            self.checked,
             faults,
             self._traffic,
             self.groups,
@@ -71,8 +71,8 @@ class FailedRun:
 
     @cached_property
     def _traffic(self) -> Traffic:
-        recorded = self.played.world.trace
-        return Traffic(recorded.transfers, recorded.undelivered, recorded.file_calls, self.played.files_read)
+        recorded = self.finished.runtime.trace
+        return Traffic(recorded.transfers, recorded.undelivered, recorded.file_calls, self.finished.files_read)
 
     @cached_property
     def _messages(self) -> Messages:

@@ -11,24 +11,26 @@ from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.steps import Step
 
 from ..checking.live_check import LiveChecker
-from ..definition.mode_names import mode_of
+from ..definition.mode_names import to_public_mode
 from ..definition.test import Test
 from ..runner.preparation import prepare
 from ..runtimes.registry import runtime_kind_for
-from .rerun import observed
+from .rerun import replay_with_steps
 
 
 def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int]":
     """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
     if runtime_kind_for(test).inspect is None:
-        raise UsageError(f"happens_before() needs a simulated run, but this one ran in {mode_of(test.world)} mode")
+        raise UsageError(
+            f"happens_before() needs a simulated run, but this one ran in {to_public_mode(test.world)} mode"
+        )
     if record.grade == "interrupted":
         raise UsageError("happens_before() needs a complete run, but this one was interrupted: run the test again")
     prepared = prepare(test, plan)
     live_checker = (
         LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
     )
-    runtime, _ = observed(prepared, live_checker, lambda: None, windows=())
+    runtime, _ = replay_with_steps(prepared, live_checker, lambda: None, windows=())
     if runtime.record().trace.hash != record.event_log:
         raise ContractError(
             f"happens_before() reruns the test, and the rerun of {test.system} differed: "

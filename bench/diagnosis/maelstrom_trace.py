@@ -8,7 +8,7 @@ from splitbrain.reports.trace.focus import focus_of
 from splitbrain.reports.trace.from_messages import trace_of_messages
 from splitbrain.reports.trace.index import Index
 from splitbrain.reports.trace.key_events import with_key_events
-from splitbrain.reports.trace.steps import MOST
+from splitbrain.reports.trace.steps import MAX_UNCOMPRESSED_EVENTS
 
 from .failed_run import FailedRun
 
@@ -17,12 +17,12 @@ WEAKLY_CONSISTENT: Final = ("seq-kv", "lww-kv")
 
 def trace_of_maelstrom(run: FailedRun) -> Trace | None:
     """None unless the failure is a wrong response, and the run's messages are known and not too many."""
-    recorded = run.played.world.trace
-    messages = list(recorded.events()) if run.judged.culprit is not None else []
-    if not messages or len(messages) > MOST:
+    recorded = run.finished.runtime.trace
+    messages = list(recorded.events()) if run.checked.culprit is not None else []
+    if not messages or len(messages) > MAX_UNCOMPRESSED_EVENTS:
         return None
-    focus = focus_of(run.judged)
-    trace = with_key_events(Index(trace_of_messages(messages, run.judged, recorded.keys)), focus)
+    focus = focus_of(run.checked)
+    trace = with_key_events(Index(trace_of_messages(messages, run.checked, recorded.keys)), focus)
     if run.minimal or not run.record.faults_begun:
         trace = with_minimal_faults(trace, run.record.effects, focus.time)
     senders = {event.sender for event in trace.events if event.key is not None and event.key.rank <= IMPORTANT}

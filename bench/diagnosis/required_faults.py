@@ -12,11 +12,11 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.terminal.event_table import milliseconds
 from splitbrain.reports.trace.conclusions import with_field, with_required_faults
 from splitbrain.reports.trace.fault_fields import faults_field
-from splitbrain.reports.trace.key_events import with_keys, with_ranked_faults
+from splitbrain.reports.trace.key_events import with_key_reasons, with_ranked_faults
 
 from .counterfactuals import Counterfactuals
 
-MOST_TRIED: Final = 3
+MAX_TESTED_FAULTS: Final = 3
 """The number of faults that are tried. Each costs up to 33 reruns."""
 
 
@@ -26,18 +26,18 @@ class OutOfTimeError(Exception):
 
 def suspected_period(trace: Trace) -> tuple[int, int]:
     """Return the times of the first and last important key events, not counting faults."""
-    times = [event.time for event in _best(trace) if event.fault is None or event.id == trace.failure]
+    times = [event.time for event in _important_events(trace) if event.fault is None or event.id == trace.failure]
     return times[0], times[-1]
 
 
-def with_tried_faults(trace: Trace, effects: Sequence[Effect], counterfactuals: Counterfactuals) -> Trace:
+def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals: Counterfactuals) -> Trace:
     """Rerun without each of the last faults among the important key events, and add the results to the trace."""
-    units = {event.fault for event in _best(trace)}
+    units = {event.fault for event in _important_events(trace)}
     suspects = sorted((effect for effect in effects if effect.unit in units), key=lambda effect: effect.started or 0)
     results: list[tuple[Effect, bool | None]] = []
     with suppress(OutOfTimeError):
-        for effect in suspects[-MOST_TRIED:]:
-            is_required = counterfactuals.takes(effect)
+        for effect in suspects[-MAX_TESTED_FAULTS:]:
+            is_required = counterfactuals.requires(effect)
             results.append((effect, is_required))
     if unnecessary := [effect for effect, is_required in results if is_required is False]:
         trace = with_ranked_faults(trace, [effect.unit for effect in unnecessary], KeyEventReason("fault", CONTEXT))
@@ -46,7 +46,7 @@ def with_tried_faults(trace: Trace, effects: Sequence[Effect], counterfactuals: 
             trace = with_required_faults(trace, required, label)
     if unnecessary:
         trace = with_field(trace, faults_field(unnecessary, trace.origin, "Also fails without"))
-    end = max((event.time for event in _best(trace)), default=0)
+    end = max((event.time for event in _important_events(trace)), default=0)
     untested = sum(effect.started is not None and effect.started <= end for effect in effects) - len(results)
     if results and untested > 0:
         trace = with_field(trace, Field("Possibly required", f"{pluralize(untested, 'other fault')} (not checked)"))
@@ -55,18 +55,18 @@ def with_tried_faults(trace: Trace, effects: Sequence[Effect], counterfactuals: 
 
 def with_point_of_no_return(trace: Trace, counterfactuals: Counterfactuals) -> Trace:
     """Mark the first important key event after which nearly every rerun fails, regardless of message delays."""
-    *earlier, last = _best(trace)
+    *earlier, last = _important_events(trace)
     events = {event.time: event for event in earlier if event.time < last.time}
     try:
-        time = counterfactuals.lost_since(sorted(events))
+        time = counterfactuals.point_of_no_return(sorted(events))
     except OutOfTimeError:
         return trace
     if time is None:
         return trace
-    trace = with_keys(trace, {events[time].id: KeyEventReason("point of no return", ESSENTIAL)})
+    trace = with_key_reasons(trace, {events[time].id: KeyEventReason("point of no return", ESSENTIAL)})
     trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", events[time].id))
     return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=events[time].id))
 
 
-def _best(trace: Trace) -> list[Event]:
+def _important_events(trace: Trace) -> list[Event]:
     return [event for event in trace.events if event.key is not None and event.key.rank <= IMPORTANT]

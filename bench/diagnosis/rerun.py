@@ -15,7 +15,7 @@ from splitbrain.nemesis.fault import Fault
 
 from ..checking.finished_run import FinishedRun, RunnerSummary
 from ..checking.live_check import LiveChecker
-from ..runner.main_loop import EventRecorder, drive, watch_of
+from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
 from ..runner.runner import Runner
@@ -36,7 +36,7 @@ class Noise:
     seed: int
 
 
-def observed(
+def replay_with_steps(
     prepared: PreparedRun,
     live_checker: LiveChecker | None,
     check_limits: Callable[[], None],
@@ -47,7 +47,11 @@ def observed(
 
     State changes are recorded only within the time `windows` (nanoseconds). `on_end` can inspect the nodes at the end.
     """
-    with closing(EventRecorder(None, live_checker)) as events, own_loop(), _world(prepared, observed=True) as runtime:
+    with (
+        closing(EventRecorder(None, live_checker)) as events,
+        own_loop(),
+        _open_runtime(prepared, observed=True) as runtime,
+    ):
         runtime.observe_states(windows, check_limits)
         runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)
         if drive(runner, runtime, live_checker, lambda _: check_limits(), prepared).interrupted:
@@ -56,24 +60,26 @@ def observed(
         return runtime, runner.summary
 
 
-def repeat_differences(prepared: PreparedRun, finished: FinishedRun) -> list[str]:
+def rerun_differences(prepared: PreparedRun, finished: FinishedRun) -> list[str]:
     """Replay a run whose mode cannot be inspected, and describe any differences from the original."""
     # This comes first, because the rerun may change the files that the call log hashes.
-    original = RunObservation(finished.history.operations, finished.world.trace.calls())
+    original = RunObservation(finished.history.operations, finished.runtime.trace.calls())
     try:
-        replay, events = replayed(prepared)
+        replay, events = replay_programs(prepared)
     except ContractError as error:
         return [f"The rerun ended with an error: {error}"]
-    if replay.trace.hash == finished.world.trace.hash:
+    if replay.trace.hash == finished.runtime.trace.hash:
         return []
     history = History.from_events(narrowed(events, replay.spans))
     return divergence(original, RunObservation(history.operations, replay.trace.calls()))
 
 
-def replayed(prepared: PreparedRun, lines: "LineRecording | None" = None) -> tuple[RuntimeRecord, Sequence[Event]]:
+def replay_programs(
+    prepared: PreparedRun, lines: "LineRecording | None" = None
+) -> tuple[RuntimeRecord, Sequence[Event]]:
     """Replay a run of external programs, optionally recording their source lines."""
     test = prepared.test
-    live_checker = watch_of(prepared, has_monitors=False)
+    live_checker = live_checker_for(prepared, has_monitors=False)
     config = RuntimeConfig(test, prepared.system, prepared.deployment, plan=prepared.plan)
     if lines is not None:
         config = replace(config, trace=True, line_recorder=lines.recorder)
@@ -84,11 +90,11 @@ def replayed(prepared: PreparedRun, lines: "LineRecording | None" = None) -> tup
     return runtime.record(), events.events
 
 
-def varied(
+def run_variant(
     prepared: PreparedRun, faults: Sequence[Fault], noise: Noise | None, until: int
 ) -> tuple[Sequence[Event], RunnerSummary]:
     """Rerun with these faults and this noise up to time `until` (nanoseconds). Return the events and the summary."""
-    with closing(EventRecorder(None, None)) as events, own_loop(), _world(prepared, observed=False) as runtime:
+    with closing(EventRecorder(None, None)) as events, own_loop(), _open_runtime(prepared, observed=False) as runtime:
         plan = structs.replace(prepared.plan, faults=tuple(faults))
         runner = Runner(prepared.test, prepared.system, prepared.workload, plan, events)
 
@@ -96,19 +102,19 @@ def varied(
             ending = drive(runner, runtime, None, None, prepared, until=time)
             if ending.interrupted:
                 raise KeyboardInterrupt
-            return ending.can_go_on
+            return ending.can_resume
 
         with suppress(ContractError):  # The system crashed immediately, before any relevant event.
             if noise is None or noise.since >= until:
                 run_until(until)
             elif run_until(noise.since):
-                runtime.redraw(noise.seed)
+                runtime.reseed(noise.seed)
                 run_until(until)
     findings = (*runner.summary.findings, *(runtime.record().findings if runtime.has_broken_assertion else ()))
     return events.events, replace(runner.summary, findings=findings)
 
 
-def _world(prepared: PreparedRun, *, observed: bool) -> AbstractContextManager[InspectedRuntime]:
+def _open_runtime(prepared: PreparedRun, *, observed: bool) -> AbstractContextManager[InspectedRuntime]:
     inspect = prepared.kind.inspect
     assert inspect is not None
     return inspect(

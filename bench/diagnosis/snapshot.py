@@ -20,12 +20,12 @@ from ..runner.prepared_run import PreparedRun
 from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop
-from ..runtimes.runtime import StoppedProcess, TracedWorld
+from ..runtimes.runtime import StoppedProcess, TracedRuntime
 from ..runtimes.tracer.core_file import renumber_threads
 from ..storage.run_directory import CAPTURE, DATA, LOGS, wrap_os_errors
 
 CORES: Final = "cores"
-PATIENCE: Final = 300
+GDB_TIMEOUT_SECONDS: Final = 300
 """The time limit for gdb to write one core file, in seconds."""
 
 
@@ -57,7 +57,7 @@ def take_snapshot(
     Raises UsageError if the servers are not simulated programs, or if the run ends sooner.
     """
     test = prepared.test
-    if not prepared.kind.abilities(test).traced:
+    if not prepared.kind.capabilities(test).is_traced:
         raise UsageError(f"--stop-at needs external programs in simulated mode, and this run of {test.system} has none")
     with wrap_os_errors(folder):
         shutil.rmtree(folder, ignore_errors=True)
@@ -73,15 +73,15 @@ def take_snapshot(
             runner = Runner(test, prepared.system, prepared.workload, prepared.plan, events)
             started_at = runtime.now
             ending = drive(runner, runtime, live_checker, progress, prepared, until=started_at + time)
-            if not ending.can_go_on:
+            if not ending.can_resume:
                 last = TimeFormat(started_at).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
                 end = ending.interrupted or f"the operations end at {last}: pass an earlier time"
                 raise UsageError(f"--stop-at: {end}")
             stopped_at = runtime.now - started_at
-            processes = cast(TracedWorld, runtime).release()
+            processes = cast(TracedRuntime, runtime).release()
             progress(Progress("writing core files", runtime.now, runner.operations))
             cores_or_warnings = [
-                result for name, ids in processes.items() for result in _cores(name, ids, folder / CORES)
+                result for name, ids in processes.items() for result in _write_cores(name, ids, folder / CORES)
             ]
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)
@@ -95,7 +95,7 @@ def take_snapshot(
     )
 
 
-def _cores(server: str, processes: Sequence[StoppedProcess], folder: Path) -> Iterator[Core | str]:
+def _write_cores(server: str, processes: Sequence[StoppedProcess], folder: Path) -> Iterator[Core | str]:
     """Yield the core file of each stopped process of a server, or a warning if it could not be written."""
     if shutil.which("gdb") is None:
         yield "no core files were written, because gdb is not installed: install it, and replay again"
@@ -106,7 +106,7 @@ def _cores(server: str, processes: Sequence[StoppedProcess], folder: Path) -> It
         command = ("gdb", "-nx", "-batch", "-readnever", *offline, "-p", str(process.pid), "-ex", f"gcore {path.name}")
         try:
             program = os.readlink(f"/proc/{process.pid}/exe")
-            done = subprocess.run(command, cwd=folder, capture_output=True, timeout=PATIENCE, check=False)
+            done = subprocess.run(command, cwd=folder, capture_output=True, timeout=GDB_TIMEOUT_SECONDS, check=False)
             if not done.returncode:
                 renumber_threads(path, process)
         except (OSError, subprocess.TimeoutExpired) as error:

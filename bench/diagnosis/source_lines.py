@@ -20,10 +20,10 @@ from ..runtimes.tracer.lines.project import Project
 from ..runtimes.tracer.lines.recorder import LineRecording
 from ..runtimes.tracer.lines.tables import LineTables
 from ..runtimes.tracer.simulation import WORKSPACE
-from ..time_budget import living_time
+from ..time_budget import process_tree_cpu_seconds
 from ..verdict_guard import TRACEBACK
 from .failed_run import FailedRun
-from .rerun import replayed
+from .rerun import replay_programs
 
 VARIABLE: Final = "SPLITBRAIN_SOURCE"
 """The directory of the project's source, or `off`."""
@@ -41,13 +41,13 @@ def with_source_lines(
     replay that takes the place of another one. `announce` is called before the replay.
     """
     try:
-        execution = _record(prepared, failed.played, trace, free_seconds, announce)
-        explained = failed.explained(execution) if execution.steps or execution.problem else None
+        execution = _record(prepared, failed.finished, trace, free_seconds, announce)
+        explained = failed.build_trace(execution) if execution.steps or execution.problem else None
     except Exception as error:  # The verdict and its report do not depend on the recording.
         if os.environ.get(TRACEBACK):
             print_exception(error)
         reason = str(error) if isinstance(error, SplitbrainError) else f"{type(error).__name__}: {error}"
-        return failed.explained(Execution(problem=f"recording failed: {reason}")), False
+        return failed.build_trace(Execution(problem=f"recording failed: {reason}")), False
     return explained, bool(execution.steps)
 
 
@@ -55,7 +55,7 @@ def _record(
     prepared: PreparedRun, finished: FinishedRun, trace: Trace, free_seconds: float, announce: Callable[[], None]
 ) -> Execution:
     setting = os.environ.get(VARIABLE, "")
-    original = finished.world.trace
+    original = finished.runtime.trace
     if setting == "off" or (bundled(prepared.test.system) and not prepared.test.binaries):
         return Execution()
     if setting and not os.path.isdir(setting):
@@ -68,7 +68,7 @@ def _record(
         return Execution(problem="this run cannot be reproduced exactly")
     announce()
     recording = LineRecording(tables, windows_of(trace), original.origin, limit.check)
-    replay, _ = replayed(prepared, recording)
+    replay, _ = replay_programs(prepared, recording)
     if limit.problem or replay.trace.hash != original.hash:
         return Execution(problem=limit.problem or "the replay with line recording differed from this run")
     has_lines = any(step.lines for steps in recording.steps.values() for step in steps)
@@ -80,14 +80,14 @@ class _CpuLimit:
 
     def __init__(self, seconds: float) -> None:
         self.problem = ""
-        self._deadline = living_time() + seconds
+        self._deadline = process_tree_cpu_seconds() + seconds
         self._next_check = 0.0
 
     def check(self) -> None:
         if self.problem or monotonic() < self._next_check:
             return
         self._next_check = monotonic() + CHECK_INTERVAL_SECONDS
-        if living_time() >= self._deadline:
+        if process_tree_cpu_seconds() >= self._deadline:
             self.problem = f"the time limit was reached; shrink the run, or set {VARIABLE} to a smaller directory"
             raise SplitbrainError(self.problem)
 

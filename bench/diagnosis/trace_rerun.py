@@ -33,26 +33,26 @@ from ..runner.prepared_run import PreparedRun
 from ..runtimes.runtime import InspectedRuntime
 from ..runtimes.simulated.programs import Programs
 from .counterfactuals import Counterfactuals
-from .required_faults import OutOfTimeError, suspected_period, with_point_of_no_return, with_tried_faults
-from .rerun import observed
+from .required_faults import OutOfTimeError, suspected_period, with_point_of_no_return, with_tested_faults
+from .rerun import replay_with_steps
 
-SECONDS: Final = 10.0
+MAX_CPU_SECONDS: Final = 10.0
 """The CPU time for the reruns. A second try with a smaller window gets half as much."""
 
-PATIENCE: Final = 30.0
+TIMEOUT_SECONDS: Final = 30.0
 """Limit in seconds of real time, for nodes that run in other processes."""
 
-MOST_EVENTS: Final = 500_000
+MAX_EVENTS: Final = 500_000
 """A run with more events is not rerun, because the rerun would not end in time."""
 
-WATCHED_OF_SERVICES: Final = 2_000
-WATCHED: Final = 5_000
+SERVICE_WINDOW_EVENTS: Final = 2_000
+WINDOW_EVENTS: Final = 5_000
 """Number of events before a violation for which states are recorded. Each copy of a state costs its size."""
 
-LEAST_WATCHED: Final = 200
+MIN_WINDOW_EVENTS: Final = 200
 """The same in a second try, if the states were too large."""
 
-AFTER: Final = 300 * MILLISECOND
+OVERRUN_NS: Final = 300 * MILLISECOND
 """Time for which events are still of interest after a violation."""
 
 NO_TIME: Final = "messages and state, because the rerun that records them ran out of time"
@@ -66,19 +66,19 @@ class TraceRerun:
         self._prepared = prepared
         self._run = run
         self._focus = focus_of(run)
-        self._events = events
+        self._event_count = events
         platform = prepared.deployment.platform
         self._is_service = isinstance(platform, Programs)
-        max_seconds = inf if platform is None or self._is_service else PATIENCE
-        self._until = monotonic() + min(inf if seconds is None else seconds, max_seconds)
-        self._most = process_time() + SECONDS
+        max_seconds = inf if platform is None or self._is_service else TIMEOUT_SECONDS
+        self._deadline = monotonic() + min(inf if seconds is None else seconds, max_seconds)
+        self._cpu_deadline = process_time() + MAX_CPU_SECONDS
         self._final_states: tuple[FinalState, ...] = ()
         self.steps: tuple[Step, ...] = ()
         """The steps of the observed run, once a rerun was equal to the run."""
-        self.equal: bool | None = None
+        self.is_identical: bool | None = None
         """Whether the rerun was equal to the run; None until one has ended."""
 
-    def trace(self, *, tried: bool = True, minimal: bool = False) -> Trace:
+    def trace(self, *, with_counterfactuals: bool = True, minimal: bool = False) -> Trace:
         """Build the trace. Without an identical rerun, it has only the operations and the faults.
 
         `with_counterfactuals` adds reruns that look for the required faults and the point of no return. `minimal` means
@@ -87,55 +87,55 @@ class TraceRerun:
         recording = self._observe()
         record = self._run.record
         if recording is None:
-            reason = DIFFERED if self.equal is False else NO_TIME
+            reason = DIFFERED if self.is_identical is False else NO_TIME
             return with_field(trace_of_history(self._run), Field("Not recorded", reason))
         self.steps = recording.steps
         with rare_collections():
-            trace = self._selected(recording)
+            trace = self._build_trace(recording)
         if self._prepared.test.trace:  # The steps of an exploration lose messages without any fault.
             return trace
         if minimal or not record.faults_begun:
             trace = with_minimal_faults(trace, record.effects, self._focus.time)
         elif self._focus.stalled_since is not None and (absences := record.absences(record.effects)):
             trace = with_required_faults(trace, absences[-1:], "Last fault before the stall")
-        counterfactuals = self._trials(trace) if tried else None
+        counterfactuals = self._counterfactuals(trace) if with_counterfactuals else None
         if counterfactuals is None:
             return trace
         if not minimal:
-            trace = with_tried_faults(trace, record.effects, counterfactuals)
+            trace = with_tested_faults(trace, record.effects, counterfactuals)
         return with_point_of_no_return(trace, counterfactuals)
 
     def _observe(self) -> RecordedSteps | None:
         prepared = self._prepared
-        full_window = WATCHED_OF_SERVICES if self._is_service else WATCHED
-        if self._events > MOST_EVENTS:
+        full_window = SERVICE_WINDOW_EVENTS if self._is_service else WINDOW_EVENTS
+        if self._event_count > MAX_EVENTS:
             return None
-        for window_events in (full_window, LEAST_WATCHED):
+        for window_events in (full_window, MIN_WINDOW_EVENTS):
             stops = prepared.test.stop_on_violation
             live_checker = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
             try:
-                runtime, _ = observed(
-                    prepared, live_checker, self._wait, self._windows(window_events), self._look_at_the_end
+                runtime, _ = replay_with_steps(
+                    prepared, live_checker, self._check_limits, self._windows(window_events), self._record_final_states
                 )
             except OutOfTimeError:
-                self._most = process_time() + SECONDS / 2
+                self._cpu_deadline = process_time() + MAX_CPU_SECONDS / 2
                 continue
-            self.equal = runtime.record().trace.hash == self._run.record.event_log
-            return runtime.observed if self.equal else None
+            self.is_identical = runtime.record().trace.hash == self._run.record.event_log
+            return runtime.observed if self.is_identical else None
         return None
 
     def _windows(self, window_events: int) -> Sequence[tuple[float, float]]:
         """The times in which state and code are recorded. A small minimized run is recorded completely."""
-        if self._prepared.test.requests and self._events <= window_events:
+        if self._prepared.test.requests and self._event_count <= window_events:
             return [(0, inf)]
-        span = self._run.record.ended_at * window_events / self._events if self._events else inf
+        span = self._run.record.ended_at * window_events / self._event_count if self._event_count else inf
         return _windows(self._focus, span)
 
-    def _look_at_the_end(self, runtime: InspectedRuntime) -> None:
+    def _record_final_states(self, runtime: InspectedRuntime) -> None:
         if self._focus.stalled_since is not None:
             self._final_states = runtime.last_states()
 
-    def _selected(self, recording: RecordedSteps) -> Trace:
+    def _build_trace(self, recording: RecordedSteps) -> Trace:
         """Build the trace with its key events, and with the conclusions that need no further reruns."""
         deployment, focus = self._prepared.deployment, self._focus
         groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
@@ -152,7 +152,7 @@ class TraceRerun:
             final_states=tuple(state for state in self._final_states if state.node not in returned),
         )
 
-    def _trials(self, trace: Trace) -> Counterfactuals | None:
+    def _counterfactuals(self, trace: Trace) -> Counterfactuals | None:
         """None if reruns with other faults and delays can show nothing about this failure."""
         prepared = self._prepared
         failure = failure_of(self._run)
@@ -165,10 +165,12 @@ class TraceRerun:
         keys = () if counterexample is None or counterexample.key is None else (counterexample.key,)
         culprit = None if counterexample is None else self._focus.culprit
         period = suspected_period(trace)
-        return Counterfactuals(prepared, self._run.record, invalid, keys, period, culprit, self._until, self._wait)
+        return Counterfactuals(
+            prepared, self._run.record, invalid, keys, period, culprit, self._deadline, self._check_limits
+        )
 
-    def _wait(self) -> None:
-        if monotonic() > self._until or process_time() > self._most:
+    def _check_limits(self) -> None:
+        if monotonic() > self._deadline or process_time() > self._cpu_deadline:
             raise OutOfTimeError
 
 
@@ -179,7 +181,7 @@ def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
     """
     if focus.stalled_since is None:
         start = min((operation.invoked for operation in focus.operations), default=focus.time)
-        windows = [(start - span / 2, start + span / 2), (focus.time - span, focus.time + min(AFTER, span / 8))]
+        windows = [(start - span / 2, start + span / 2), (focus.time - span, focus.time + min(OVERRUN_NS, span / 8))]
     elif span >= focus.time:
         return [(0, inf)]
     else:

@@ -12,7 +12,7 @@ from splitbrain.support.tracebacks import line_of
 from .lab import Case, cases_in, cases_of
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates" / "labs"
-NEEDED: Final = ("task.md", "solution.py", "cases.py")
+REQUIRED_FILES: Final = ("task.md", "solution.py", "cases.py")
 """The files of a teacher's own lab. It may also have given.py."""
 
 
@@ -23,10 +23,10 @@ class Lab:
     name: str
     folder: Path
     cases: tuple[Case, ...]
-    own: bool = False
+    is_custom: bool = False
 
     @property
-    def given(self) -> list[Path]:
+    def provided_files(self) -> list[Path]:
         """The files that students get and must not change."""
         return [file for file in [self.folder / "given.py"] if file.is_file()]
 
@@ -38,13 +38,13 @@ def bundled(name: str) -> Lab:
 
 def from_folder(folder: Path) -> Lab:
     """Run the folder's cases.py as the module `cases`. Raises UsageError if the folder holds no lab."""
-    for name in NEEDED:
+    for name in REQUIRED_FILES:
         if not (folder / name).is_file():
-            raise UsageError(f"{folder} has no {name}: a lab needs {', '.join(NEEDED)}")
+            raise UsageError(f"{folder} has no {name}: a lab needs {', '.join(REQUIRED_FILES)}")
     cases = cases_in(execute(folder / "cases.py", "cases"))
     if not cases:
         raise UsageError(f"{folder / 'cases.py'} has no case: define one with @case(PART, points=…)")
-    return Lab(folder.resolve().name, folder, cases, own=True)
+    return Lab(folder.resolve().name, folder, cases, is_custom=True)
 
 
 def execute(file: Path, name: str) -> ModuleType:

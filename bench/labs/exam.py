@@ -30,20 +30,20 @@ class Exam:
 
     def __reduce__(self) -> tuple[object, ...]:
         """Cases are code, so another process reads their files again."""
-        custom_folder = self.lab.folder if self.lab.own else None
-        return _read_again, (self.lab.name, custom_folder, self.secret, self.seeds, self.trusted)
+        custom_folder = self.lab.folder if self.lab.is_custom else None
+        return _reload, (self.lab.name, custom_folder, self.secret, self.seeds, self.trusted)
 
 
-def lab_named(name: str, own: Lab | None, where: Path) -> Lab:
+def lab_named(name: str, custom: Lab | None, file: Path) -> Lab:
     """Look up the lab that `file` names: `custom` if it is passed, or else a bundled lab. Raises UsageError."""
-    if own is not None and own.name != name:
-        raise UsageError(f"{where} is for the lab {name!r}, but --lab specifies {own.name!r}")
-    if own is None and name not in LABS:
-        raise UsageError(f"{where}: {name!r} is not a bundled lab ({', '.join(LABS)}): pass its folder with --lab")
-    return own or catalogue.bundled(name)
+    if custom is not None and custom.name != name:
+        raise UsageError(f"{file} is for the lab {name!r}, but --lab specifies {custom.name!r}")
+    if custom is None and name not in LABS:
+        raise UsageError(f"{file}: {name!r} is not a bundled lab ({', '.join(LABS)}): pass its folder with --lab")
+    return custom or catalogue.bundled(name)
 
 
-def read_secret(file: Path, own: Lab | None = None) -> Exam:
+def read_secret(file: Path, custom: Lab | None = None) -> Exam:
     """Run the teacher's Python file, which sets LAB and SEEDS and may define more cases. Raises UsageError."""
     module = catalogue.execute(file, "secret_cases")
     name, seeds = getattr(module, "LAB", None), getattr(module, "SEEDS", None)
@@ -52,7 +52,7 @@ def read_secret(file: Path, own: Lab | None = None) -> Exam:
     )
     if not isinstance(name, str) or not are_valid_seeds or not seeds:
         raise UsageError(f'{file} must set LAB and SEEDS, as in LAB = "raft" and SEEDS = [5839201746, 9120384757]')
-    lab = lab_named(name, own, file)
+    lab = lab_named(name, custom, file)
     hidden = cases_in(module)
     for case in hidden:
         if all(case.part is not known.part for known in lab.cases):
@@ -60,7 +60,7 @@ def read_secret(file: Path, own: Lab | None = None) -> Exam:
     return Exam(lab, seeds, hidden, file)
 
 
-def _read_again(name: str, folder: Path | None, secret: Path | None, seeds: Sequence[int], trusted: bool) -> Exam:
+def _reload(name: str, folder: Path | None, secret: Path | None, seeds: Sequence[int], trusted: bool) -> Exam:
     custom = catalogue.from_folder(folder) if folder else None
     exam = read_secret(secret, custom) if secret else Exam(custom or catalogue.bundled(name))
     return replace(exam, seeds=seeds, trusted=trusted)

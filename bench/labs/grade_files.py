@@ -11,7 +11,7 @@ import msgspec
 from splitbrain.reports.formatting.text import printable
 
 from .exam import Exam
-from .grading import Grade, Mark
+from .grading import CaseResult, Grade
 
 FORMAT: Final = 1
 """The version of grades.json."""
@@ -32,9 +32,9 @@ def feedback(exam: Exam, grade: Grade) -> dict[str, bytes]:
     }
 
 
-def heading(mark: Mark) -> str:
+def heading(result: CaseResult) -> str:
     """The verdict and the points of a case in a line."""
-    return f"{'FAIL' if mark.reason else 'PASS'}  {mark.number:2}  {mark.case:36}{mark.points:3} of {mark.possible}"
+    return f"{'FAIL' if result.reason else 'PASS'}  {result.number:2}  {result.case:36}{result.points:3} of {result.possible}"
 
 
 def _csv(exam: Exam, grades: Sequence[Grade]) -> bytes:
@@ -56,7 +56,7 @@ def _cell(text: str) -> str:
 def _text(exam: Exam, grade: Grade) -> bytes:
     lines = [f"{printable(grade.submission)}: {grade.points} of {grade.possible} points in the lab {exam.lab.name}", ""]
     for result in grade.cases:
-        lines += [heading(result), *(f"          {line}" for line in _advice(exam, result))]
+        lines += [heading(result), *(f"          {line}" for line in _failure_lines(exam, result))]
     return "\n".join((*lines, "")).encode()
 
 
@@ -69,7 +69,7 @@ def _gradescope(exam: Exam, grade: Grade) -> bytes:
             "score": result.points,
             "max_score": result.possible,
             "status": "failed" if result.reason else "passed",
-            "output": "\n".join(_advice(exam, result)),
+            "output": "\n".join(_failure_lines(exam, result)),
             "output_format": "text",
         }
         for result in grade.cases
@@ -85,12 +85,12 @@ def _junit(exam: Exam, grade: Grade) -> bytes:
     for result in grade.cases:
         case = SubElement(suite, "testcase", classname=printable(exam.lab.name), name=result.case)
         if result.reason:
-            SubElement(case, "failure", message=printable(result.reason)).text = "\n".join(_advice(exam, result))
+            SubElement(case, "failure", message=printable(result.reason)).text = "\n".join(_failure_lines(exam, result))
     indent(root)
     return bytes(tostring(root, "utf-8", xml_declaration=True)) + b"\n"
 
 
-def _advice(exam: Exam, result: Mark) -> list[str]:
+def _failure_lines(exam: Exam, result: CaseResult) -> list[str]:
     """The lines for a student about a failed case."""
     if result.seed is None:
         return [printable(result.reason)] if result.reason else []

@@ -7,19 +7,19 @@ from pathlib import Path
 
 import msgspec
 
-from splitbrain.errors import ContractError, RunDirectoryError, UsageError, WorldError
+from splitbrain.errors import BenchError, ContractError, RunDirectoryError, UsageError
 from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.model.violation import violation_of
 
 from ..definition.test import Test
 from ..run import Recording, RunResult, run
-from ..runtimes.crash import sentence_of
+from ..runtimes.crash import message_with_line
 from ..storage.run_directory import REPORT, run_path
 from .exam import Exam
 from .solutions import system_name
 
 
-class Mark(msgspec.Struct, frozen=True):
+class CaseResult(msgspec.Struct, frozen=True):
     """The result of a case. A failure has a reason, a seed, a command to reproduce it, and usually a report `page`."""
 
     number: int
@@ -38,56 +38,58 @@ class Grade(msgspec.Struct, frozen=True):
     submission: str
     points: int
     possible: int
-    cases: tuple[Mark, ...]
+    cases: tuple[CaseResult, ...]
     reason: str = ""
 
 
-def mark(exam: Exam, number: int, folder: Path) -> Mark:
+def score_case(exam: Exam, number: int, folder: Path) -> CaseResult:
     """Run a case (numbered from 1) on each seed until one fails. No run is saved."""
     case = exam.cases[number - 1]
     for seed in exam.seeds:
         if reason := _attempt(_test(exam, number, folder, seed)):
             command = _command(exam, number, folder, seed)
-            return Mark(number, case.name, 0, case.points, encodable(reason), seed, command)
-    return Mark(number, case.name, case.points, case.points)
+            return CaseResult(number, case.name, 0, case.points, encodable(reason), seed, command)
+    return CaseResult(number, case.name, case.points, case.points)
 
 
-def with_page(exam: Exam, marked: Mark, folder: Path, runs: Path) -> Mark:
+def with_report(exam: Exam, result: CaseResult, folder: Path, runs: Path) -> CaseResult:
     """Rerun a failed case, and save it with a report under `runs`. There is no report if the nodes fail to start."""
-    if marked.seed is None:
-        return marked
-    test = _test(exam, marked.number, folder, marked.seed)
+    if result.seed is None:
+        return result
+    test = _test(exam, result.number, folder, result.seed)
     try:
-        saved = run(test, run_path(runs, "labs", test), recording=Recording(None, marked.command), trials=False)
+        saved = run(test, run_path(runs, "labs", test), recording=Recording(None, result.command), trials=False)
     except RunDirectoryError:
         raise
     except Exception:  # The score is still valid without a report.
-        return marked
+        return result
     if saved.interrupted:
         raise KeyboardInterrupt
-    return msgspec.structs.replace(marked, page=encodable(str(saved.directory / REPORT)) if saved.directory else "")
+    return msgspec.structs.replace(result, page=encodable(str(saved.directory / REPORT)) if saved.directory else "")
 
 
-def mark_with_page(exam: Exam, number: int, folder: Path, runs: Path) -> Mark:
+def score_case_with_report(exam: Exam, number: int, folder: Path, runs: Path) -> CaseResult:
     """Run a case, and save a report if it fails."""
-    return with_page(exam, mark(exam, number, folder), folder, runs)
+    return with_report(exam, score_case(exam, number, folder), folder, runs)
 
 
-def grade(name: str, marks: Iterable[Mark]) -> Grade:
+def grade(name: str, results: Iterable[CaseResult]) -> Grade:
     """Sum the case results of a submission."""
-    cases = tuple(marks)
+    cases = tuple(results)
     points = sum(case.points for case in cases)
     possible = sum(case.possible for case in cases)
     first_reason = next((case.reason for case in cases if case.reason), "")
     return Grade(name, points, possible, cases, "" if points else first_reason)
 
 
-def refused(exam: Exam, name: str, reason: str) -> Grade:
+def zero_grade(exam: Exam, name: str, reason: str) -> Grade:
     """The grade of a submission that has nothing to run."""
-    return grade(name, (Mark(number, case.name, 0, case.points, reason) for number, case in enumerate(exam.cases, 1)))
+    return grade(
+        name, (CaseResult(number, case.name, 0, case.points, reason) for number, case in enumerate(exam.cases, 1))
+    )
 
 
-def failure(result: RunResult) -> str:
+def failure_reason(result: RunResult) -> str:
     """The sentence that says why the run of a case has failed, or "" if it has passed."""
     record = result.record
     if result.was_stopped:
@@ -104,18 +106,18 @@ def _test(exam: Exam, number: int, folder: Path, seed: int) -> Test:
 
 def _attempt(test: Test) -> str:
     try:
-        return failure(run(test))
+        return failure_reason(run(test))
     except (ContractError, UsageError) as error:
-        if isinstance(error.__cause__, WorldError):
+        if isinstance(error.__cause__, BenchError):
             raise error.__cause__ from None  # The machine is at fault, not the solution.
         return str(error)
     except Exception as error:  # One solution's malformed data must not abort grading for the whole class.
-        return f"the case could not be checked: {type(error).__name__}: {sentence_of(error)}"
+        return f"the case could not be checked: {type(error).__name__}: {message_with_line(error)}"
 
 
 def _command(exam: Exam, number: int, folder: Path, seed: int) -> str:
     words = ["splitbrain", "lab", "check", str(folder), "--case", str(number), "--seed", str(seed)]
-    if exam.lab.own:
+    if exam.lab.is_custom:
         words += ["--lab", str(exam.lab.folder)]
     if exam.trusted:
         words.append("--trusted")

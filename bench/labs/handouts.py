@@ -13,7 +13,7 @@ from .catalogue import TEMPLATES, Lab
 from .exam import lab_named
 
 MARKER: Final = "lab.toml"
-SHARED: Final = ("operations", "shards")
+SHARED_SECTIONS: Final = ("operations", "shards")
 """The texts that a task may include, as `{operations}`."""
 
 
@@ -21,7 +21,7 @@ def start(lab: Lab, folder: Path) -> list[str]:
     """Write the files, and return their names. Raises UsageError if one of them exists."""
     marker = f"lab = {json.dumps(lab.name, ensure_ascii=False)}\n"
     files = {"HANDOUT.md": handout(lab, folder).encode(), MARKER: marker.encode()}
-    files |= {file.name: file.read_bytes() for file in (*lab.given, lab.folder / "solution.py")}
+    files |= {file.name: file.read_bytes() for file in (*lab.provided_files, lab.folder / "solution.py")}
     for name in files:
         if (folder / name).exists():
             raise UsageError(f"{folder / name} already exists: choose another folder")
@@ -39,24 +39,24 @@ def handout(lab: Lab, folder: Path) -> str:
     ]
     table = ["## Cases", "| | case | points | servers | scenario and requirements |", "|---" * 5 + "|", *rows]
     task, rules = (file.read_text("utf-8", "replace") for file in (lab.folder / "task.md", TEMPLATES / "rules.md"))
-    for shared in SHARED:
+    for shared in SHARED_SECTIONS:
         task = task.replace(f"{{{shared}}}", (TEMPLATES / f"{shared}.md").read_text("utf-8"))
-    option = f" --lab {shlex.quote(os.path.relpath(lab.folder, folder))}" if lab.own else ""
+    option = f" --lab {shlex.quote(os.path.relpath(lab.folder, folder))}" if lab.is_custom else ""
     return "\n".join((task, *table, "", rules.replace("{lab}", option)))
 
 
-def lab_of(folder: Path, own: Lab | None = None) -> Lab:
+def lab_of(folder: Path, custom: Lab | None = None) -> Lab:
     """The lab that was started in the folder. Raises UsageError if there is none.
 
     The folder is the student's, so it can only name a lab. It never decides which code runs outside the sandbox.
     """
     marker = folder / MARKER
-    if name := lab_in(marker.read_bytes() if marker.is_file() else b"") or (own and own.name):
-        return lab_named(name, own, marker)
+    if name := parse_marker(marker.read_bytes() if marker.is_file() else b"") or (custom and custom.name):
+        return lab_named(name, custom, marker)
     raise UsageError(f"{marker} does not name a lab: pass a folder created by `splitbrain lab start`")
 
 
-def lab_in(marker: bytes) -> str:
+def parse_marker(marker: bytes) -> str:
     """The name of the lab in the content of a lab.toml, or ""."""
     try:
         return str(tomllib.loads(marker.decode("utf-8-sig"))["lab"])

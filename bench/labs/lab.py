@@ -16,7 +16,7 @@ from ..definition import catalogue
 from ..definition.generators import Each
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
-from .scenario import Scenario, play
+from .scenario import Scenario, run_script
 
 LABS: Final = ("ping_pong", "exactly_once", "primary_backup", "paxos", "raft", "sharded", "transactions")
 PUBLIC_SEEDS: Final = (1, 2, 3)
@@ -71,13 +71,13 @@ class Case(Workload):
 
 def case(part: Part, points: int, *, servers: int | None = None, clients: int = 2) -> Callable[[Script], Case]:
     """Turn a function that takes a `Scenario` into a case. Its docstring must state all of its requirements."""
-    checkers: tuple[Checker, ...] = catalogue.workload(part.workload).checkers if part.workload else (_ByScript(),)
+    checkers: tuple[Checker, ...] = catalogue.workload(part.workload).checkers if part.workload else (_NoOpChecker(),)
     return lambda script: Case(
         name=script.__name__,
         summary=" ".join((script.__doc__ or "").split()),
         calls=lambda test, random: Calls(Each(()), ()),
         checkers=checkers,
-        script=partial(play, script, part.rules),
+        script=partial(run_script, script, part.rules),
         part=part,
         points=points,
         servers=servers or part.servers,
@@ -104,7 +104,7 @@ def numbered(prefix: str, count: int) -> tuple[str, ...]:
     return tuple(f"{prefix}{number}" for number in range(1, count + 1))
 
 
-class _ByScript:
+class _NoOpChecker:
     """The no-op checker for a part without a workload, whose scripts check the responses themselves."""
 
     name = "history"

@@ -24,8 +24,8 @@ from ..runtimes.actions import Action, Arm, Completed, Inject, InvariantBroken, 
 from ..runtimes.runtime import Runtime
 from ..runtimes.simulated.runtime import Simulation
 
-PATIENCE: Final = 10_000
-SLICE: Final = 5
+OPERATION_TIMEOUT_MS: Final = 10_000
+POLL_INTERVAL_MS: Final = 5
 """The interval at which nodes are polled, in milliseconds."""
 
 
@@ -33,17 +33,17 @@ class _CaseFailedError(Exception):
     """Ends a script. The runner has the reason."""
 
 
-def play(
+def run_script(
     script: Callable[["Scenario"], None],
     rules: Callable[["Scenario"], Callable[[], None]] | None,
     runner: Runner,
-    world: Runtime,
+    runtime: Runtime,
     test: Test,
 ) -> None:
     """Run a script until it ends or a requirement fails."""
-    if not isinstance(world, Simulation):
+    if not isinstance(runtime, Simulation):
         raise UsageError("a lab case runs only in simulated mode")
-    scenario = Scenario(runner, world, test)
+    scenario = Scenario(runner, runtime, test)
     try:
         scenario.wait(10)
         if rules:
@@ -51,7 +51,7 @@ def play(
         script(scenario)
     except _CaseFailedError:
         pass
-    runner.end(world.now)
+    runner.end(runtime.now)
 
 
 class Scenario:
@@ -72,10 +72,10 @@ class Scenario:
         self._open: dict[int, Invocation] = {}
         self._busy: dict[int, tuple[Callable[[int], Request], float, float]] = {}
         """The `request`, `pause` and `within` arguments of `busy`, by client."""
-        self._traffic: dict[int, tuple[int, int]] = {}
-        self._next: dict[int, float] = {}
-        self._faults: list[int] = []
-        self._units, self._words = count(), count(1)
+        self._counts_at_invocation: dict[int, tuple[int, int]] = {}
+        self._next_request_times: dict[int, float] = {}
+        self._active_faults: list[int] = []
+        self._fault_ids, self._words = count(), count(1)
 
     # Time and assertions
 
@@ -89,7 +89,7 @@ class Scenario:
         while not until():
             if self.world.now >= end:
                 return False
-            self._advance(min(end, self.world.now + SLICE * MILLISECOND))
+            self._advance(min(end, self.world.now + POLL_INTERVAL_MS * MILLISECOND))
             self._keep_busy()
         return True
 
@@ -114,15 +114,17 @@ class Scenario:
         if client in self._open:
             self.finish(self._open[client])
         op = self._open[client] = self._runner.invoke(Request(f, key, input, client), self.world.now)
-        self._traffic[op.operation] = self._messages(op)
+        self._counts_at_invocation[op.operation] = self._message_counts(op)
         self.world.perform(Invoke(client, op))
         return op
 
-    def finish(self, *ops: Invocation, within: float = PATIENCE, unless: Callable[[], object] = lambda: False) -> None:
+    def finish(
+        self, *ops: Invocation, within: float = OPERATION_TIMEOUT_MS, unless: Callable[[], object] = lambda: False
+    ) -> None:
         """Require these operations (default: all open ones) to complete in time, or `unless` to become true first."""
         ops = ops or tuple(self._open.values())
         if not self.wait(within, lambda: all(op.operation in self.answers for op in ops) or unless()):
-            self._unanswered(next(op for op in ops if op.operation not in self.answers), within)
+            self._fail_on_timeout(next(op for op in ops if op.operation not in self.answers), within)
 
     def ask(self, f: str, key: Value = "x", input: Value = None, client: int = 0) -> Value:
         """Invoke an operation, require it to complete, and return its output."""
@@ -135,7 +137,9 @@ class Scenario:
         op = self.invoke(f, key, input, client)
         self.finish(op)
         got = self.answers[op.operation]
-        self.require(same(got, output), f"{_named(op)}: expected {output!r:.80}, got {got!r:.80}", f"c{client}")
+        self.require(
+            same(got, output), f"{_format_operation(op)}: expected {output!r:.80}, got {got!r:.80}", f"c{client}"
+        )
 
     def append(self, key: str = "x", client: int = 0) -> Invocation:
         """Begin to append a new word."""
@@ -147,7 +151,9 @@ class Scenario:
         self.wait(ms, lambda: any(op.operation in self.answers for op in ops))
         for op in ops:
             self.require(
-                op.operation not in self.answers, f"{_named(op)} got a response, although {although}", str(op.node)
+                op.operation not in self.answers,
+                f"{_format_operation(op)} got a response, although {although}",
+                str(op.node),
             )
 
     def busy(
@@ -166,15 +172,15 @@ class Scenario:
     def inject(self, family: Family, *nodes: str, **fields: Any) -> int:
         """Begin a fault at these nodes (default: all), or at the trigger `at`. Returns its number, for `heal`."""
         on = ",".join(nodes or self.servers)
-        fault = Fault(unit=next(self._units), family=family, lasts=0, on=on, **{"at": self.world.now, **fields})
-        self._faults.append(fault.unit)
+        fault = Fault(unit=next(self._fault_ids), family=family, lasts=0, on=on, **{"at": self.world.now, **fields})
+        self._active_faults.append(fault.unit)
         self._perform(Arm(fault) if isinstance(fault.at, Trigger) else Inject(fault))
         return fault.unit
 
     def heal(self, *faults: int) -> None:
         """End these faults, by default all. Killed servers start again."""
-        for unit in [fault for fault in self._faults if fault in faults or not faults]:
-            self._faults.remove(unit)
+        for unit in [fault for fault in self._active_faults if fault in faults or not faults]:
+            self._active_faults.remove(unit)
             self._perform(Undo(unit))
 
     def kill(self, *servers: str) -> int:
@@ -204,9 +210,9 @@ class Scenario:
     def separate(self, some: Sequence[str], others: Sequence[str]) -> int:
         """Cut only the links between two sets of nodes."""
         fault = Fault(
-            unit=next(self._units), family="partition", at=self.world.now, lasts=0, on=",".join(some), shape="link"
+            unit=next(self._fault_ids), family="partition", at=self.world.now, lasts=0, on=",".join(some), shape="link"
         )
-        self._faults.append(fault.unit)
+        self._active_faults.append(fault.unit)
         self.world.begin(Unit(fault=fault, grudge=split(some, others), chosen=tuple(some)))
         self._advance(self.world.now)
         return fault.unit
@@ -284,7 +290,7 @@ class Scenario:
                 self.answers[op.operation] = report.output
                 if report.outcome != "ok":
                     self.fail(
-                        f"{_named(op)} completed as {report.outcome!r}, but a client must retry until it is 'ok'",
+                        f"{_format_operation(op)} completed as {report.outcome!r}, but a client must retry until it is 'ok'",
                         str(op.node),
                     )
         for watcher in self.watchers:
@@ -293,32 +299,32 @@ class Scenario:
     def _keep_busy(self) -> None:
         for client, (request, pause, within) in self._busy.items():
             op = self._open.get(client)
-            if op is None and self.now >= self._next.get(client, 0):
-                self._next[client] = self.now + self.random.uniform(0, 2 * pause)
+            if op is None and self.now >= self._next_request_times.get(client, 0):
+                self._next_request_times[client] = self.now + self.random.uniform(0, 2 * pause)
                 next_request = request(client)
                 self.invoke(next_request.f, next_request.key, next_request.input, client)
             elif op is not None and 0 < within < self.now - op.time / MILLISECOND:
-                self._unanswered(op, within)
+                self._fail_on_timeout(op, within)
 
-    def _messages(self, op: Invocation) -> tuple[int, int]:
+    def _message_counts(self, op: Invocation) -> tuple[int, int]:
         """The numbers of messages so far from the operation's client, and to it."""
         return self.world.sent([str(op.node)], self.servers), self.world.sent(self.servers, [str(op.node)])
 
-    def _unanswered(self, op: Invocation, within: float) -> NoReturn:
-        requests, replies = map(int.__sub__, self._messages(op), self._traffic[op.operation])
+    def _fail_on_timeout(self, op: Invocation, within: float) -> NoReturn:
+        requests, replies = map(int.__sub__, self._message_counts(op), self._counts_at_invocation[op.operation])
         roles = ", ".join(f"{name} {role}" for name, role in self.world.roles().items() if role not in ("", "follower"))
         faults = ", ".join(
             f"{effect.family} {effect.detail}" for effect in self.world.effects if effect.stopped is None
         )
         self.fail(
-            f"{_named(op)} got no response within {within / 1000:g} s; since its invocation the client has sent "
+            f"{_format_operation(op)} got no response within {within / 1000:g} s; since its invocation the client has sent "
             f"{pluralize(requests, 'message')}, and the servers have sent it {replies:,} "
             f"({roles and f'roles: {roles}; '}faults still active: {faults or 'none'})",
             str(op.node),
         )
 
 
-def _named(op: Invocation) -> str:
+def _format_operation(op: Invocation) -> str:
     arguments = ", ".join(
         shorten(format_model_value(value), 60, placeholder="…") for value in (op.key, op.input) if value is not None
     )

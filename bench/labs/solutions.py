@@ -1,7 +1,7 @@
 """A student's folder as a system.
 
 `PART@FOLDER` runs in the sandbox. `trusted:PART@FOLDER` makes the same runs in this process, and
-`unconfined:PART@FOLDER` has bare nodes for a search. `lab:PATH:` before the part names a teacher's own lab.
+`unconfined:PART@FOLDER` has bare nodes for a search. `lab:ASSERTION_PATH:` before the part names a teacher's own lab.
 """
 
 import os
@@ -23,13 +23,13 @@ from . import catalogue
 from .catalogue import Lab
 from .lab import LABS, Constructor, Part
 from .sources import Importer, node_class, read_sources
-from .trusted import Trusted, print_to_log
+from .trusted import TrustedNodeFactory, print_to_log
 
 
 def system_name(lab: Lab, part: Part, folder: Path, mode: str = "") -> str:
     """The name of a solution as a system. `mode` is "trusted", "unconfined", or "" for the sandbox."""
     mode_prefix = f"{mode}:" if mode else ""
-    lab_prefix = f"lab:{quote(os.fsencode(lab.folder))}:" if lab.own else ""
+    lab_prefix = f"lab:{quote(os.fsencode(lab.folder))}:" if lab.is_custom else ""
     return encodable(f"{mode_prefix}{lab_prefix}{part.name}@{folder}")
 
 
@@ -50,7 +50,7 @@ def system_of(name: str) -> System:
 
     # Restore non-UTF-8 bytes, which `encodable` escaped.
     folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)
-    sources = read_sources(Path(folder), lab.given)
+    sources = read_sources(Path(folder), lab.provided_files)
     return System(
         name=name,
         summary=f"a solution of the lab {lab.name}",
@@ -86,7 +86,7 @@ def _deploy(part: Part, count: int, sources: Mapping[str, bytes], mode: str) -> 
     def maker(constructor: Constructor, *, client: bool) -> Callable[[], Any]:
         kind, arguments = constructor
         if sandbox is None:
-            return (Trusted if mode == "trusted" else partial)(node_class(kind, client=client), *arguments)
+            return (TrustedNodeFactory if mode == "trusted" else partial)(node_class(kind, client=client), *arguments)
         return partial(Proxy, sandbox, kind, arguments, client=client)
 
     servers, client = part.layout(count)

@@ -15,20 +15,20 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.systems.node import ClientNode, Context, Message, Node, Storage
 
-LARGEST: Final = 1 << 20
+MAX_SOLUTION_BYTES: Final = 1 << 20
 """The maximum size of all files of a solution, in bytes."""
-TOO_LARGE: Final = f"the Python files exceed {LARGEST >> 20} MB: remove some"
+TOO_LARGE: Final = f"the Python files exceed {MAX_SOLUTION_BYTES >> 20} MB: remove some"
 VALUE: Final = bool | int | float | str | tuple["Value", ...] | None
 """`Value` as a type that can be part of a union, as in `Message | Value`."""
 
-CONTRACT: Final = ModuleType("splitbrain")
+STUDENT_API: Final = ModuleType("splitbrain")
 """The package as a solution sees it. It is the same outside the sandbox, so that `import *` gives the same names."""
-vars(CONTRACT).update(
+vars(STUDENT_API).update(
     {exported.__name__: exported for exported in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=VALUE
 )
 
 
-def read_sources(folder: Path, given: Iterable[Path]) -> dict[str, bytes]:
+def read_sources(folder: Path, provided_files: Iterable[Path]) -> dict[str, bytes]:
     """Return a solution's modules by name, including the lab's files. Raises UsageError if they cannot be used."""
     files = sorted(file for file in folder.glob("*.py") if file.stem.isidentifier())
     for file in files:
@@ -36,10 +36,10 @@ def read_sources(folder: Path, given: Iterable[Path]) -> dict[str, bytes]:
             raise UsageError(f"{file} is not a regular file: replace it with one")
     if folder / "solution.py" not in files:
         raise UsageError(f"{folder} has no solution.py: begin with `splitbrain lab start LAB FOLDER`")
-    if sum(file.stat().st_size for file in files) > LARGEST:
+    if sum(file.stat().st_size for file in files) > MAX_SOLUTION_BYTES:
         raise UsageError(f"{folder}: {TOO_LARGE}")
     try:
-        return {file.stem: file.read_bytes() for file in (*files, *given)}
+        return {file.stem: file.read_bytes() for file in (*files, *provided_files)}
     except OSError as error:
         raise UsageError(f"{error.filename} cannot be read: {error.strerror}") from None
 
@@ -81,7 +81,7 @@ def node_class(name: str, *, client: bool) -> type[Node]:
 
 
 def _import(name: str, *arguments: Any, **options: Any) -> ModuleType:
-    if name.startswith(f"{CONTRACT.__name__}."):
+    if name.startswith(f"{STUDENT_API.__name__}."):
         package = ".".join(name.split(".")[:2])
         raise ModuleNotFoundError(f"a solution cannot import {package}: see the list in the handout", name=package)
-    return CONTRACT if name == CONTRACT.__name__ else builtins.__import__(name, *arguments, **options)
+    return STUDENT_API if name == STUDENT_API.__name__ else builtins.__import__(name, *arguments, **options)

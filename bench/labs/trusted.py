@@ -8,17 +8,17 @@ from splitbrain.systems.node import Message
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.storage import NodeStorage
 
-from ..runtimes.nodes.host import Fitting, Host, NodeContext, Part
+from ..runtimes.nodes.host import ConfiguringFactory, Host, NodeContext, Part
 from .sandbox.packing import Packer, class_of, signature_of
 
 _PACKER: Final = Packer(signature_of, class_of)
 """Refuses the values that the sandbox refuses, such as a list in a message."""
 
 
-class Trusted(Fitting):
+class TrustedNodeFactory(ConfiguringFactory):
     """Makes nodes that draw the same random numbers as in the sandbox, and may send and store only the same values."""
 
-    def fit(self, host: Host) -> None:
+    def configure(self, host: Host) -> None:
         # As in `Proxy.start`, the host's original stream provides one seed for each incarnation.
         seeds = vars(host).setdefault("seeds_of_lives", host.random)
         host.random = stream(seeds.getrandbits(63), "node", host.name)
@@ -39,7 +39,7 @@ class _Storage(NodeStorage):
     __slots__ = ()
 
     def put(self, key: str, value: object) -> None:
-        _PACKER.packed(value)
+        _PACKER.pack(value)
         super().put(key, value)
 
 
@@ -51,5 +51,5 @@ class _Context(NodeContext):
         self.storage = _Storage(host.disk, self._prefix, self._sync)
 
     def send(self, dst: str, msg: Message) -> None:
-        _PACKER.packed(msg)
+        _PACKER.pack(msg)
         super().send(dst, msg)

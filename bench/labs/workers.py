@@ -8,13 +8,13 @@ from contextlib import contextmanager
 from multiprocessing import active_children, get_context
 from typing import Any, Final, Self, TypeVar
 
-from splitbrain.errors import WorldError
+from splitbrain.errors import BenchError
 from splitbrain.support.interrupts import blocked
 
 from ..runtimes.processes.workspace import die_with
 
 T = TypeVar("T")
-HASHES: Final = "PYTHONHASHSEED"
+HASH_SEED_VARIABLE: Final = "PYTHONHASHSEED"
 
 
 class Workers:
@@ -25,10 +25,10 @@ class Workers:
 
     def __init__(self, count: int) -> None:
         self.count = count
-        self._others = set(active_children())
+        self._unrelated_children = set(active_children())
         self._futures: list[Future[Any]] = []
         spawning = get_context("spawn")
-        self._pool = ProcessPoolExecutor(count, spawning, _prepare, (os.getpid(),)) if count > 1 else None
+        self._pool = ProcessPoolExecutor(count, spawning, _initialize_worker, (os.getpid(),)) if count > 1 else None
 
     def __enter__(self) -> Self:
         return self
@@ -37,35 +37,35 @@ class Workers:
         if self._pool is None:
             return
         if not all(future.done() for future in self._futures):
-            for process in set(active_children()) - self._others:
+            for process in set(active_children()) - self._unrelated_children:
                 process.kill()
         self._pool.shutdown()
         if isinstance(error, BrokenExecutor):
-            raise WorldError("a worker process was killed: use fewer --jobs if memory is short") from None
+            raise BenchError("a worker process was killed: use fewer --jobs if memory is short") from None
 
-    def begin(self, tasks: Sequence[Callable[[], T]]) -> list[Callable[[], T]]:
+    def submit(self, tasks: Sequence[Callable[[], T]]) -> list[Callable[[], T]]:
         """Begin the tasks in order. Returns a function for each, which waits for its result."""
         if self._pool is None:
             return list(tasks)
-        with blocked(), _fixed_hashes():  # for the workers that start now; Ctrl-C is only for this process
+        with blocked(), _fixed_hash_seed():  # for the workers that start now; Ctrl-C is only for this process
             futures = [self._pool.submit(task) for task in tasks]
             self._futures += futures
         return [future.result for future in futures]
 
 
 @contextmanager
-def _fixed_hashes() -> Iterator[None]:
+def _fixed_hash_seed() -> Iterator[None]:
     """Give new processes the sandbox's hash seed, so that a trusted solution iterates sets in the same order."""
-    before = os.environ.get(HASHES)
-    os.environ[HASHES] = "0"
+    before = os.environ.get(HASH_SEED_VARIABLE)
+    os.environ[HASH_SEED_VARIABLE] = "0"
     try:
         yield
     finally:
-        del os.environ[HASHES]
+        del os.environ[HASH_SEED_VARIABLE]
         if before is not None:
-            os.environ[HASHES] = before
+            os.environ[HASH_SEED_VARIABLE] = before
 
 
-def _prepare(parent: int) -> None:
+def _initialize_worker(parent: int) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     die_with(parent)

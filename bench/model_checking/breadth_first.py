@@ -18,7 +18,6 @@ from splitbrain.support import native
 from .execution import Step
 from .properties import BROKEN
 from .space import (
-    ANSWERED,
     CLIENTS,
     CLOCK,
     DUPLICATES,
@@ -32,6 +31,7 @@ from .space import (
     RECEIVE,
     RESTART,
     STALLED,
+    SUCCEEDED,
     TIMERS,
     WAITS,
     Row,
@@ -44,15 +44,15 @@ try:
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = native.WANTED
+    NATIVE = native.ENABLED
 
 EXHAUSTED, STOPPED, FAILED, REACHED = range(4)
-EVERY: Final = 256
+LIMIT_CHECK_INTERVAL: Final = 256
 """The limits are checked after this many states were expanded."""
-MOST_EAGER: Final = 64
+MAX_EAGER_DELIVERIES: Final = 64
 """The limit on eager deliveries after a step. Without it, two nodes could exchange messages forever."""
 
-GoOn = Callable[[int, int, int], bool]
+ShouldContinue = Callable[[int, int, int], bool]
 """Takes the state count, the depth and the bytes in use, and returns whether to continue."""
 Successor = tuple[Row | None, list[Step]]
 """A state (None after a violation), and the steps that lead to it."""
@@ -65,24 +65,24 @@ class BfsResult(NamedTuple):
     `path` encodes the trace: each entry is a state's index among its predecessor's successors.
     """
 
-    end: int
+    status: int
     states: int
     depth: int
-    answered: int
+    succeeded: int
     size: int
     path: list[int]
 
 
-def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> BfsResult:
+def search(space: Space, first: Row, should_continue: ShouldContinue, *, native: bool = NATIVE) -> BfsResult:
     """Visit all states by their distance from `first`, until one is a violation or reaches the staged goal."""
     if native:
-        return BfsResult(*_search.search(space, first, go_on))
+        return BfsResult(*_search.search(space, first, should_continue))
 
     successors = Successors(space)
     parents: dict[Row, tuple[Row, int] | None] = {first: None}
-    covering = Covering(space, first) if space.reduced else None
+    covering = MaximalStates(space, first) if space.reduced else None
     level = [first]
-    succeeded = first[ANSWERED]
+    succeeded = first[SUCCEEDED]
     depth = expanded = size = 0
 
     def result(end: int, last: tuple[Row, int] | None = None) -> BfsResult:
@@ -96,7 +96,7 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> B
     while True:
         next_level = []
         for row in level:
-            if expanded % EVERY == 0 and not go_on(len(parents), depth, size):
+            if expanded % LIMIT_CHECK_INTERVAL == 0 and not should_continue(len(parents), depth, size):
                 return result(STOPPED)
             expanded += 1
             if covering is not None and not covering.has(row):
@@ -108,8 +108,8 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> B
                     parents[after] = (row, position)
                     next_level.append(after)
                     size += 200 + 8 * len(after)
-                    succeeded = max(succeeded, after[ANSWERED])
-                    if space.milestone and space.reached(after[ANSWERED], *after[NODES : NODES + space.nodes]):
+                    succeeded = max(succeeded, after[SUCCEEDED])
+                    if space.milestone and space.reached(after[SUCCEEDED], *after[NODES : NODES + space.nodes]):
                         return result(REACHED, (row, position))
         if not next_level:
             return result(EXHAUSTED)
@@ -117,7 +117,7 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> B
         depth = depth + 1
 
 
-def follow(space: Space, row: Row, path: Sequence[int]) -> tuple[Row, list[Step]]:
+def follow_path(space: Space, row: Row, path: Sequence[int]) -> tuple[Row, list[Step]]:
     """The last state on a path that is not a violation, and all steps of the path."""
     successors = Successors(space)
     steps = []
@@ -128,18 +128,18 @@ def follow(space: Space, row: Row, path: Sequence[int]) -> tuple[Row, list[Step]
     return row, steps
 
 
-class Means(NamedTuple):
+class Resources(NamedTuple):
     """The timers and kills that a state has left, and its messages."""
 
     timers: int
     kills: int
     messages: frozenset[int]
 
-    def covers(self, other: "Means") -> bool:
+    def covers(self, other: "Resources") -> bool:
         return self.timers >= other.timers and self.kills >= other.kills and self.messages >= other.messages
 
 
-class Covering:
+class MaximalStates:
     """The set of states that no other state covers. Requires that delivered messages stay in the network.
 
     A covers B if their nodes, property automata and other counters are equal, and A has all of B's messages and at
@@ -148,7 +148,7 @@ class Covering:
 
     def __init__(self, space: Space, first: Row) -> None:
         self._network = space.network
-        self._lists: dict[Row, list[Means]] = {}
+        self._resources_by_state: dict[Row, list[Resources]] = {}
         self.add(first)
 
     def add(self, row: Row) -> bool:
@@ -164,9 +164,9 @@ class Covering:
         known, own = self._find(row)
         return own in known
 
-    def _find(self, row: Row) -> tuple[list[Means], Means]:
-        known = self._lists.setdefault((row[OPERATIONS], *row[DUPLICATES : self._network]), [])
-        return known, Means(row[TIMERS], row[KILLS], frozenset(row[self._network :]))
+    def _find(self, row: Row) -> tuple[list[Resources], Resources]:
+        known = self._resources_by_state.setdefault((row[OPERATIONS], *row[DUPLICATES : self._network]), [])
+        return known, Resources(row[TIMERS], row[KILLS], frozenset(row[self._network :]))
 
 
 class Successors:
@@ -183,7 +183,7 @@ class Successors:
         if row[STALLED]:
             stalled_node = row[STALLED] - 1
             if killable >> stalled_node & 1:
-                yield from self._event(row, stalled_node, RESTART)
+                yield from self._after_event(row, stalled_node, RESTART)
             return
 
         # `head` is the first message of the current rank. On a lossy FIFO link, a delivery drops the earlier messages.
@@ -192,19 +192,19 @@ class Successors:
             if space.rank(row[index]) != space.rank(row[head]):
                 head = index
             if index == head or (space.fifo and not space.reliable):
-                yield from self._event(row, row[index] % space.nodes, RECEIVE, row[index], slice(head, index + 1))
+                yield from self._after_event(row, row[index] % space.nodes, RECEIVE, row[index], slice(head, index + 1))
 
         for node in range(space.nodes):
-            yield from self._event(row, node, PROMPT)
+            yield from self._after_event(row, node, PROMPT)
             if row[TIMERS]:
-                yield from self._event(row, node, FIRE)
+                yield from self._after_event(row, node, FIRE)
             if killable >> node & 1:
-                yield from self._event(row, node, RESTART)
+                yield from self._after_event(row, node, RESTART)
             # Symmetry reduction: of the unused clients, only the first may invoke an operation.
             if row[OPERATIONS] and 0 <= node - space.servers <= row[CLIENTS]:
-                yield from self._event(row, node, INVOKE, row[INVOKED])
+                yield from self._after_event(row, node, INVOKE, row[INVOKED])
 
-    def _event(
+    def _after_event(
         self, row: Row, node: int, kind: int, argument: int = 0, consumed: slice = slice(0)
     ) -> Iterator[Successor]:
         """Yield the successors for one event, now and after a wait. A delivery deletes `row[consumed]`."""
@@ -215,27 +215,31 @@ class Successors:
                 if transition.stalls and not row[KILLS]:
                     continue
                 optional = kind != INVOKE and not wait and not space.fifo
-                if optional and self._same(row, node, transition) and not self._adds(row, transition):
+                if (
+                    optional
+                    and self._changes_no_state(row, node, transition)
+                    and not self._sends_new_message(row, transition)
+                ):
                     continue  # The state in which this event has not happened allows all the same traces.
                 after = list(row)
                 if not self._apply(after, node, transition):
                     yield None, [transition.step]
                     continue
-                self._count(after, node, kind, wait)
+                self._update_counters(after, node, kind, wait)
                 if kind == RECEIVE and row[DUPLICATES]:
                     duplicated = after.copy()
                     duplicated[DUPLICATES] -= 1
-                    yield self._sent(duplicated, node, transition)
+                    yield self._finish_step(duplicated, node, transition)
                 if not space.lasting:
                     del after[consumed]
-                yield self._sent(after, node, transition)
+                yield self._finish_step(after, node, transition)
             if not row[WAITS] or not any(transition.timed for transition in transitions):
                 return
 
     def _apply(self, row: list[int], node: int, transition: Transition) -> bool:
         """Update the node and the property automata in `row`. Return False on a violation."""
         row[NODES + node] = transition.state
-        row[ANSWERED] += transition.answers
+        row[SUCCEEDED] += transition.succeeds
         row[STALLED] = node + 1 if transition.stalls else 0
         inputs = transition.inputs
         first = NODES + self._space.nodes
@@ -245,7 +249,7 @@ class Successors:
                 return False
         return transition.state != BROKEN
 
-    def _count(self, row: list[int], node: int, kind: int, wait: int) -> None:
+    def _update_counters(self, row: list[int], node: int, kind: int, wait: int) -> None:
         row[TIMERS] -= kind == FIRE
         row[KILLS] -= kind == RESTART
         row[WAITS] -= wait
@@ -255,26 +259,26 @@ class Successors:
             row[INVOKED] += 1
             row[CLIENTS] = max(row[CLIENTS], node - self._space.servers + 1)
 
-    def _sent(self, row: list[int], node: int, transition: Transition) -> Successor:
+    def _finish_step(self, row: list[int], node: int, transition: Transition) -> Successor:
         """Add the messages of the transition. With the reduction, then take the deliveries that only send messages.
 
         Such a delivery disables no event and changes the effect of no event, so it need not be tried in other orders.
         """
         space = self._space
         steps = [transition.step]
-        waiting = self._add(row, transition)
+        waiting = self._add_messages(row, transition)
         if space.reduced and not row[STALLED]:
             waiting += [message for message in row[space.network :] if message % space.nodes == node]
-            while waiting and len(steps) <= MOST_EAGER:
+            while waiting and len(steps) <= MAX_EAGER_DELIVERIES:
                 message = waiting.pop()
                 receiver = message % space.nodes
                 for delivery in space.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK]):
-                    if self._adds(row, delivery) and self._same(row, receiver, delivery):
-                        waiting += self._add(row, delivery)
+                    if self._sends_new_message(row, delivery) and self._changes_no_state(row, receiver, delivery):
+                        waiting += self._add_messages(row, delivery)
                         steps.append(delivery.step)
         return tuple(row), steps
 
-    def _same(self, row: Sequence[int], node: int, transition: Transition) -> bool:
+    def _changes_no_state(self, row: Sequence[int], node: int, transition: Transition) -> bool:
         """Return whether the transition leaves the node and all property automata unchanged."""
         if transition.state != row[NODES + node] or transition.stalls:
             return False
@@ -289,10 +293,10 @@ class Successors:
     def _is_new(self, row: Sequence[int], message: int) -> bool:
         return not self._space.lasting or message not in row[self._space.network :]
 
-    def _adds(self, row: Sequence[int], transition: Transition) -> bool:
+    def _sends_new_message(self, row: Sequence[int], transition: Transition) -> bool:
         return any(self._is_new(row, message) for message in transition.sends)
 
-    def _add(self, row: list[int], transition: Transition) -> list[int]:
+    def _add_messages(self, row: list[int], transition: Transition) -> list[int]:
         """Put the transition's messages into the network, and return the new ones."""
         space = self._space
         added = []

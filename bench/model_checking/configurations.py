@@ -39,7 +39,7 @@ class Configurations:
         possible = frozenset((name, frozenset(configs)) for name, configs in self.objects.items())
         return frozenset(map(repr, self.open.values())), possible
 
-    def allows(self, model: Model, event: Invocation | Completed) -> bool:
+    def record(self, model: Model, event: Invocation | Completed) -> bool:
         """Record an event. Returns whether the history is still linearizable."""
         number = event.operation
         if isinstance(event, Invocation):

@@ -15,7 +15,7 @@ from ..runtimes.actions import Completed, InvariantBroken
 from ..runtimes.nodes.host import Host
 from ..runtimes.nodes.links import Link, NetworkProfile
 from ..runtimes.simulated.log import EventLog
-from ..runtimes.simulated.steering import Envelope, Steering
+from ..runtimes.simulated.steering import Envelope, SteeredSimulator
 from .configurations import Configurations
 from .problem import LINEARIZABLE, Problem
 
@@ -35,17 +35,17 @@ class Execution:
 
     def __init__(self, problem: Problem) -> None:
         self.problem = problem
-        self.simulator, self.hosts = started(problem, problem.monitors)
+        self.simulator, self.hosts = start_nodes(problem, problem.monitors)
         self.steps: list[Step] = []
         self.failure = ""
         self.punctual = True
         """Whether no timer has fired before its deadline."""
         self.invoked = 0
-        self.answered = 0
-        self.answers: dict[int, Completed] = {}
+        self.succeeded = 0
+        self.responses: dict[int, Completed] = {}
         """Responses by step number."""
         self.configurations = Configurations()
-        self._judge()
+        self._process_reports()
 
     def take(self, step: Step) -> None:
         """Execute an enabled step, and record it with the handler's random draws."""
@@ -53,8 +53,8 @@ class Execution:
         op = None if step.request is None else invocation(step.request, self.invoked, move.node)
         if op is not None:
             self.invoked += 1
-            self._check(op)
-        self.punctual &= move.clock >= self._earliest(move)
+            self._check_linearizability(op)
+        self.punctual &= move.clock >= self._earliest_time(move)
 
         try:
             perform(simulator, self.hosts[move.node], move, step.envelope or op)
@@ -65,14 +65,14 @@ class Execution:
             step = step._replace(move=replace(move, draws=draws, stalls=move.node in simulator.stalled))
         self.steps.append(step)
         if simulator.reports:
-            self._judge()
+            self._process_reports()
 
     def may_kill(self, name: str) -> bool:
         """Whether the fault model allows a restart of the server now."""
         problem = self.problem
         return problem.may_kill({server: problem.excerpt(self.hosts[server].node) for server in problem.servers}, name)
 
-    def repeat(self, steps: Iterable[tuple[int, Step]], *, punctual: bool) -> "Execution":
+    def replay(self, steps: Iterable[tuple[int, Step]], *, punctual: bool) -> "Execution":
         """Take the numbered steps of another execution, up to a failure. Steps that are not possible are left out.
 
         If `punctual`, the clocks advance to the deadline of each timer that fires.
@@ -82,14 +82,14 @@ class Execution:
             if self.failure:
                 break
             if adapted := self._adapted(step, new_numbers.get(step.move.sent, -1)):
-                if punctual and (earliest := self._earliest(adapted.move)) > adapted.move.clock:
+                if punctual and (earliest := self._earliest_time(adapted.move)) > adapted.move.clock:
                     adapted = adapted._replace(move=replace(adapted.move, clock=earliest))
                 self.take(adapted)
                 new_numbers[number] = len(self.steps)
         return self
 
-    def _earliest(self, move: Move) -> int:
-        now = self.simulator.clock.shows
+    def _earliest_time(self, move: Move) -> int:
+        now = self.simulator.clock.time
         if move.verb != "fires":
             return now
         _, deadline = self.simulator.alarms[move.node, move.subject]
@@ -112,33 +112,35 @@ class Execution:
             return step if move.subject in simulator.may_fire(host) else None
 
         envelope = simulator.envelope_of(replace(move, sent=sent))
-        if envelope is None or (envelope.delivered and not self.problem.duplicates):
+        if envelope is None or (envelope.delivered and not self.problem.allows_duplicates):
             link = self.hosts[move.src].links[move.node]
             waiting = (sent for sent in simulator.sent[:-60:-1] if sent.link is link and not sent.delivered)
             same_class = (sent for sent in waiting if type(sent.message).__name__ == move.subject)
             envelope = next(filter(simulator.may_arrive, same_class), None)
         return None if envelope is None else Step(replace(move, sent=envelope.step, nth=envelope.nth), None, envelope)
 
-    def _judge(self) -> None:
+    def _process_reports(self) -> None:
         for report in self.simulator.reports:
             if isinstance(report, InvariantBroken):
                 self.failure = self.failure or report.monitor
             elif isinstance(report, Completed):
-                self.answered += report.outcome == "ok"
-                self.answers[len(self.steps)] = report
-                self._check(report)
+                self.succeeded += report.outcome == "ok"
+                self.responses[len(self.steps)] = report
+                self._check_linearizability(report)
         self.simulator.reports.clear()
 
-    def _check(self, event: Invocation | Completed) -> None:
-        if self.problem.model is not None and not self.configurations.allows(self.problem.model, event):
+    def _check_linearizability(self, event: Invocation | Completed) -> None:
+        if self.problem.model is not None and not self.configurations.record(self.problem.model, event):
             self.failure = self.failure or LINEARIZABLE
 
 
-def started(problem: Problem, monitors: tuple[Monitor, ...]) -> tuple[Steering, dict[str, Host]]:
+def start_nodes(problem: Problem, monitors: tuple[Monitor, ...]) -> tuple[SteeredSimulator, dict[str, Host]]:
     """A steered simulator with all nodes of the problem. Raises ContractError if a node does not start."""
     hosts: dict[str, Host] = {}
-    deployment, faults = problem.deployment, problem.faults
-    simulator = Steering(hosts, 0, network=NetworkProfile(), monitors=monitors, log=EventLog(False), pickle_nodes=False)
+    deployment, faults = problem.deployment, problem.fault_model
+    simulator = SteeredSimulator(
+        hosts, 0, network=NetworkProfile(), monitors=monitors, log=EventLog(False), pickle_nodes=False
+    )
     for name in problem.names:
         make = deployment.servers.get(name, deployment.client)
         host = hosts[name] = Host(name, make, problem.test.seed, simulator, name not in deployment.servers)
@@ -148,7 +150,7 @@ def started(problem: Problem, monitors: tuple[Monitor, ...]) -> tuple[Steering, 
     return simulator, hosts
 
 
-def perform(simulator: Steering, host: Host, move: Move, subject: Envelope | Invocation | None) -> None:
+def perform(simulator: SteeredSimulator, host: Host, move: Move, subject: Envelope | Invocation | None) -> None:
     """Run the handler of a move. Raises ContractError if the handler raises."""
     simulator.begin(move)
     if isinstance(subject, Envelope):

@@ -14,22 +14,22 @@ from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 
 from ..runtimes.nodes.determinism_guard import Guard
-from ..runtimes.simulated.shared_state import Shared
-from .breadth_first import EXHAUSTED, FAILED, NATIVE, REACHED, STOPPED, BfsResult, follow, search
+from ..runtimes.simulated.shared_state import SharedState
+from .breadth_first import EXHAUSTED, FAILED, NATIVE, REACHED, STOPPED, BfsResult, follow_path, search
 from .execution import Execution, Step
 from .milestones import milestone
 from .problem import Bounds, Problem
-from .random_walks import Walk
-from .shrinking import shortened
-from .space import ANSWERED, CLOCK, NODES, Row, Space
+from .random_walks import RandomWalk
+from .shrinking import shrink_trace
+from .space import CLOCK, NODES, SUCCEEDED, Row, Space
 
 Verdict = Literal["found", "exhausted", "vacuous", "out of time", "out of memory", "interrupted"]
 
-BREADTH_SHARE: Final = 0.1
+BFS_TIME_FRACTION: Final = 0.1
 """The part of the time that goes to breadth-first searches if walks follow."""
-MANY: Final = 3_000_000
+WIDEN_AFTER_STATES: Final = 3_000_000
 """After this many states, try the reduced search with unlimited duplicates instead (see `_widen`)."""
-LENGTHS: Final = (40, 150, 150, 400, 400, 1000)
+WALK_LENGTHS: Final = (40, 150, 150, 400, 400, 1000)
 """The numbers of steps of walks, which are used in turn."""
 
 
@@ -58,14 +58,14 @@ class Strategy:
     wait: int = 100 * MILLISECOND
     seed: int = 0
     larger: Problem | None = None
-    polish: float = 10
+    shrink_seconds: float = 10
     reduce: bool = True
-    many: int = MANY
+    widen_after_states: int = WIDEN_AFTER_STATES
     native: bool = NATIVE
 
 
 @dataclass
-class Explored:
+class ExplorationResult:
     """The result of an exploration. `searches` are the breadth-first searches after the staged goals.
 
     `failed` is the trace that was found, and no shorter one exists within the bounds `shortest` (None: not known).
@@ -76,7 +76,7 @@ class Explored:
     searches: list[tuple[Bounds, BfsResult]] = field(default_factory=list)
     walks: int = 0
     steps: int = 0
-    answered: int = 0
+    succeeded: int = 0
     failed: Execution | None = None
     shortest: Bounds | None = None
     staged: int = 0
@@ -86,24 +86,26 @@ class Explored:
     """The last report of progress."""
 
 
-def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambda _: None) -> Explored:
+def explore(
+    problem: Problem, strategy: Strategy, on_progress: Callable[[str], None] = lambda _: None
+) -> ExplorationResult:
     """Search for a trace that violates a property. Ctrl-C returns a partial result.
 
     Raises UsageError for bounds beyond the fault model, and ContractError if the nodes fail to start or share memory.
     """
     name = problem.test.system
-    bounds = plan.bounds or Bounds()
-    if bounds.kills and not problem.mortal:
+    bounds = strategy.bounds or Bounds()
+    if bounds.kills and not problem.killable_servers:
         raise UsageError(f"the fault model of {name} does not allow kills: use --kills 0")
-    if bounds.duplicates != 0 and not problem.duplicates:
+    if bounds.duplicates != 0 and not problem.allows_duplicates:
         raise UsageError(f"the fault model of {name} does not allow duplicate messages: use --duplicates 0")
 
     makers = [*problem.deployment.servers.values(), problem.deployment.client]
     begun = process_time()
     with rare_collections():
         with Guard():
-            exploration = _Exploration(problem, plan, say)
-        shared = Shared(makers, [make() for make in makers], trusted=[__name__.partition(".")[0]])
+            exploration = _Exploration(problem, strategy, on_progress)
+        shared = SharedState(makers, [make() for make in makers], trusted=[__name__.partition(".")[0]])
         try:
             with Guard():
                 exploration.run()
@@ -118,13 +120,13 @@ def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambd
 
 
 class _Exploration:
-    def __init__(self, problem: Problem, plan: Strategy, say: Callable[[str], None]) -> None:
-        self.result = Explored()
+    def __init__(self, problem: Problem, strategy: Strategy, on_progress: Callable[[str], None]) -> None:
+        self.result = ExplorationResult()
         self._problem = problem
-        self._plan = plan
-        self._listener = say
-        self._end = process_time() + plan.seconds
-        self._space = Space(problem, plan.wait)
+        self._strategy = strategy
+        self._on_progress = on_progress
+        self._deadline = process_time() + strategy.seconds
+        self._space = Space(problem, strategy.wait)
         self._prefix: list[Step] = []
         """The steps that reached the staged goals. They lead to the state `_row`."""
         self._row: Row = ()
@@ -132,39 +134,39 @@ class _Exploration:
         """The bounds and the result of `_widen`."""
 
     def run(self) -> None:
-        strategy, result = self._plan, self.result
+        strategy, result = self._strategy, self.result
         if (started := Execution(self._problem)).failure:
             result.failed = started
             return
-        self._row = self._space.first()
+        self._row = self._space.initial_row()
         if not all(map(self._reach, strategy.first)):
             return
         if strategy.breadth:
             self._breadth_first()
         if not result.failed and strategy.walks != 0 and result.verdict not in ("exhausted", "vacuous"):
             result.verdict = "out of time"
-            self._walk()
-        if result.failed and not result.shortest and strategy.polish:
-            self._polish(result.failed)
+            self._random_walks()
+        if result.failed and not result.shortest and strategy.shrink_seconds:
+            self._shrink(result.failed)
 
-    def _say(self, text: str) -> None:
+    def _report_progress(self, text: str) -> None:
         self.result.progress = text
-        self._listener(text)
+        self._on_progress(text)
 
     def _reach(self, goal: str) -> bool:
         """Advance to the nearest state in which a staged goal holds. Return whether one was found."""
         space = self._space
         space.milestone = milestone(goal)
         self.result.unreached = goal
-        if not space.reached(self._row[ANSWERED], *self._row[NODES : NODES + space.nodes]):
+        if not space.reached(self._row[SUCCEEDED], *self._row[NODES : NODES + space.nodes]):
             for limit in count():
                 bounds = Bounds(operations=limit, timers=limit, waits=limit // 2)
-                searched = self._search(bounds, self._end)
-                if searched.end == REACHED:
+                searched = self._search(bounds, self._deadline)
+                if searched.status == REACHED:
                     break
-                if searched.end != EXHAUSTED:
+                if searched.status != EXHAUSTED:
                     return False
-            self._row, steps = follow(space, self._first(bounds), searched.path)
+            self._row, steps = follow_path(space, self._initial_row(bounds), searched.path)
             self._prefix += steps
 
         space.milestone = None
@@ -173,12 +175,12 @@ class _Exploration:
         return True
 
     def _breadth_first(self) -> None:
-        strategy, result = self._plan, self.result
-        bfs_seconds = strategy.seconds * BREADTH_SHARE
-        deadline = self._end if strategy.walks == 0 else min(self._end, process_time() + bfs_seconds)
+        strategy, result = self._strategy, self.result
+        bfs_seconds = strategy.seconds * BFS_TIME_FRACTION
+        deadline = self._deadline if strategy.walks == 0 else min(self._deadline, process_time() + bfs_seconds)
 
         too_large: list[Bounds] = []
-        candidates = [strategy.bounds] if strategy.bounds else _ladder(self._problem)
+        candidates = [strategy.bounds] if strategy.bounds else _growing_bounds(self._problem)
         for bounds in candidates:
             if any(map(bounds.includes, too_large)):
                 continue
@@ -190,46 +192,46 @@ class _Exploration:
                 assert self._wider is not None
                 bounds, searched = self._wider
             result.searches.append((bounds, searched))
-            if strategy.bounds and searched.end == EXHAUSTED:
-                result.verdict = "exhausted" if searched.answered else "vacuous"
+            if strategy.bounds and searched.status == EXHAUSTED:
+                result.verdict = "exhausted" if searched.succeeded else "vacuous"
             if result.failed or process_time() >= deadline:
                 return
-            if searched.end == STOPPED:
+            if searched.status == STOPPED:
                 too_large.append(bounds)
 
     def _search(self, bounds: Bounds, deadline: float) -> BfsResult:
         """Search within the bounds until `deadline`, in CPU time, and record a failing trace."""
-        space, strategy, result = self._space, self._plan, self.result
+        space, strategy, result = self._space, self._strategy, self.result
         may_reduce = strategy.reduce and not result.failed  # A reduced search need not find the shortest trace.
         space.lasting = bounds.duplicates is None
         space.reduced = space.lasting and may_reduce
-        may_widen = may_reduce and not space.lasting and bounds is strategy.bounds and self._problem.duplicates
+        may_widen = may_reduce and not space.lasting and bounds is strategy.bounds and self._problem.allows_duplicates
         label = f"first {result.unreached}" if result.unreached else str(bounds)
 
         def should_continue(states: int, depth: int, size: int) -> bool:
-            self._say(f"{label}: {states:,} states, depth {depth}")
+            self._report_progress(f"{label}: {states:,} states, depth {depth}")
             if size + space.size > strategy.memory:
                 result.verdict = "out of memory"
                 return False
             result.verdict = "out of time"
             is_too_deep = result.failed is not None and result.staged + depth >= len(result.failed.steps)
-            if may_widen and states >= strategy.many and self._wider is None:
+            if may_widen and states >= strategy.widen_after_states and self._wider is None:
                 self._widen(bounds, deadline - (deadline - process_time()) / 4, strategy.memory - size)
             return not is_too_deep and not self._is_proved and process_time() < deadline
 
-        searched = search(space, self._first(bounds), should_continue, native=strategy.native)
-        if searched.end == FAILED:
+        searched = search(space, self._initial_row(bounds), should_continue, native=strategy.native)
+        if searched.status == FAILED:
             self._record_failure(bounds, searched.path)
         return searched
 
     def _record_failure(self, bounds: Bounds, path: Sequence[int]) -> None:
         """Replay a failing path, if possible without early timers, and record it unless a better trace is known."""
-        _, steps = follow(self._space, self._first(bounds), path)
+        _, steps = follow_path(self._space, self._initial_row(bounds), path)
         failed = self._execute([*self._prefix, *steps])
         if not failed.failure:
-            raise self._unrepeatable()
+            raise self._replay_error()
 
-        punctual = Execution(self._problem).repeat(enumerate(failed.steps, 1), punctual=True)
+        punctual = Execution(self._problem).replay(enumerate(failed.steps, 1), punctual=True)
         if punctual.failure == failed.failure:
             failed = punctual
         if not self.result.failed or _cost(failed) <= _cost(self.result.failed):
@@ -245,24 +247,24 @@ class _Exploration:
         wider = replace(bounds, duplicates=None)
 
         def should_continue(states: int, depth: int, size: int) -> bool:
-            self._say(f"{wider}: {states:,} states, depth {depth}")
+            self._report_progress(f"{wider}: {states:,} states, depth {depth}")
             return size + space.size <= memory and process_time() < deadline
 
         space.lasting = space.reduced = True
-        self._wider = wider, search(space, self._first(wider), should_continue, native=self._plan.native)
+        self._wider = wider, search(space, self._initial_row(wider), should_continue, native=self._strategy.native)
         space.lasting = space.reduced = False
 
     @property
     def _is_proved(self) -> bool:
-        return self._wider is not None and self._wider[1].end == EXHAUSTED
+        return self._wider is not None and self._wider[1].status == EXHAUSTED
 
-    def _first(self, bounds: Bounds) -> Row:
+    def _initial_row(self, bounds: Bounds) -> Row:
         return bounds.operations, bounds.timers, bounds.kills, bounds.duplicates or 0, bounds.waits, *self._row[CLOCK:]
 
     def _execute(self, steps: Sequence[Step]) -> Execution:
         """Replay the search's steps on fresh, uncopied nodes. The search identifies messages only by content."""
         execution = Execution(self._problem)
-        number_of = self._space.number_of
+        number_of = self._space.message_id
         for move, request, envelope in steps:
             if envelope is not None:
                 equal = [sent for sent in execution.simulator.sent if number_of(sent) == number_of(envelope)]
@@ -270,51 +272,53 @@ class _Exploration:
                     filter(execution.simulator.may_arrive, equal), key=lambda each: each.delivered, default=None
                 )
                 if envelope is None:
-                    raise self._unrepeatable()
+                    raise self._replay_error()
                 move = structs.replace(move, sent=envelope.step, nth=envelope.nth)
             elif move.verb == "fires" and move.subject not in execution.hosts[move.node].timers:
-                raise self._unrepeatable()
+                raise self._replay_error()
             execution.take(Step(move, request, envelope))
         return execution
 
-    def _unrepeatable(self) -> UsageError:
+    def _replay_error(self) -> UsageError:
         return UsageError(
             f"copies of the nodes of {self._problem.test.system} behave differently from the originals: "
             "keep all state in attributes of the node, and do not depend on `is` or on the order of a set"
         )
 
-    def _walk(self) -> None:
-        strategy, result = self._plan, self.result
-        while result.walks != strategy.walks and process_time() < self._end:
+    def _random_walks(self) -> None:
+        strategy, result = self._strategy, self.result
+        while result.walks != strategy.walks and process_time() < self._deadline:
             random = stream(strategy.seed, "walk", str(result.walks))
             larger = strategy.larger if random.random() < 1 / 3 and not self._prefix else None
             execution = Execution(larger) if larger else self._execute(self._prefix)
-            Walk(execution, random, strategy.bounds).run(LENGTHS[result.walks % len(LENGTHS)])
+            RandomWalk(execution, random, strategy.bounds).run(WALK_LENGTHS[result.walks % len(WALK_LENGTHS)])
             result.walks += 1
             result.steps += len(execution.steps)
-            result.answered += execution.answered
+            result.succeeded += execution.succeeded
             if execution.failure:
                 result.failed = execution
                 return
-            self._say(f"{result.walks:,} random walks, {result.steps:,} steps")
+            self._report_progress(f"{result.walks:,} random walks, {result.steps:,} steps")
 
-    def _polish(self, failed: Execution) -> None:
+    def _shrink(self, failed: Execution) -> None:
         """Shrink the trace, then search for the shortest one. By default, the shrunk trace sets the bounds."""
-        strategy = self._plan
-        self._say(f"shrinking a failing trace of {len(failed.steps):,} steps")
-        deadline = process_time() + strategy.polish
-        self.result.failed = failed = shortened(failed, lambda: process_time() < deadline)
+        strategy = self._strategy
+        self._report_progress(f"shrinking a failing trace of {len(failed.steps):,} steps")
+        deadline = process_time() + strategy.shrink_seconds
+        self.result.failed = failed = shrink_trace(failed, lambda: process_time() < deadline)
         if strategy.breadth and failed.problem is self._problem:
-            self._search(strategy.bounds or _used(failed), min(deadline, process_time() + strategy.polish / 4))
+            self._search(
+                strategy.bounds or _bounds_used_by(failed), min(deadline, process_time() + strategy.shrink_seconds / 4)
+            )
 
 
-def _ladder(problem: Problem) -> Iterator[Bounds]:
+def _growing_bounds(problem: Problem) -> Iterator[Bounds]:
     """Growing bounds. Each kind of fault is tried alone before all are combined."""
     for size in range(1, 250):
         faults = (size + 2) // 3
         plain = Bounds(operations=(size + 1) // 2, timers=size // 2 + 1)
-        kills = faults if problem.mortal else 0
-        duplicates = faults if problem.duplicates else 0
+        kills = faults if problem.killable_servers else 0
+        duplicates = faults if problem.allows_duplicates else 0
         everything = replace(plain, kills=kills, duplicates=duplicates, waits=faults)
         yield from dict.fromkeys(
             (plain, replace(plain, duplicates=duplicates), replace(plain, kills=kills), everything)
@@ -325,7 +329,7 @@ def _cost(execution: Execution) -> tuple[bool, int]:
     return not execution.punctual, len(execution.steps)
 
 
-def _used(execution: Execution) -> Bounds:
+def _bounds_used_by(execution: Execution) -> Bounds:
     verbs = [step.move.verb for step in execution.steps]
     duplicates = verbs.count("receives") - len({step.envelope for step in execution.steps} - {None})
     return Bounds(verbs.count("invokes"), verbs.count("fires"), verbs.count("restarts"), duplicates)

@@ -15,13 +15,13 @@ from splitbrain.systems.storage import Disk
 
 from ..definition.moves import Move
 from ..runtimes.actions import Completed
-from ..runtimes.nodes.host import Host, Part, nested
+from ..runtimes.nodes.host import Host, Part, nested_nodes
 from ..runtimes.simulated.steering import FRACTIONS, Envelope
-from .execution import perform, started
+from .execution import perform, start_nodes
 from .fingerprints import fingerprint, pickled
 from .problem import Problem
 
-FEW: Final = 8
+MAX_EXHAUSTIVE_OUTCOMES: Final = 8
 """A random draw with at most this many outcomes is explored exhaustively."""
 
 
@@ -39,14 +39,14 @@ class NodeState(NamedTuple):
     next_timers: tuple[tuple[str, int], ...]
 
 
-class Handled(NamedTuple):
+class HandlerResult(NamedTuple):
     """The result of a handler. `state` is None if it raised."""
 
     move: Move
     state: int | None
     sent: tuple[Envelope, ...]
-    answer: Completed | None
-    timed: bool
+    response: Completed | None
+    reads_clock: bool
 
 
 class NodeStates:
@@ -56,51 +56,51 @@ class NodeStates:
         self.states: list[NodeState] = []
         self.size = 0
         self.node = lru_cache(20_000)(self._node)
-        self._simulator, self._hosts = started(problem, ())
-        self._numbers: dict[object, int] = {}
+        self._simulator, self._hosts = start_nodes(problem, ())
+        self._ids: dict[object, int] = {}
         self._fingerprints: dict[bytes, bytes] = {}
-        self._only_delays: dict[int, bool] = {}
+        self._affects_only_delays: dict[int, bool] = {}
         """For each large range `n`: whether a draw from it leaves memory, disk and messages unaffected."""
-        self.first = tuple(map(self._number, self._hosts.values()))
+        self.first = tuple(map(self._intern, self._hosts.values()))
         self.first_sent = tuple(self._simulator.sent)
 
-    def handle(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Iterator[Handled]:
+    def handle(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Iterator[HandlerResult]:
         """Run the handler once for each result of its random draws, and once more if a kill can split its writes."""
         pending_draws: list[tuple[int, ...]] = [()]
         while pending_draws:
             variant = replace(move, draws=pending_draws.pop())
             host = self._run(state, variant, subject)
             extra_draws = self._simulator.draws.taken[len(variant.draws) :]
-            if not all(self._only_delays.get(n) for _, n in extra_draws):
+            if not all(self._affects_only_delays.get(n) for _, n in extra_draws):
                 _, next_range = extra_draws[0]
-                results = self._results(state, variant, subject, next_range)
+                results = self._draw_outcomes(state, variant, subject, next_range)
                 pending_draws += [(*variant.draws, result) for result in reversed(results)]
                 continue
             before = self.states[state].disk
             synced = 0 if host is None else host.disk.writes - host.disk.unsynced - (before.writes - before.unsynced)
-            yield self._handled(variant, host)
+            yield self._result(variant, host)
             if host is not None and not host.is_client and synced > 1 and move.verb != "restarts":
                 stalling = replace(variant, stalls=True)
-                yield self._handled(stalling, self._run(state, stalling, subject))
+                yield self._result(stalling, self._run(state, stalling, subject))
 
     def _node(self, state: int) -> Node:
         node: Node = pickle.loads(self.states[state].memory)[0]
         return node
 
-    def _results(self, state: int, move: Move, subject: Envelope | Invocation | None, n: int) -> Sequence[int]:
+    def _draw_outcomes(self, state: int, move: Move, subject: Envelope | Invocation | None, n: int) -> Sequence[int]:
         """The results that are tried for the next draw of a number below n."""
-        if n <= FEW:
+        if n <= MAX_EXHAUSTIVE_OUTCOMES:
             return range(n)
         if n <= FRACTIONS:
             return 0, n - 1
-        if n not in self._only_delays:
+        if n not in self._affects_only_delays:
             effects = set()
             for result in (0, n - 1):
                 host = self._run(state, replace(move, draws=(*move.draws, result)), subject)
                 sent = [(envelope.link.dst, envelope.message) for envelope in self._simulator.sent]
                 effects.add(host and fingerprint((host.node, host.disk.visible, sent)))
-            self._only_delays[n] = len(effects) == 1
-        if self._only_delays[n]:
+            self._affects_only_delays[n] = len(effects) == 1
+        if self._affects_only_delays[n]:
             return [0]
         # A large number that the node keeps or sends is probably an identifier, and must differ from others.
         return [Random(f"{state} {move} {subject is None or _content(subject)}").randrange(n)]
@@ -117,7 +117,7 @@ class NodeStates:
         host.epoch, host.open, host.disk = known.epoch, known.open, known.disk.copy()
 
         node, timers = pickle.loads(known.memory)
-        host.parts = {path: Part(host, path, instance) for path, instance in nested("", node)}
+        host.parts = {path: Part(host, path, instance) for path, instance in nested_nodes("", node)}
         for key, delay, arguments in timers:
             path, _, name = key.rpartition("/")
             host.parts[path].context.set_timer(name, delay, *arguments)
@@ -130,13 +130,13 @@ class NodeStates:
             return None
         return host
 
-    def _handled(self, move: Move, host: Host | None) -> Handled:
+    def _result(self, move: Move, host: Host | None) -> HandlerResult:
         simulator = self._simulator
         response = next((report for report in simulator.reports if isinstance(report, Completed)), None)
-        state = None if host is None else self._number(host)
-        return Handled(move, state, tuple(simulator.sent), response, simulator.clock.read)
+        state = None if host is None else self._intern(host)
+        return HandlerResult(move, state, tuple(simulator.sent), response, simulator.clock.was_read)
 
-    def _number(self, host: Host) -> int:
+    def _intern(self, host: Host) -> int:
         simulator = self._simulator
         name = host.name
         if name in simulator.stalled:
@@ -150,12 +150,12 @@ class NodeStates:
             self.size += len(memory) + 200
 
         key = (name, self._fingerprints[memory], repr(host.disk), host.epoch, host.open)
-        if key not in self._numbers:
-            self._numbers[key] = len(self.states)
+        if key not in self._ids:
+            self._ids[key] = len(self.states)
             timers = tuple((timer, simulator.alarms[name, timer][0]) for timer in simulator.may_fire(host))
             self.states.append(NodeState(name, memory, host.disk, host.epoch, host.open, timers))
             self.size += 1500
-        return self._numbers[key]
+        return self._ids[key]
 
 
 def _content(subject: Envelope | Invocation) -> object:

@@ -21,7 +21,7 @@ from ..runtimes.registry import kind_of
 
 LINEARIZABLE: Final = "linearizable"
 INVARIANTS: Final = "invariants"
-MOST_NODES: Final = 30
+MAX_NODES: Final = 30
 
 
 @dataclass(frozen=True)
@@ -63,9 +63,9 @@ class Problem:
 
         self.servers = tuple(self.deployment.servers)
         self.names = (*self.servers, *(f"c{thread}" for thread in range(test.clients)))
-        if len(self.names) > MOST_NODES:
+        if len(self.names) > MAX_NODES:
             raise UsageError(
-                f"explore supports at most {MOST_NODES} nodes, not {len(self.names)}: use fewer servers or clients"
+                f"explore supports at most {MAX_NODES} nodes, not {len(self.names)}: use fewer servers or clients"
             )
 
         models = [
@@ -74,14 +74,14 @@ class Problem:
         ]
         self._choose_goals(next((model for model in models if isinstance(model, Model)), None))
         has_live_checker = any(isinstance(checker, StreamedChecker) for checker in workload.checkers)
-        self.stops = self.monitors == self.system.monitors and (has_live_checker or bool(self.monitors))
+        self.stops_on_violation = self.monitors == self.system.monitors and (has_live_checker or bool(self.monitors))
         """Whether a run can stop at the first violation without missing a goal."""
 
-        self.faults = self.system.fault_model.among(self.deployment.groups)
-        tolerances = {name: self.faults.tolerance(group) for name, group in self.deployment.groups.items()}
-        self.mortal = tuple(name for name in self.servers if tolerances[name].kill)
-        has_link_guarantees = self.faults.fifo or self.faults.reliable
-        self.duplicates = not has_link_guarantees and all(tolerance.cut for tolerance in tolerances.values())
+        self.fault_model = self.system.fault_model.among(self.deployment.groups)
+        tolerances = {name: self.fault_model.tolerance(group) for name, group in self.deployment.groups.items()}
+        self.killable_servers = tuple(name for name in self.servers if tolerances[name].kill)
+        has_link_guarantees = self.fault_model.fifo or self.fault_model.reliable
+        self.allows_duplicates = not has_link_guarantees and all(tolerance.cut for tolerance in tolerances.values())
         """Whether the fault model lets a message arrive twice."""
 
         self._calls, sample_calls = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
@@ -93,7 +93,7 @@ class Problem:
         self.choices(0)
 
     @property
-    def checked(self) -> tuple[str, ...]:
+    def property_names(self) -> tuple[str, ...]:
         """The names of the goals."""
         return (*([LINEARIZABLE] if self.model else []), *(monitor.name for monitor in self.monitors))
 
@@ -113,11 +113,13 @@ class Problem:
 
     def excerpt(self, node: Node) -> object:
         """The part of a server's state that decides whether servers may be killed."""
-        return node if self.faults.excerpt is None else self.faults.excerpt(node)
+        return node if self.fault_model.excerpt is None else self.fault_model.excerpt(node)
 
     def may_kill(self, excerpts: Mapping[str, object], name: str) -> bool:
         """Whether the system promises to survive a restart of this server now."""
-        return name in self.mortal and (self.faults.spare is None or self.faults.spare(excerpts, name))
+        return name in self.killable_servers and (
+            self.fault_model.spare is None or self.fault_model.spare(excerpts, name)
+        )
 
     def _require_copyable_nodes(self) -> None:
         name = self.test.system

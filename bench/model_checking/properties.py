@@ -7,7 +7,7 @@ from typing import Any, Final
 from splitbrain.checkers.models.model import Model
 from splitbrain.systems.system import Broken, Monitor
 
-from ..runtimes.simulated.monitors import own
+from ..runtimes.simulated.monitors import copy_initial_state
 from .configurations import Configurations
 from .fingerprints import fingerprint, pickled
 from .node_states import NodeStates
@@ -16,7 +16,7 @@ BROKEN: Final = 2**32 - 1
 """Stands for the state after a violation, and for the state of a node whose handler raised."""
 
 
-class InvariantJudge:
+class InvariantAutomaton:
     """The automaton of a monitor. Its input is an event and the node's state after that event."""
 
     def __init__(self, monitor: Monitor, nodes: NodeStates) -> None:
@@ -29,7 +29,7 @@ class InvariantJudge:
     def step(self, state: int, seen: Any) -> int:
         """The next state, or BROKEN."""
         event, node = seen
-        before = pickle.loads(self._states[state]) if state else own(self._monitor.initial)
+        before = pickle.loads(self._states[state]) if state else copy_initial_state(self._monitor.initial)
         try:
             after = self._monitor.observe(before, event, self._nodes.node(node), self._nodes.states[node].name)
         except Exception:
@@ -47,7 +47,7 @@ class InvariantJudge:
         return self._by_pickle[data]
 
 
-class LinearizabilityJudge:
+class LinearizabilityAutomaton:
     """The linearizability automaton. Its input is an invocation or a response."""
 
     def __init__(self, model: Model) -> None:
@@ -58,7 +58,7 @@ class LinearizabilityJudge:
     def step(self, state: int, seen: Any) -> int:
         """The next state, or BROKEN."""
         after = self._states[state].copy()
-        if not after.allows(self._model, seen):
+        if not after.record(self._model, seen):
             return BROKEN
         number = self._numbers.setdefault(after.key(), len(self._states))
         if number == len(self._states):

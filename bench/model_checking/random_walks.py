@@ -16,11 +16,11 @@ from ..runtimes.simulated.steering import Envelope
 from .execution import Execution, Step
 from .problem import Bounds
 
-MOST_OPEN: Final = 7
+MAX_OPEN_OPERATIONS: Final = 7
 """A walk invokes nothing while this many operations are open, because each doubles the checker's work."""
 
 
-class Walk:
+class RandomWalk:
     """Continues an execution with random steps, within the bounds if there are any."""
 
     def __init__(self, execution: Execution, random: Random, bounds: Bounds | None = None) -> None:
@@ -29,23 +29,23 @@ class Walk:
         self._problem = execution.problem
         self._random = random
         limits = vars(bounds) if bounds else {}
-        self._most: dict[str, int] = {name: limit for name, limit in limits.items() if limit is not None}
+        self._limits: dict[str, int] = {name: limit for name, limit in limits.items() if limit is not None}
         self._used: Counter[str] = Counter()
-        self._clock = self._simulator.clock.shows
-        self._seen = 0
+        self._clock = self._simulator.clock.time
+        self._sorted_count = 0
         self._arriving: list[Envelope] = []
         self._delayed: list[Envelope] = []
         self._cut: set[tuple[str, str]] = set()
         self._simulator.draws.choose = random.randrange
         # The probability of each kind of disturbance in a step.
-        self._invokes = random.choice((0.03, 0.1, 0.5))
-        self._delays = random.choice((0, 0.02, 0.1, 0.25))
-        self._duplicates = random.choice((0, 0.02, 0.15)) * self._problem.duplicates
-        self._returns = random.choice((0.005, 0.03, 0.1))
-        self._timers = random.choice((0, 0.02, 0.1))
-        self._overtakes = random.choice((0, 0, 0.15, 0.6))
-        self._kills = random.choice((0, 0, 0.004, 0.03)) * bool(self._problem.mortal)
-        self._partitions = random.choice((0, 0.004, 0.012, 0.04))
+        self._invoke_rate = random.choice((0.03, 0.1, 0.5))
+        self._delay_rate = random.choice((0, 0.02, 0.1, 0.25))
+        self._duplicate_rate = random.choice((0, 0.02, 0.15)) * self._problem.allows_duplicates
+        self._late_delivery_rate = random.choice((0.005, 0.03, 0.1))
+        self._timer_rate = random.choice((0, 0.02, 0.1))
+        self._overtake_rate = random.choice((0, 0, 0.15, 0.6))
+        self._kill_rate = random.choice((0, 0, 0.004, 0.03)) * bool(self._problem.killable_servers)
+        self._partition_rate = random.choice((0, 0.004, 0.012, 0.04))
 
     def run(self, length: int) -> None:
         """Take at most this many steps. Ends at a failure, and when nothing can happen any more."""
@@ -53,15 +53,15 @@ class Walk:
         for _ in range(length):
             if execution.failure:
                 return
-            if chance() < self._partitions:
+            if chance() < self._partition_rate:
                 self._partition()
             self._sort_new_messages()
             # First try each disturbance with its probability. Otherwise take the first possible ordinary step.
             step = (
-                ((self._simulator.stalled or chance() < self._kills) and self._restart())
-                or (chance() < self._invokes and self._invoke())
-                or (chance() < self._timers and self._fire())
-                or (chance() < self._returns and self._receive(self._delayed))
+                ((self._simulator.stalled or chance() < self._kill_rate) and self._restart())
+                or (chance() < self._invoke_rate and self._invoke())
+                or (chance() < self._timer_rate and self._fire())
+                or (chance() < self._late_delivery_rate and self._receive(self._delayed))
                 or self._receive(self._arriving)
                 or self._fire()
                 or self._invoke()
@@ -74,7 +74,7 @@ class Walk:
     def _spend(self, name: str) -> bool:
         """Count an event against the bound `name`, and return whether the bound allows it."""
         self._used[name] += 1
-        return self._used[name] <= self._most.get(name, inf)
+        return self._used[name] <= self._limits.get(name, inf)
 
     def _partition(self) -> None:
         """Choose a new set of links whose messages are delayed. This usually isolates a leader."""
@@ -90,10 +90,10 @@ class Walk:
 
     def _sort_new_messages(self) -> None:
         sent = self._simulator.sent
-        for envelope in sent[self._seen :]:
-            late = (envelope.link.src, envelope.link.dst) in self._cut or self._random.random() < self._delays
+        for envelope in sent[self._sorted_count :]:
+            late = (envelope.link.src, envelope.link.dst) in self._cut or self._random.random() < self._delay_rate
             (self._delayed if late and not envelope.link.reliable else self._arriving).append(envelope)
-        self._seen = len(sent)
+        self._sorted_count = len(sent)
 
     def _receive(self, envelopes: list[Envelope]) -> Step | None:
         chance = self._random.random
@@ -104,13 +104,13 @@ class Walk:
             if link.ordered:
                 index = next(index for index, other in enumerate(envelopes) if other.link is link)
             envelope = envelopes.pop(index)
-            if envelope.delivered and not (self._problem.duplicates and self._spend("duplicates")):
+            if envelope.delivered and not (self._problem.allows_duplicates and self._spend("duplicates")):
                 continue
             if link.ordered and not self._simulator.may_arrive(envelope):
                 continue
-            if chance() < self._duplicates:
+            if chance() < self._duplicate_rate:
                 (self._delayed if chance() < 0.6 else self._arriving).append(envelope)
-            stalls = chance() < self._kills and self._execution.may_kill(link.dst)
+            stalls = chance() < self._kill_rate and self._execution.may_kill(link.dst)
             name = type(envelope.message).__name__
             move = Move(link.dst, "receives", name, link.src, envelope.step, envelope.nth, 0, self._clock, (), stalls)
             return Step(move, None, envelope)
@@ -121,7 +121,7 @@ class Walk:
         hosts = [host for host in self._execution.hosts.values() if host.timers]
         if not hosts:
             return None
-        if self._random.random() < self._overtakes:
+        if self._random.random() < self._overtake_rate:
             hosts = [self._random.choice(hosts)]
 
         alarms = self._simulator.alarms
@@ -142,12 +142,17 @@ class Walk:
         execution = self._execution
         free = [host.name for host in execution.hosts.values() if host.is_client and host.open is None]
         choices = self._problem.choices(execution.invoked)
-        if not free or not choices or len(execution.configurations.open) >= MOST_OPEN or not self._spend("operations"):
+        if (
+            not free
+            or not choices
+            or len(execution.configurations.open) >= MAX_OPEN_OPERATIONS
+            or not self._spend("operations")
+        ):
             return None
         return Step(Move(self._random.choice(free), "invokes", clock=self._clock), self._random.choice(choices))
 
     def _restart(self) -> Step | None:
-        name = self._random.choice(sorted(self._simulator.stalled) or self._problem.mortal)
+        name = self._random.choice(sorted(self._simulator.stalled) or self._problem.killable_servers)
         if not self._execution.may_kill(name) or not self._spend("kills"):
             return None
         keeps = self._random.choice((0, self._random.randint(0, self._execution.hosts[name].disk.unsynced)))

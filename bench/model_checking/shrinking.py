@@ -7,28 +7,28 @@ from msgspec.structs import replace
 from .execution import Execution, Step
 
 
-def shortened(failed: Execution, go_on: Callable[[], bool]) -> Execution:
+def shrink_trace(failed: Execution, should_continue: Callable[[], bool]) -> Execution:
     """Remove steps while the same property is violated, until none can be removed or `should_continue` is false."""
     best = failed
 
     def attempt(steps: Iterable[tuple[int, Step]]) -> None:
         nonlocal best
-        execution = Execution(failed.problem).repeat(steps, punctual=failed.punctual)
+        execution = Execution(failed.problem).replay(steps, punctual=failed.punctual)
         if execution.failure == failed.failure:
             best = execution
 
     def remove_label(label: str) -> None:
-        if go_on():
-            attempt((number, step) for number, step in enumerate(best.steps, 1) if label not in _words(step))
+        if should_continue():
+            attempt((number, step) for number, step in enumerate(best.steps, 1) if label not in _labels(step))
 
     def remove_range(numbers: range) -> None:
-        if go_on():
+        if should_continue():
             attempt((number, step) for number, step in enumerate(best.steps, 1) if number not in numbers)
 
     previous_length = None
-    while previous_length != len(best.steps) and go_on():
+    while previous_length != len(best.steps) and should_continue():
         previous_length = len(best.steps)
-        for label in sorted({label for step in best.steps for label in _words(step)}):
+        for label in sorted({label for step in best.steps for label in _labels(step)}):
             remove_label(label)
 
         size = len(best.steps)
@@ -44,7 +44,7 @@ def shortened(failed: Execution, go_on: Callable[[], bool]) -> Execution:
     return best
 
 
-def _words(step: Step) -> tuple[str, ...]:
+def _labels(step: Step) -> tuple[str, ...]:
     """Return the step's labels, such as its node. Steps that share a label are removed together."""
     move = step.move
     return move.node, step.request.f if step.request else move.subject or move.verb, f"{move.node} {move.subject}"

@@ -19,9 +19,9 @@ from ..definition.generators import Request
 from ..definition.moves import Move
 from ..runtimes.simulated.steering import Envelope
 from .execution import Step, invocation
-from .node_states import Handled, NodeStates
+from .node_states import HandlerResult, NodeStates
 from .problem import Problem
-from .properties import BROKEN, InvariantJudge, LinearizabilityJudge
+from .properties import BROKEN, InvariantAutomaton, LinearizabilityAutomaton
 
 Row = tuple[int, ...]
 Milestone = Callable[[Mapping[str, Node], int], bool]
@@ -29,12 +29,12 @@ Milestone = Callable[[Mapping[str, Node], int], bool]
 
 # The counters. The first five are the events that the bounds still allow. CLOCK counts waits, CLIENTS the clients that
 # have invoked an operation, and STALLED is 1 + the node that must restart next, or 0.
-OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, ANSWERED, CLIENTS, STALLED, NODES = range(11)
+OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, SUCCEEDED, CLIENTS, STALLED, NODES = range(11)
 
 # The kinds of events. PROMPT is a timer without a delay.
 RECEIVE, FIRE, PROMPT, RESTART, INVOKE = range(5)
 
-ENTRY: Final = 400
+CACHE_ENTRY_BYTES: Final = 400
 """The approximate size of a cached transition, in bytes."""
 
 
@@ -44,7 +44,7 @@ class Transition(NamedTuple):
     state: int
     timed: bool
     stalls: bool
-    answers: bool
+    succeeds: bool
     sends: tuple[int, ...]
     inputs: tuple[int, ...]
     step: Step
@@ -60,7 +60,7 @@ class Space:
         self.problem = problem
         self.nodes = len(problem.names)
         self.servers = len(problem.servers)
-        self.fifo, self.reliable = problem.faults.fifo, problem.faults.reliable
+        self.fifo, self.reliable = problem.fault_model.fifo, problem.fault_model.reliable
         self.lasting = False
         """Whether messages stay in the network after they have arrived."""
         self.reduced = False
@@ -70,11 +70,11 @@ class Space:
         self.milestone: Milestone | None = None
         self._tick = tick
         self._states = NodeStates(problem)
-        self._judges: list[InvariantJudge | LinearizabilityJudge] = [
-            *(InvariantJudge(monitor, self._states) for monitor in problem.monitors),
-            *([LinearizabilityJudge(problem.model)] if problem.model else []),
+        self._automata: list[InvariantAutomaton | LinearizabilityAutomaton] = [
+            *(InvariantAutomaton(monitor, self._states) for monitor in problem.monitors),
+            *([LinearizabilityAutomaton(problem.model)] if problem.model else []),
         ]
-        self.network = NODES + self.nodes + len(self._judges)
+        self.network = NODES + self.nodes + len(self._automata)
         """The row index of the first message."""
         self._messages: dict[Hashable, int] = {}
         self._envelopes: dict[int, Envelope] = {}
@@ -82,30 +82,30 @@ class Space:
         self._inputs: list[object] = []
         self._excerpt = cache(lambda state: problem.excerpt(self._states.node(state)))
         self.transitions = cache(self._transitions)
-        self.step_automaton = cache(self._judge)
+        self.step_automaton = cache(self._step_automaton)
 
     @property
     def size(self) -> int:
         """An estimate of the bytes that the states of nodes and their transitions take."""
-        return self._states.size + ENTRY * (
+        return self._states.size + CACHE_ENTRY_BYTES * (
             2 * self.transitions.cache_info().currsize + self.step_automaton.cache_info().currsize // 2
         )
 
-    def first(self) -> Row:
+    def initial_row(self) -> Row:
         """The state after all nodes have started. Their start must not break an invariant."""
-        automata = [0] * len(self._judges)
+        automata = [0] * len(self._automata)
         for state in self._states.first[: self.servers]:
-            inputs = self._watched("start", "start", state)
+            inputs = self._monitor_inputs("start", "start", state)
             for index, input_id in zip(inputs[::2], inputs[1::2], strict=True):
                 automata[index] = self.step_automaton(index, automata[index], input_id)
-        messages = sorted(map(self.number_of, self._states.first_sent), key=self.rank)
+        messages = sorted(map(self.message_id, self._states.first_sent), key=self.rank)
         return (*[0] * NODES, *self._states.first, *automata, *messages)
 
     def rank(self, message: int) -> int:
         """The key by which the network is sorted. Messages on a link that keeps their order have the same rank."""
         return message % self.nodes**2 if self.fifo else message
 
-    def number_of(self, envelope: Envelope) -> int:
+    def message_id(self, envelope: Envelope) -> int:
         """The number of a message. Equal messages on a link have the same number."""
         src, dst = envelope.link.src, envelope.link.dst
         key = (src, dst, envelope.path, type(envelope.message), repr(envelope.message))
@@ -119,16 +119,20 @@ class Space:
     def killable(self, *servers: int) -> int:
         """Return a bit mask of the servers that may restart in these states."""
         problem = self.problem
-        excerpts = dict(zip(problem.servers, map(self._excerpt, servers), strict=True)) if problem.faults.spare else {}
+        excerpts = (
+            dict(zip(problem.servers, map(self._excerpt, servers), strict=True)) if problem.fault_model.spare else {}
+        )
         return sum(1 << index for index, name in enumerate(problem.servers) if problem.may_kill(excerpts, name))
 
-    def reached(self, answered: int, *nodes: int) -> bool:
+    def reached(self, succeeded: int, *nodes: int) -> bool:
         """Whether the staged goal holds."""
         assert self.milestone is not None
-        return bool(self.milestone(dict(zip(self.problem.names, map(self._states.node, nodes), strict=True)), answered))
+        return bool(
+            self.milestone(dict(zip(self.problem.names, map(self._states.node, nodes), strict=True)), succeeded)
+        )
 
-    def _judge(self, automaton: int, state: int, input_id: int) -> int:
-        return self._judges[automaton].step(state, self._inputs[input_id])
+    def _step_automaton(self, automaton: int, state: int, input_id: int) -> int:
+        return self._automata[automaton].step(state, self._inputs[input_id])
 
     def _transitions(self, state: int, kind: int, argument: int, clock: int) -> tuple[Transition, ...]:
         """The possible effects of a kind of event. `argument` is the number of the message or of the operation."""
@@ -161,7 +165,7 @@ class Space:
                     yield Move(name, "fires", timer, clock=clock), None, None
 
     def _transition(
-        self, handled: Handled, subject: Envelope | Invocation | None, request: Request | None, argument: int
+        self, handled: HandlerResult, subject: Envelope | Invocation | None, request: Request | None, argument: int
     ) -> Transition:
         move, state, sent, response, timed = handled
         envelope = subject if isinstance(subject, Envelope) else None
@@ -171,19 +175,25 @@ class Space:
         inputs: Sequence[int] = ()
         if move.node in self.problem.servers:
             name = move.subject or "start"
-            inputs = self._watched(argument, envelope.message, state) if envelope else self._watched(name, name, state)
+            inputs = (
+                self._monitor_inputs(argument, envelope.message, state)
+                if envelope
+                else self._monitor_inputs(name, name, state)
+            )
         elif self.problem.model is not None:
             events = filter(None, (request and subject, response))
-            inputs = [item for event in events for item in (len(self._judges) - 1, self._input(repr(event), event))]
+            inputs = [
+                item for event in events for item in (len(self._automata) - 1, self._input_id(repr(event), event))
+            ]
         succeeds = response is not None and response.outcome == "ok"
-        return Transition(state, timed, move.stalls, succeeds, tuple(map(self.number_of, sent)), tuple(inputs), step)
+        return Transition(state, timed, move.stalls, succeeds, tuple(map(self.message_id, sent)), tuple(inputs), step)
 
-    def _watched(self, key: Hashable, event: object, state: int) -> list[int]:
+    def _monitor_inputs(self, key: Hashable, event: object, state: int) -> list[int]:
         """The inputs for the monitors that observe this kind of event."""
         automata = [index for index, monitor in enumerate(self.problem.monitors) if type(event) in monitor.events]
-        return [item for index in automata for item in (index, self._input((key, state), (event, state)))]
+        return [item for index in automata for item in (index, self._input_id((key, state), (event, state)))]
 
-    def _input(self, key: Hashable, value: object) -> int:
+    def _input_id(self, key: Hashable, value: object) -> int:
         number = self._input_numbers.setdefault(key, len(self._inputs))
         if number == len(self._inputs):
             self._inputs.append(value)

@@ -15,7 +15,7 @@ from ..definition.moves import times
 from ..definition.test import Test
 from .breadth_first import EXHAUSTED, STOPPED
 from .execution import CRASH, Execution, Step
-from .exploration import Explored
+from .exploration import ExplorationResult
 from .problem import LINEARIZABLE, Problem
 
 
@@ -42,14 +42,14 @@ def as_test(execution: Execution) -> Test:
         clients=max((0, *clients, *addressed)) + 1,
         time=end + MILLISECOND,
         timeout=end + 5 * SECOND,
-        stop_on_violation=problem.stops,
+        stop_on_violation=problem.stops_on_violation,
     )
 
 
-def described(problem: Problem, explored: Explored) -> Iterator[Line]:
+def format_result(problem: Problem, explored: ExplorationResult) -> Iterator[Line]:
     """The verdict with the extent of the search, or with the failing trace."""
     if explored.failed is not None:
-        yield from _found(explored.failed, explored)
+        yield from _format_failure(explored.failed, explored)
         return
 
     verdict = explored.verdict
@@ -63,30 +63,30 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
         sentence = f"--first {explored.unreached!r} was not reached: pass a role, answered=N or module:function"
     yield Line(f"{verdict_label(verdict)}  {sentence}", "good" if verdict == "exhausted" else "unsure")
 
-    yield Line(f"  properties  {', '.join(problem.checked)}")
+    yield Line(f"  properties  {', '.join(problem.property_names)}")
     yield Line(
         f"  nodes       {' '.join(problem.names)}; operations: {', '.join(request.f for request in problem.choices(0))}"
     )
     if explored.staged:
         yield Line(f"  first       {explored.staged} steps to meet the --first conditions")
 
-    done = [bounds for bounds, searched in explored.searches if searched.end == EXHAUSTED]
+    done = [bounds for bounds, searched in explored.searches if searched.status == EXHAUSTED]
     for bounds, searched in explored.searches:
-        figures = f"{searched.states:,} states, {pluralize(searched.answered, 'operation')} completed"
-        if searched.end == STOPPED:
+        figures = f"{searched.states:,} states, {pluralize(searched.succeeded, 'operation')} completed"
+        if searched.status == STOPPED:
             complete = "" if bounds.duplicates is None else f", complete up to {searched.depth} steps"
             yield Line(f"  unfinished  {bounds}: {figures}{complete}")
         elif not any(other != bounds and other.includes(bounds) for other in done):
-            yield Line(f"  {'exhausted' if searched.answered else 'too tight':10}  {bounds}: {figures}")
+            yield Line(f"  {'exhausted' if searched.succeeded else 'too tight':10}  {bounds}: {figures}")
     if explored.walks:
-        figures = f"{explored.steps:,} steps, {explored.answered:,} operations completed"
+        figures = f"{explored.steps:,} steps, {explored.succeeded:,} operations completed"
         yield Line(f"  walks       {explored.walks:,} with {figures}")
     elif verdict == "interrupted" or explored.unreached:
         yield Line(f"  stopped at  {explored.progress}")
     yield Line(f"  time        {explored.seconds:.1f} s of CPU time", "dim")
 
 
-def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
+def _format_failure(failed: Execution, explored: ExplorationResult) -> Iterator[Line]:
     effect = {LINEARIZABLE: "violates linearizability", CRASH: "ends in an exception"}
     broken = effect.get(failed.failure, f"violates the invariant {failed.failure}")
     yield Line(f"FOUND  a trace of {pluralize(len(failed.steps), 'step')} {broken}", "bad")
@@ -101,8 +101,8 @@ def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
     clock = 0
     delivered = set()
     for number, step in enumerate(failed.steps, 1):
-        text = _sentence(step) + (" again" if step.envelope and step.envelope in delivered else "")
-        if response := failed.answers.get(number):
+        text = _format_step(step) + (" again" if step.envelope and step.envelope in delivered else "")
+        if response := failed.responses.get(number):
             text += f", and returns {format_value(response.output) if response.outcome == 'ok' else response.outcome}"
         if step.move.stalls:
             text += ", but its sync does not finish"
@@ -113,7 +113,7 @@ def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
         yield Line(f"{number:4}. {text}")
 
 
-def _sentence(step: Step) -> str:
+def _format_step(step: Step) -> str:
     move, request, envelope = step
     if envelope is not None:
         message = repr(envelope.message)

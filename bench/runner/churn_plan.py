@@ -13,7 +13,7 @@ from splitbrain.systems.system import System
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from .controllers.churn import ChurnController
-from .controllers.node_churn import NodeWalkCourse
+from .controllers.node_churn import NodeChurnController
 from .fault_phase import contacts_of
 from .plan_kind import PlanKind, Steering
 from .prepared_run import PreparedRun, deploy
@@ -28,7 +28,7 @@ class ChurnPlan(PlanKind):
 
     def validate(self, prepared: PreparedRun) -> None:
         scenes = prepared.plan.walk
-        if not prepared.kind.repeatable:
+        if not prepared.kind.is_deterministic:
             raise UsageError("quorum churn requires simulated mode: use --mode simulated")
         if prepared.system.fault_model.traced:
             unsupported = [name for scene in scenes for name in node_only_fields(scene)]
@@ -49,13 +49,13 @@ class ChurnPlan(PlanKind):
             controller_class = ChurnController
             contacts = contacts_of(test, system)
         else:  # Any server may respond, even if there are more servers than clients.
-            controller_class = NodeWalkCourse
+            controller_class = NodeChurnController
             contacts = list(islice(cycle(groups), max(test.clients, len(groups))))
         pending_reads = PendingReads(reads_of(workload, calls), contacts)
         requests = ChurnRequests(calls.faults, pending_reads, plain_writes(calls), calls.reconfigure)
         model = system.fault_model.among(groups)
         controller = controller_class(test, plan, model, groups, requests)
-        return Steering(controller, packets=controller.count)
+        return Steering(controller, packets=controller.packet_count)
 
     def describe(self, plan: Plan, scheduled: str) -> str:
         return f"quorum churn, {pluralize(len(plan.walk), 'step')}"

@@ -155,7 +155,7 @@ class ClientPool:
                 self._find_next_deadline()
             else:
                 if is_healed:
-                    self._extended_timeouts.given_up(pending.op)
+                    self._extended_timeouts.record_timeout(pending.op)
                 waited = (now - pending.op.time) / SECOND
                 self._complete(operation, "info", None, f"no answer within {waited:g} s", now)
 
@@ -214,7 +214,7 @@ class ClientPool:
     def _record(self, event: Invocation | Completion) -> None:
         self._journal.write(event)
         if self.live_checker is not None:
-            self.live_checker.event(event)
+            self.live_checker.on_history_event(event)
 
     def _deadline(self, pending: OpenOperation) -> int:
         if self._timeout_limits:

@@ -27,12 +27,12 @@ class CrashPointPlan(PlanKind):
 
     def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
         assert plan.aim is not None
-        pace = max(search_tuning.SLOW, workload.pace(test))
+        pace = max(search_tuning.REQUEST_INTERVAL_NS, workload.pace(test))
         requests = CrashPointRequests(
             calls.faults, reads_of(workload, calls), pace, stream(test.seed, "workload", "pace")
         )
-        controller = CrashPointController(test, plan.aim, system.fault_model, requests, first=len(plan.faults))
-        return Steering(controller, aimer=controller.aimer)
+        controller = CrashPointController(test, plan.aim, system.fault_model, requests, first_unit=len(plan.faults))
+        return Steering(controller, selector=controller.selector)
 
     def describe(self, plan: Plan, scheduled: str) -> str:
         return "crash-point injection"

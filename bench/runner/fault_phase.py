@@ -10,7 +10,7 @@ from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, planned_sites
 from splitbrain.nemesis.pacing import FaultPacer
 from splitbrain.nemesis.plan import Plan
-from splitbrain.nemesis.planning.outages import MARGIN
+from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import System
 
@@ -18,10 +18,10 @@ from ..definition.catalogue import is_users
 from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
-from ..runtimes.actions import Action, Arm, Follow, Inject, Listen, Undo
+from ..runtimes.actions import Action, Arm, CountPackets, Inject, TrackCrashPoints, Undo
 from ..runtimes.registry import kind_of
 from .controllers.interface import FaultController
-from .controllers.outage import Outages, Rationed
+from .controllers.outage import OutageController, OutageRequests
 from .controllers.plan_clock import NEVER, PlanClock
 from .controllers.scenario import ScenarioController
 from .former_triggers import with_former_triggers
@@ -32,10 +32,10 @@ from .requests.key_guard import FreeKeys, GuardReads, KeyGuard
 from .requests.pending_reads import PendingReads
 from .requests.read_only import OnlyReads, reads_of
 from .requests.scenario import Rounds, plain_writes
-from .requests.suspension import WhileStalling
+from .requests.suspension import WhileSuspending
 
 
-def fault_phase(
+def build_fault_phase(
     test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
 ) -> "tuple[FaultPhase, Generator]":
     """Build the fault phase, and the generator of the clients' requests during it."""
@@ -43,9 +43,9 @@ def fault_phase(
         plan = with_former_triggers(plan)
     outline = plan.outline
     pace = int(workload.pace(test) * outline.stretch)
-    real_time = not kind_of(system, test).repeatable
-    outages = Outages(test, plan.faults, outline, real_time=real_time)
-    suspender = _staller(test, system, plan)
+    real_time = not kind_of(system, test).is_deterministic
+    outages = OutageController(test, plan.faults, outline, real_time=real_time)
+    suspender = _thread_suspender(test, system, plan)
     kind = plan_kind(plan)
     guard = _key_guard(test, system, workload, calls) if kind.guards_keys else None
     if guard is not None and not is_users(test.workload):
@@ -53,30 +53,30 @@ def fault_phase(
     steering = kind.steering(test, system, workload, calls, plan)
     observers: list[Action] = []
     if system.fault_model.traced:
-        observers.append(Follow(steering.aimer if steering else None, suspender))
+        observers.append(TrackCrashPoints(steering.selector if steering else None, suspender))
 
     # Case 1: a search strategy chooses the faults and the requests during the run.
     if steering is not None:
         if steering.packets is not None:
-            observers.append(Listen(steering.packets))
-        phase = FaultPhase(plan, steering.course, PlanClock(outages, None), observers, guard)
-        return phase, steering.course if guard is None else GuardReads(guard, steering.course)
+            observers.append(CountPackets(steering.packets))
+        phase = FaultPhase(plan, steering.controller, PlanClock(outages, None), observers, guard)
+        return phase, steering.controller if guard is None else GuardReads(guard, steering.controller)
 
     # Case 2: scenarios. No timed faults have to wait, so the schedule clock never pauses.
     if outline.scenarios:
-        controller = _scenario_course(test, system, workload, calls, plan)
+        controller = _scenario_controller(test, system, workload, calls, plan)
         return FaultPhase(plan, controller, PlanClock(outages, None)), Limit(test.operations, controller)
 
     # Case 3: the faults follow the schedule, and the clients follow the workload.
     requests = calls.faults
     last_outage_with_writes = outline.writes_until
     if last_outage_with_writes and (reads := reads_of(workload, calls)):
-        requests = OnlyReads(requests, reads, lambda: outages.finished >= last_outage_with_writes)
+        requests = OnlyReads(requests, reads, lambda: outages.finished_count >= last_outage_with_writes)
     requests = _paced(requests, test, workload, calls, pace)
     if guard is not None:
         requests = Limit(test.operations, GuardReads(guard, requests))
     if suspender is not None and not plan.faults:
-        requests = WhileStalling(suspender, requests)
+        requests = WhileSuspending(suspender, requests)
     if outline.backs_off:
         requests = Backoff(requests)
 
@@ -84,7 +84,7 @@ def fault_phase(
     pacer = FaultPacer(int(workload.lasts(test) * outline.stretch), pace) if needs_pacer else None
     phase = FaultPhase(plan, outages, PlanClock(outages, pacer), observers, guard)
     if test.is_counted or any(fault.outage for fault in plan.faults):
-        return phase, Rationed(outages, requests)
+        return phase, OutageRequests(outages, requests)
     return phase, TimeLimit(outline.time, requests)
 
 
@@ -97,7 +97,7 @@ def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pa
     return Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
 
 
-def _staller(test: Test, system: System, plan: Plan) -> ThreadSuspender | None:
+def _thread_suspender(test: Test, system: System, plan: Plan) -> ThreadSuspender | None:
     if not (plan.stalls or planned_sites(plan)):
         return None
     return ThreadSuspender(
@@ -122,7 +122,9 @@ def contacts_of(test: Test, system: System) -> list[str]:
     return list(islice(cycle(client_facing), test.clients))
 
 
-def _scenario_course(test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> ScenarioController:
+def _scenario_controller(
+    test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
+) -> ScenarioController:
     pace = workload.pace(test)
     scale = plan.outline.scale
     rounds = Rounds(
@@ -130,12 +132,12 @@ def _scenario_course(test: Test, system: System, workload: Workload, calls: Call
         reads_of(workload, calls),
         plain_writes(calls),
         pace=pace,
-        slowest=scale // 6,
+        max_gap=scale // 6,
         random=stream(test.seed, "workload", "rounds"),
     )
-    max_wait = system.fault_model.liveness or MARGIN * scale
+    max_wait = system.fault_model.liveness or OUTAGE_LIMIT_FACTOR * scale
     writers = 1 if system.fault_model.failover else test.servers  # Without a leader, each server takes writes.
-    return ScenarioController(plan, rounds, patience=max_wait, writers=writers, seed=test.seed)
+    return ScenarioController(plan, rounds, max_wait=max_wait, writers=writers, seed=test.seed)
 
 
 class _Start(NamedTuple):
@@ -171,7 +173,7 @@ class FaultPhase:
         "_stops",
         "_unreached",
         "clock",
-        "course",
+        "controller",
         "due_at",
         "timeouts",
         "units",
@@ -187,7 +189,7 @@ class FaultPhase:
     ) -> None:
         self._guard = guard
         self._initial_actions = list(initial_actions)
-        self.course = controller
+        self.controller = controller
         self.clock = clock
         self.due_at: dict[int, int] = {}
         self.timeouts: dict[int, int] = {}
@@ -212,28 +214,28 @@ class FaultPhase:
     def begin(self, now: int) -> None:
         """Make `now` time 0 of the schedule."""
         self.clock.begin(now)
-        self.course.begin(now)
+        self.controller.begin(now)
 
     def wake(self, now: int) -> int:
         """When to call `next` again at the latest, or NEVER."""
         wake = self._stops[0].time if self._stops else NEVER
-        if self._due and not self.clock.stands:
-            wake = min(wake, self.clock.when(self._due[0].time))
+        if self._due and not self.clock.is_paused:
+            wake = min(wake, self.clock.to_runtime(self._due[0].time))
         if self._added:
             wake = min(wake, self._added[0].time)
         if self._stops or self._armed:
             wake = min(wake, self.clock.limit)
-        return self.course.wake(now, wake)
+        return self.controller.wake(now, wake)
 
     @property
-    def left(self) -> frozenset[int]:
+    def unreached_faults(self) -> frozenset[int]:
         """The ids of the faults that the run did not reach, or whose trigger never fired."""
         return frozenset({*self._unreached, *self._not_due_yet()} - self.units.keys())
 
     def next(self, now: int) -> list[Action]:
         """The actions that are due."""
         clock = self.clock
-        actions = self.course.actions(now)
+        actions = self.controller.actions(now)
         if self._initial_actions:
             actions, self._initial_actions = self._initial_actions + actions, []
         if (self._stops or self._armed) and now >= clock.limit:
@@ -244,7 +246,7 @@ class FaultPhase:
             if self._armed.pop(unit, None):
                 self._unreached.add(unit)
             actions.append(Undo(unit))
-        while self._due and self._due[0].time <= clock.time and not clock.stands:
+        while self._due and self._due[0].time <= clock.time and not clock.is_paused:
             actions += self._start(heapq.heappop(self._due).fault, now)
         while self._added and self._added[0].time <= now:
             actions += self._start(heapq.heappop(self._added).fault, now)
@@ -262,7 +264,7 @@ class FaultPhase:
             self._guard.began(unit)
         if fault.timeout and fault.family != "patient-clients":
             self.timeouts[fault.unit] = fault.timeout
-        if self.course.began(unit, now):
+        if self.controller.began(unit, now):
             return []
         if self._is_healed or self.clock.waits_for_service:
             return [Undo(fault.unit)]
@@ -271,7 +273,7 @@ class FaultPhase:
 
     def ended(self, unit: int, now: int) -> None:
         self.timeouts.pop(unit, None)
-        self.course.ended(unit, now)
+        self.controller.ended(unit, now)
         if self._guard is not None:
             self._guard.ended(unit, now)
 
@@ -282,7 +284,7 @@ class FaultPhase:
     def end(self) -> None:
         """Cancel all pending faults, because recovery begins."""
         self._unreached.update(self._armed, self._not_due_yet())
-        self.course.end()
+        self.controller.end()
         self._armed.clear()
         self._due.clear()
         self._added.clear()
@@ -303,13 +305,13 @@ class FaultPhase:
             return []  # Its trigger came while it was being disarmed.
         self.due_at[fault.unit] = now
         if isinstance(fault.at, int) and fault.outage:
-            self.course.is_due(fault, now)
+            self.controller.on_outage_due(fault, now)
             return []
         if isinstance(fault.at, int):
             return [Inject(fault)]
         self._armed[fault.unit] = fault
         if fault.by:
-            by = fault.by if fault.unit in self._added_units else self.clock.when(fault.by)
+            by = fault.by if fault.unit in self._added_units else self.clock.to_runtime(fault.by)
             heapq.heappush(self._stops, _Stop(by, fault.unit))
         return [Arm(fault)]
 

@@ -18,7 +18,7 @@ from ..definition.workload import Calls
 from .liveness import AnyClientProbes, Probes
 from .phase import Phase
 
-Asked: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
+ProbesByThread: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
 """For each thread, factories for the requests that must succeed."""
 
 
@@ -36,12 +36,12 @@ class Absence:
         phase = partial(Phase, "away", deadline=probes.deadline, follows=self.trigger.follows)
         yield phase(After(self.trigger.wait, Each(())))
         if isinstance(probes, AnyClientProbes):
-            yield phase(TimeLimit(fault.lasts, probes), away=fault, renews_sessions=lambda: probes.all_ask)
+            yield phase(TimeLimit(fault.lasts, probes), away=fault, renews_sessions=lambda: probes.uses_all_clients)
         else:
             yield phase(After(fault.lasts, Each(())), away=fault)
             yield phase(probes)
 
-    def sentence(self, away: Sequence[str]) -> str:
+    def describe_failure(self, away: Sequence[str]) -> str:
         """Describe the first missed probe. `away` lists the servers that the fault hit."""
         missed = self.probes.missed[0]
         names = " and ".join(away)
@@ -52,17 +52,17 @@ class Absence:
         return f"{missed}, while {names} {'was' if len(away) == 1 else 'were'} unavailable"
 
 
-def after_heal(
+def plan_probes(
     test: Test,
     calls: Calls,
     plan: Sequence[Fault],
     bound: int,
-    for_each_client: Callable[[Asked], Probes],
+    for_each_client: Callable[[ProbesByThread], Probes],
     reads: Sequence[Request] = (),
     *,
     backs_off: bool = False,
     key_reads: Sequence[Request] = (),
-) -> tuple[Asked, list[Absence]]:
+) -> tuple[ProbesByThread, list[Absence]]:
     """Return the probes to run as soon as the faults end, and the absences that follow them.
 
     The workload's probes must succeed for every client, but for only one while servers are unavailable. A
@@ -74,20 +74,20 @@ def after_heal(
     if test.requests:
         untimed = [request for request in test.requests if request.at is None]
         initial_count = max(1, len(untimed) - len(faults))
-        probes = _dealt(untimed[:initial_count], threads)
-        probes_per_absence = [_dealt([request], threads) for request in untimed[initial_count:]]
+        probes = _assign_to_threads(untimed[:initial_count], threads)
+        probes_per_absence = [_assign_to_threads([request], threads) for request in untimed[initial_count:]]
     else:
-        probes = _dealt(reads, threads) if reads else dict.fromkeys(threads, calls.probes)
+        probes = _assign_to_threads(reads, threads) if reads else dict.fromkeys(threads, calls.probes)
         single_client_probes = [partial(replace, read) for read in reads] or calls.probes
         probes_per_absence = [
             {turn % test.clients: single_client_probes} if fault.until_served else probes
             for turn, fault in enumerate(faults)
         ]
 
-    def while_away(by_thread: Asked) -> AnyClientProbes:
+    def while_away(by_thread: ProbesByThread) -> AnyClientProbes:
         thread = max(by_thread, key=lambda thread: len(by_thread[thread]))
         return AnyClientProbes(
-            by_thread[thread], thread, bound, try_timeout(test, bound), backs_off=backs_off, key_reads=key_reads
+            by_thread[thread], thread, bound, attempt_timeout(test, bound), backs_off=backs_off, key_reads=key_reads
         )
 
     return probes, [
@@ -97,7 +97,7 @@ def after_heal(
     ]
 
 
-def try_timeout(test: Test, bound: int) -> int:
+def attempt_timeout(test: Test, bound: int) -> int:
     """Return how long a client waits for a probe's response before retrying in a new session (nanoseconds)."""
     return max(test.timeout, bound // 10)
 
@@ -109,7 +109,7 @@ def is_stranded(test: Test, system: System, thread: int, gone: Collection[str]) 
     return has_site and (f"s{number}" in gone or f"n{number}" in gone)
 
 
-def _dealt(requests: Sequence[Request], threads: range) -> Asked:
+def _assign_to_threads(requests: Sequence[Request], threads: range) -> ProbesByThread:
     """Group requests by thread, assigning them round-robin if they name none."""
     by_thread: dict[int, list[Callable[[], Request]]] = {thread: [] for thread in threads}
     for number, request in enumerate(requests):

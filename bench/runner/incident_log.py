@@ -3,7 +3,7 @@
 from splitbrain.compat.crash_wording import released_wording
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.journal import Journal
-from splitbrain.nemesis.effects import begin
+from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Unit
 from splitbrain.reports.formatting.crash_text import with_fatal_line
 from splitbrain.reports.formatting.text import encodable
@@ -27,7 +27,7 @@ class IncidentLog:
 
     def fault_started(self, unit: Unit, since: int | None, now: int) -> None:
         """`since` is the start time, if the runtime reported one."""
-        effect = begin(unit, now)
+        effect = new_effect(unit, now)
         self._journal.write(
             NemesisEvent(
                 what="start",
@@ -59,7 +59,7 @@ class IncidentLog:
             node=event.node,
             sentence=encodable(message),
             time=now,
-            excuse=event.excuse,
+            excuse=event.ignore_reason,
             traceback=event.traceback,
             origin=event.origin,
             server=event.server,

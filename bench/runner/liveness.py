@@ -23,7 +23,7 @@ class Probes:
         key_reads: Reads that must succeed before a probe may change their keys.
     """
 
-    PAUSE = 50 * MILLISECOND
+    MIN_PAUSE_NS = 50 * MILLISECOND
 
     def __init__(
         self,
@@ -45,21 +45,21 @@ class Probes:
         self._missed: dict[tuple[str, str], list[int]] = {}
         """The threads that missed the bound, by operation type and last rejection."""
         self._bound = bound
-        self._left = {thread: list(factories) for thread, factories in probes.items()}
+        self._remaining = {thread: list(factories) for thread, factories in probes.items()}
         """The probes that each thread has yet to pass; the first is the current one."""
-        self._f: dict[int, str] = {}
-        self._refused: dict[int, str] = {}
+        self._current_f: dict[int, str] = {}
+        self._last_rejection: dict[int, str] = {}
         self._errors: dict[int, Counter[str]] = {thread: Counter() for thread in probes}
         """The errors of the tries of each thread's current probe."""
         self._missed_errors: Counter[str] = Counter()
-        self._tried: dict[int, int] = {}
+        self._first_tried_at: dict[int, int] = {}
         """When each thread first tried its current probe: its time counts from there, however often it is repeated."""
-        self._again: dict[int, int] = {}
+        self._retry_at: dict[int, int] = {}
         """When each thread may try again."""
         self.since: int | None = None
         """When the first probe of `missed` was first tried."""
 
-    def allow(self, bound: int, timeout: int) -> None:
+    def set_limits(self, bound: int, timeout: int) -> None:
         """Change both times, before the first probe."""
         self._bound = bound
         self._timeout = timeout
@@ -76,7 +76,7 @@ class Probes:
         return f + normalize_message(refusal)
 
     @property
-    def commonest_error(self) -> str:
+    def most_common_error(self) -> str:
         """The most common error of the missed probes that `missed` does not already quote, or ""."""
         return max(self._missed_errors, key=self._missed_errors.__getitem__, default="")
 
@@ -91,16 +91,16 @@ class Probes:
             if thread not in context.free:
                 waits.append(Wait())
                 continue
-            if self._left[thread] and context.now >= self._end(thread, context.now):
+            if self._remaining[thread] and context.now >= self._probe_deadline(thread, context.now):
                 self._give_up(thread)
-            if not self._left[thread]:
+            if not self._remaining[thread]:
                 continue
-            if context.now >= self._again.get(thread, 0):
-                self._tried.setdefault(thread, context.now)
-                request = self._guard.request(thread, self._left[thread][0])
-                self._f[thread] = request.f
+            if context.now >= self._retry_at.get(thread, 0):
+                self._first_tried_at.setdefault(thread, context.now)
+                request = self._guard.request(thread, self._remaining[thread][0])
+                self._current_f[thread] = request.f
                 return replace(request, thread=thread)
-            waits.append(Wait(self._again[thread]))
+            waits.append(Wait(self._retry_at[thread]))
         return soonest(waits)
 
     def update(self, update: Update) -> None:
@@ -109,33 +109,33 @@ class Probes:
         thread = update.thread
         self._guard.update(update)
         if self._guard.has_postponed(thread):  # The inserted read does not count against the probe's bound.
-            self._tried[thread] += update.completion.time - update.op.time
+            self._first_tried_at[thread] += update.completion.time - update.op.time
         elif update.completion.outcome == "ok":
-            del self._left[thread][0]
-            self._tried.pop(thread, None)
+            del self._remaining[thread][0]
+            self._first_tried_at.pop(thread, None)
             self._errors[thread].clear()
         elif self._is_stranded(thread):
             self.stranded.add(thread)
-            self._left[thread].clear()
+            self._remaining[thread].clear()
         else:
             refused = update.completion.outcome == "fail" and update.completion.error
-            self._refused[thread] = f": {refused}" if refused else ""
+            self._last_rejection[thread] = f": {refused}" if refused else ""
             if update.completion.error:
                 self._errors[thread][update.completion.error] += 1
             now = update.completion.time
-            end = self._end(thread, 0)
-            elapsed = now - self._tried[thread] if self._backs_off else 0
-            self._again[thread] = min(now + retry_pause(elapsed, end - now), end)
+            end = self._probe_deadline(thread, 0)
+            elapsed = now - self._first_tried_at[thread] if self._backs_off else 0
+            self._retry_at[thread] = min(now + retry_pause(elapsed, end - now), end)
 
     def deadline(self, thread: int, now: int) -> int:
         """Return the deadline of an attempt that the thread starts now."""
-        if self._timeout is None or self._f.get(thread) in self._slow:
-            return self._end(thread, now)
-        return _deadline(self._tried.get(thread, now), now, self._bound, self._timeout)
+        if self._timeout is None or self._current_f.get(thread) in self._slow:
+            return self._probe_deadline(thread, now)
+        return _attempt_deadline(self._first_tried_at.get(thread, now), now, self._bound, self._timeout)
 
-    def _end(self, thread: int, now: int) -> int:
+    def _probe_deadline(self, thread: int, now: int) -> int:
         """Return the deadline of the thread's current probe. A probe that starts now has the whole bound."""
-        return self._tried.get(thread, now) + self._bound
+        return self._first_tried_at.get(thread, now) + self._bound
 
     def _sentence(self, f: str, rejection: str, threads: Sequence[int]) -> str:
         first, *others = (f"c{thread}" for thread in threads)
@@ -144,14 +144,14 @@ class Probes:
 
     def _give_up(self, thread: int) -> None:
         self._guard.disable()  # The remaining probes show whether writes are served although reads are not.
-        del self._left[thread][0]
-        quoted = self._refused.get(thread, "").removeprefix(": ")
+        del self._remaining[thread][0]
+        quoted = self._last_rejection.get(thread, "").removeprefix(": ")
         del self._errors[thread][quoted]
         self._missed_errors += self._errors[thread]
         self._errors[thread].clear()
-        first_tried_at = self._tried.pop(thread)
+        first_tried_at = self._first_tried_at.pop(thread)
         self.since = first_tried_at if self.since is None else self.since
-        self._missed.setdefault((self._f[thread], self._refused.get(thread, "")), []).append(thread)
+        self._missed.setdefault((self._current_f[thread], self._last_rejection.get(thread, "")), []).append(thread)
 
 
 class AnyClientProbes:
@@ -176,71 +176,73 @@ class AnyClientProbes:
         self._backs_off = backs_off
         self.missed: tuple[str, ...] = ()
         self.since: int | None = None
-        self.all_ask = False
+        self.uses_all_clients = False
         self._probes = probes
-        self._first = first
+        self._first_thread = first
         self._bound = bound
         self._timeout = timeout
-        self._passed = 0
-        self._tried: int | None = None
+        self._passed_count = 0
+        self._first_tried_at: int | None = None
         """When the current probe was first tried."""
-        self._asking: dict[int, int] = {}
+        self._probe_by_thread: dict[int, int] = {}
         """The number of the probe that each thread has invoked last."""
-        self._again: dict[int, int] = {}
-        self._f = self._refused = ""
+        self._retry_at: dict[int, int] = {}
+        self._current_f = self._last_rejection = ""
 
     @property
     def reason(self) -> str:
         """As for `Probes`."""
-        return self._f + normalize_message(self._refused)
+        return self._current_f + normalize_message(self._last_rejection)
 
     def next(self, context: Context) -> Step:
-        if self.missed or self._passed == len(self._probes):
+        if self.missed or self._passed_count == len(self._probes):
             return DONE
         now = context.now
-        first_tried_at = self._tried = now if self._tried is None else self._tried
+        first_tried_at = self._first_tried_at = now if self._first_tried_at is None else self._first_tried_at
         half = first_tried_at + self._bound // 2
         end = first_tried_at + self._bound
         if now >= end:
             self.since = first_tried_at
-            self.missed = (f"no {self._f} from any client succeeded within {self._bound / SECOND:g} s{self._refused}",)
+            self.missed = (
+                f"no {self._current_f} from any client succeeded within {self._bound / SECOND:g} s{self._last_rejection}",
+            )
             return DONE
-        self.all_ask = self.all_ask or now >= half
-        free = [thread for thread in context.free if self.all_ask or thread == self._first]
+        self.uses_all_clients = self.uses_all_clients or now >= half
+        free = [thread for thread in context.free if self.uses_all_clients or thread == self._first_thread]
         for thread in free:
-            if now >= self._again.get(thread, 0):
-                request = self._guard.request(thread, self._probes[self._passed])
-                self._asking[thread] = self._passed
-                self._f = request.f
+            if now >= self._retry_at.get(thread, 0):
+                request = self._guard.request(thread, self._probes[self._passed_count])
+                self._probe_by_thread[thread] = self._passed_count
+                self._current_f = request.f
                 return replace(request, thread=thread)
-        return Wait(min([end if self.all_ask else half, *(self._again[thread] for thread in free)]))
+        return Wait(min([end if self.uses_all_clients else half, *(self._retry_at[thread] for thread in free)]))
 
     def update(self, update: Update) -> None:
         completion = update.completion
-        if completion is None or self._asking[update.thread] != self._passed:
+        if completion is None or self._probe_by_thread[update.thread] != self._passed_count:
             return
         self._guard.update(update)
         if self._guard.has_postponed(update.thread):
-            self._tried = None  # The inserted read was served, so the probe's bound starts now.
+            self._first_tried_at = None  # The inserted read was served, so the probe's bound starts now.
             return
         if completion.outcome == "ok":
             self._guard.drop_postponed()
-            self._passed = self._passed + 1
-            self._tried = None
-            self._refused = ""
+            self._passed_count = self._passed_count + 1
+            self._first_tried_at = None
+            self._last_rejection = ""
             return
-        elapsed = 0 if self._tried is None or not self._backs_off else completion.time - self._tried
-        left = (self._bound if self.all_ask else self._bound // 2) - elapsed
-        self._again[update.thread] = completion.time + retry_pause(elapsed, left)
+        elapsed = 0 if self._first_tried_at is None or not self._backs_off else completion.time - self._first_tried_at
+        left = (self._bound if self.uses_all_clients else self._bound // 2) - elapsed
+        self._retry_at[update.thread] = completion.time + retry_pause(elapsed, left)
         if completion.outcome == "fail" and completion.error:
-            self._refused = f": {completion.error}"
+            self._last_rejection = f": {completion.error}"
 
     def deadline(self, thread: int, now: int) -> int:
         """Return the deadline of an attempt that the thread starts now."""
-        first_tried_at = now if self._tried is None else self._tried
-        if self.all_ask and thread != self._first:
+        first_tried_at = now if self._first_tried_at is None else self._first_tried_at
+        if self.uses_all_clients and thread != self._first_thread:
             return min(now + self._timeout, first_tried_at + self._bound)
-        return _deadline(first_tried_at, now, self._bound, self._timeout)
+        return _attempt_deadline(first_tried_at, now, self._bound, self._timeout)
 
 
 def retry_pause(elapsed: int, left: int) -> int:
@@ -249,9 +251,9 @@ def retry_pause(elapsed: int, left: int) -> int:
     A rejection is quick but costs CPU time, so pauses grow. They shrink again near the end, because a system that
     recovers just in time has met its guarantee.
     """
-    return max(Probes.PAUSE, min(elapsed // 4, left // 2))
+    return max(Probes.MIN_PAUSE_NS, min(elapsed // 4, left // 2))
 
 
-def _deadline(first_tried_at: int, now: int, bound: int, timeout: int) -> int:
+def _attempt_deadline(first_tried_at: int, now: int, bound: int, timeout: int) -> int:
     """Return the deadline of an attempt that starts now, for a probe first sent at `first_tried_at`."""
     return min(max(first_tried_at + bound // 2, now + timeout), first_tried_at + bound)

@@ -5,19 +5,19 @@ from typing import Final
 
 from msgspec import Struct
 
-from splitbrain.errors import ContractError, OverloadError, WorldError
+from splitbrain.errors import BenchError, ContractError, OverloadError
 from splitbrain.histories.event import Event
 from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.model.record import Finding
 
 from ..checking.live_check import LiveChecker
-from ..runtimes.crash import crash_of, sentence_of
+from ..runtimes.crash import crash_of, message_with_line
 from ..runtimes.file_limit import OUT_OF_FILES, out_of_files
 from ..runtimes.runtime import Runtime
 from .prepared_run import PreparedRun
 from .runner import Runner
 
-BY_USER: Final = "the run was interrupted"
+INTERRUPTED_BY_USER: Final = "the run was interrupted"
 
 
 class Progress(Struct, frozen=True):
@@ -40,7 +40,7 @@ class Ending(Struct, frozen=True):
     """The reason why the run was interrupted, or ""."""
     findings: Sequence[Finding] = ()
     """The violations that the runtime found after the last operation."""
-    can_go_on: bool = False
+    can_resume: bool = False
     """Whether the run only paused at the time `until`, and can be resumed."""
     is_overloaded: bool = False
 
@@ -50,7 +50,7 @@ class EventRecorder:
 
     def __init__(self, journal: Journal | None, live_checker: LiveChecker | None) -> None:
         self._journal = journal
-        self._watch = live_checker
+        self._live_checker = live_checker
         self._memory = MemoryJournal()
 
     @property
@@ -61,15 +61,15 @@ class EventRecorder:
         if self._journal is not None:
             self._journal.write(event)
         self._memory.write(event)
-        if self._watch is not None:
-            self._watch.event(event)
+        if self._live_checker is not None:
+            self._live_checker.on_history_event(event)
 
     def close(self) -> None:
         if self._journal is not None:
             self._journal.close()
 
 
-def watch_of(prepared: PreparedRun, *, has_monitors: bool) -> LiveChecker | None:
+def live_checker_for(prepared: PreparedRun, *, has_monitors: bool) -> LiveChecker | None:
     """Return a live checker if the test stops at its first violation. Raises as `LiveChecker` does."""
     test = prepared.test
     if not test.stop_on_violation:
@@ -93,14 +93,14 @@ def drive(
     seed, so it must not decide between these cases.
     """
     if not runner.has_begun:
-        runner.expect(runtime.restart)
-        runner.begin(runtime.now if prepared.kind.repeatable else 0)
+        runner.expect_recovery(runtime.restart)
+        runner.begin(runtime.now if prepared.kind.is_deterministic else 0)
     try:
         if runner.script is not None:
             runner.script(runner, runtime, prepared.test)
         while not runner.done and not (live_checker and live_checker.stopped):
             if until is not None and runtime.now >= until:
-                return Ending(can_go_on=True)
+                return Ending(can_resume=True)
             for action in runner.next(runtime.now):
                 runtime.perform(action)
             wake = runner.wake
@@ -109,7 +109,7 @@ def drive(
             for event in runtime.advance(wake):
                 runner.handle(event, runtime.now)
                 if live_checker is not None:
-                    live_checker.report(event, runtime.now)
+                    live_checker.on_runtime_event(event, runtime.now)
             if live_checker is not None and (
                 runtime.has_broken_assertion or (_stops_at_symptoms(prepared) and runner.has_failed)
             ):
@@ -118,10 +118,10 @@ def drive(
                 progress(Progress(runner.phase, runtime.now, runner.operations))
         return Ending(findings=runtime.findings() if runner.done else ())
     except KeyboardInterrupt:
-        return Ending(BY_USER)
+        return Ending(INTERRUPTED_BY_USER)
     except OverloadError as error:
         return Ending(str(error), is_overloaded=True)
-    except WorldError as error:
+    except BenchError as error:
         return Ending(f"the run could not continue: {error}")
     except OSError as error:
         if not (runner.operations and out_of_files(error)):
@@ -132,10 +132,10 @@ def drive(
         if runtime.now == runner.summary.started_at and not was_hit:
             raise
         if runner.phase == "warm-up" and not (runner.summary.crashes or was_hit):
-            raise ContractError(f"before any fault, {sentence_of(error)}") from None
+            raise ContractError(f"before any fault, {message_with_line(error)}") from None
         runner.handle(crash_of(error), runtime.now)
     return Ending()
 
 
 def _stops_at_symptoms(prepared: PreparedRun) -> bool:
-    return prepared.kind.costly and prepared.test.rules.stops_at_symptoms
+    return prepared.kind.is_expensive and prepared.test.rules.stops_at_symptoms

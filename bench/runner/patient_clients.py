@@ -26,7 +26,7 @@ class ExtendedTimeouts:
         self.units: dict[int, int] = {}
         self.overdue: set[int] = set()
         self.counts = Counter[int]()
-        self.unanswered: Invocation | None = None
+        self.first_timed_out: Invocation | None = None
 
     def deadline(self, thread: int, op: Invocation, now: int) -> int | None:
         """Return the extended deadline of an operation that has timed out, or None if its client gives up."""
@@ -43,14 +43,14 @@ class ExtendedTimeouts:
         self.counts.update(self.units.keys())
         return longer
 
-    def given_up(self, op: Invocation) -> None:
+    def record_timeout(self, op: Invocation) -> None:
         """Record that an operation timed out after the faults ended."""
-        if op.operation in self.overdue and self.unanswered is None:
-            self.unanswered = op
+        if op.operation in self.overdue and self.first_timed_out is None:
+            self.first_timed_out = op
 
-    def sentence(self, bound: int) -> str:
+    def describe_failure(self, bound: int) -> str:
         """Describe the failure, or return "" if there is none."""
-        op = self.unanswered
+        op = self.first_timed_out
         if op is None:
             return ""
         return f"client {op.node}: a pending {op.f} got no response within {bound / SECOND:g} s after the faults ended"

@@ -23,7 +23,7 @@ class Entry(NamedTuple):
     """`field` is the field of `Plan` with the strategy's parameters. A plan sets at most one of these fields."""
 
     field: str
-    home: str
+    import_path: str
 
 
 PLAN_KINDS: Final[dict[RunKind, Entry]] = {
@@ -37,8 +37,8 @@ PLAN_KINDS: Final[dict[RunKind, Entry]] = {
 class Steering(NamedTuple):
     """A controller that chooses faults and requests during the run, and the observers that the runtime must notify."""
 
-    course: SteppedController
-    aimer: CrashPointSelector | None = None
+    controller: SteppedController
+    selector: CrashPointSelector | None = None
     packets: PacketCount | None = None
 
 
@@ -66,7 +66,7 @@ class PlanKind:
 
 def plan_kind(plan: Plan) -> PlanKind:
     name = strategy_name(plan)
-    return resolve(PLAN_KINDS[name].home)() if name in PLAN_KINDS else PlanKind()
+    return resolve(PLAN_KINDS[name].import_path)() if name in PLAN_KINDS else PlanKind()
 
 
 def strategy_name(plan: Plan | Mapping[str, Any] | None) -> RunKind:

@@ -7,21 +7,21 @@ from pathlib import Path
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import OF_APPLICATIONS
+from splitbrain.nemesis.family import APPLICATION_FAULTS
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.parameters import Parameters
-from splitbrain.nemesis.planning.planner import draw_plan, plan_with
-from splitbrain.nemesis.schedule_file import is_plan, load_schedule
-from splitbrain.nemesis.schedule_validation import require_sense
+from splitbrain.nemesis.planning.planner import generate_plan, plan_with
+from splitbrain.nemesis.schedule_file import is_schedule_file, load_schedule
+from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.nemesis.selection import SIMULATED, SWARM, is_swarm, parse
-from splitbrain.systems.groups import defines, tells_roles
+from splitbrain.systems.groups import defines, reports_roles
 from splitbrain.systems.system import Deployment, FaultModel, System
 
 from ..definition import catalogue
 from ..definition.test import Test
 from ..definition.workload import Workload
-from ..runtimes.capabilities import require_families, require_not_lacking, require_rejections, require_world
+from ..runtimes.capabilities import reject_unsupported_faults, require_families, require_options, require_rejections
 from ..runtimes.kind import RuntimeKind
 from ..runtimes.network_advice import network_advice
 from ..runtimes.nodes.host import messages_of
@@ -39,19 +39,21 @@ def prepare(
     Raises UsageError for an unknown name or an unsupported setting, and ContractError if deployment fails.
     """
     system, workload, kind = _resolved(test)
-    abilities = kind.abilities(test)
-    require_world(abilities, test, network_advice, capture=pcap, keep_data=keep_data)
+    abilities = kind.capabilities(test)
+    require_options(abilities, test, network_advice, capture=pcap, keep_data=keep_data)
     deployment = deploy(system, test)
     plan = test.plan if recorded is None else recorded
     if plan is None:
-        test = scheduled(test, deployment)
+        test = with_loaded_schedule(test, deployment)
         require_rejections(abilities, test.schedule)
         require_families(abilities, test, families(test, system, deployment, kind), network_advice)
-        return PreparedRun(test, system, workload, deployment, _drawn(test, system, workload, deployment, kind), kind)
+        return PreparedRun(
+            test, system, workload, deployment, _generate_plan(test, system, workload, deployment, kind), kind
+        )
     if not isinstance(plan, Plan):
-        plan = plan_with(plan, _parameters(test, system, workload, deployment, kind))
+        plan = plan_with(plan, _planner_parameters(test, system, workload, deployment, kind))
     if plan.added:
-        require_sense(plan.faults, _nodes(test, deployment), "plan", only=plan.added)
+        validate_schedule(plan.faults, _node_names(test, deployment), "plan", only=plan.added)
     prepared = PreparedRun(test, system, workload, deployment, plan, kind)
     plan_kind(plan).validate(prepared)
     require_families(abilities, test, {fault.family for fault in plan.faults}, network_advice)
@@ -62,7 +64,7 @@ def prepare(
 def plan_of(test: Test) -> Plan:
     """Return a test's plan, even if its mode is unavailable on this machine. Raises as `prepare` does."""
     system, workload, kind = _resolved(test)
-    return test.plan or _drawn(test, system, workload, deploy(system, test), kind)
+    return test.plan or _generate_plan(test, system, workload, deploy(system, test), kind)
 
 
 def resolve(test: Test) -> tuple[System, Workload]:
@@ -71,13 +73,13 @@ def resolve(test: Test) -> tuple[System, Workload]:
     return system, workload
 
 
-def scheduled(test: Test, deployment: Deployment) -> Test:
+def with_loaded_schedule(test: Test, deployment: Deployment) -> Test:
     """Load the test's fault schedule file, if it names one. Raises UsageError for an invalid schedule."""
-    if not test.schedule and not is_plan(test.faults):
+    if not test.schedule and not is_schedule_file(test.faults):
         return test
-    nodes = _nodes(test, deployment)
+    nodes = _node_names(test, deployment)
     if test.schedule:
-        require_sense(test.schedule, nodes, "schedule")
+        validate_schedule(test.schedule, nodes, "schedule")
         return test
     schedule = load_schedule(Path(test.faults), nodes)
     if not schedule:
@@ -90,8 +92,8 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
 
     Raises UsageError for faults outside the system's fault model, and for requested faults that the mode lacks.
     """
-    if kind.own_faults is not None:
-        return kind.own_faults.families(system, test)
+    if kind.fault_planner is not None:
+        return kind.fault_planner.families(system, test)
     model = system.fault_model.among(deployment.groups)
     in_schedule = {fault.family for fault in test.schedule}
     names = in_schedule or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
@@ -103,7 +105,7 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
         implied: Collection[str] = ()
         if not in_schedule and is_swarm(test.faults):
             implied = parse(SWARM, model, beyond_tolerance=test.beyond_tolerance)
-        require_not_lacking(kind.abilities(test), [name for name in names if name not in implied])
+        reject_unsupported_faults(kind.capabilities(test), [name for name in names if name not in implied])
     return names
 
 
@@ -124,10 +126,10 @@ def provenance_of(test: Test) -> Provenance:
 def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     workload = catalogue.workload(test.workload, system)
-    if ":" not in test.workload and test.workload not in catalogue.served(system):
+    if ":" not in test.workload and test.workload not in catalogue.supported_workloads(system):
         raise UsageError(
             f"{system.name} does not support the workload {test.workload}: "
-            f"choose {' or '.join(catalogue.served(system))}, or pass your own as module:attribute"
+            f"choose {' or '.join(catalogue.supported_workloads(system))}, or pass your own as module:attribute"
         )
     has_own_checks = system.database and any(defines(system.database, method) for method in ("checks", "differences"))
     if not workload.checkers and not has_own_checks:
@@ -135,36 +137,36 @@ def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
     if test.bug is not None:
         catalogue.bug(system, test.bug)
     for name, value in test.options:
-        catalogue.option(system, test.workload, name, value)
+        catalogue.require_option(system, test.workload, name, value)
     kind = kind_of(system, test)
-    return kind.fit(system, test), workload.of(test, system.level(dict(test.options))), kind
+    return kind.adapt_system(system, test), workload.of(test, system.level(dict(test.options))), kind
 
 
 def _require_applicable(names: Collection[str], test: Test, model: FaultModel, kind: RuntimeKind) -> None:
     """Raise UsageError for a fault type that applies only to another type of system."""
     if kind.inspect is None and (simulated := [name for name in SIMULATED if name in names]):
         named = ", ".join(simulated)
-        if kind.repeatable or kind.can_be_simulated:
+        if kind.is_deterministic or kind.can_be_simulated:
             raise UsageError(f"faults: {named}: applies only to Python nodes, not to external programs: remove it")
         raise UsageError(f"faults: {named} needs the simulator: use --mode simulated, or remove it")
 
     is_simulated_application = model.application and model.traced and test.rules.runs_as_docker
-    if not is_simulated_application and (own := [name for name in OF_APPLICATIONS if name in names]):
+    if not is_simulated_application and (own := [name for name in APPLICATION_FAULTS if name in names]):
         raise UsageError(f"faults: {', '.join(own)}: applies only to applications in simulated mode: remove it")
 
     if not model.traced and (traced := [name for name in ("idle", "stall") if name in names]):
         raise UsageError(f"faults: {traced[0]} applies only to external programs in simulated mode: remove it")
 
 
-def _nodes(test: Test, deployment: Deployment) -> list[str]:
+def _node_names(test: Test, deployment: Deployment) -> list[str]:
     return [*deployment.servers, *(f"c{thread}" for thread in range(test.clients))]
 
 
-def _drawn(test: Test, system: System, workload: Workload, deployment: Deployment, kind: RuntimeKind) -> Plan:
-    parameters = _parameters(test, system, workload, deployment, kind)
-    if kind.own_faults is None:
-        return draw_plan(parameters)
-    return plan_with(test.schedule or kind.own_faults.plan(system, test), parameters)
+def _generate_plan(test: Test, system: System, workload: Workload, deployment: Deployment, kind: RuntimeKind) -> Plan:
+    parameters = _planner_parameters(test, system, workload, deployment, kind)
+    if kind.fault_planner is None:
+        return generate_plan(parameters)
+    return plan_with(test.schedule or kind.fault_planner.plan(system, test), parameters)
 
 
 def _suite_length(test: Test, workload: Workload) -> int | None:
@@ -176,7 +178,7 @@ def _suite_length(test: Test, workload: Workload) -> int | None:
     return suite_length(alone, prepare)
 
 
-def _parameters(
+def _planner_parameters(
     test: Test, system: System, workload: Workload, deployment: Deployment, kind: RuntimeKind
 ) -> Parameters:
     database = system.database
@@ -195,7 +197,7 @@ def _parameters(
         time=max(test.time, workload.lasts(test)),
         timeout=test.timeout,
         open_ended=test.open_ended,
-        expected=suite or workload.lasts(test),
+        expected_time=suite or workload.lasts(test),
         suite=suite,
         sudden_ends=workload.sudden_ends,
         model=system.fault_model,
@@ -203,7 +205,7 @@ def _parameters(
         groups=deployment.groups,
         messages=messages_of({**deployment.servers, "a client": deployment.client}),
         is_service=deployment.platform is not None,
-        tells_roles=system.fault_model.leaders if database is None else tells_roles(database),
+        reports_roles=system.fault_model.leaders if database is None else reports_roles(database),
         is_inspected=kind.inspect is not None,
-        can_reset=database is not None and kind.abilities(test).can_reset,
+        can_reset=database is not None and kind.capabilities(test).can_reset,
     )

@@ -16,14 +16,14 @@ from ..definition.catalogue import TESTS
 from ..definition.generators import After, Each, Request
 from ..definition.test import Test
 from ..definition.workload import Calls
-from .faults_after_heal import Absence, Asked, after_heal, is_stranded, try_timeout
+from .faults_after_heal import Absence, ProbesByThread, attempt_timeout, is_stranded, plan_probes
 from .liveness import Probes
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase
 from .requests.final import FinalRequests
 from .requests.final_reads import FinalReads
 
-TRIES: Final = 3
+PROGRAM_ATTEMPTS: Final = 3
 """A test program that hangs after the heal is stopped early enough to leave time for this many attempts."""
 
 
@@ -51,42 +51,49 @@ class Recovery:
         self.promised = None if test.beyond_tolerance else system.fault_model.liveness
         self.bound = test.timeout if self.promised is None else self.promised
         """How long after the heal a client may have to wait (nanoseconds)."""
-        self.answered: set[str] = set()
+        self.succeeded_functions: set[str] = set()
         """The kinds of operations that were ok at least once in the run."""
         self._runs_programs = test.workload == TESTS and test.rules.runs_as_docker
-        self._lengths: dict[str, list[int]] = {}
+        self._program_durations: dict[str, list[int]] = {}
         """How long the test programs of an application have taken."""
         self._test = test
         self._calls = calls
         self._units = units
-        self._patience = extended_timeouts
+        self._extended_timeouts = extended_timeouts
         self._threads = range(test.clients)
         self._is_stranded = partial(is_stranded, test, system)
         has_sessions = system.processes is not None or system.fault_model.foreign
-        self._try_timeout = try_timeout(test, self.bound) if has_sessions else None
+        self._attempt_timeout = attempt_timeout(test, self.bound) if has_sessions else None
         self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
-        probes, self._absences = after_heal(
-            test, calls, plan, self.bound, self._by_each, reads, backs_off=self._backs_off, key_reads=self._key_reads
+        probes, self._absences = plan_probes(
+            test,
+            calls,
+            plan,
+            self.bound,
+            self._probes_for_each_client,
+            reads,
+            backs_off=self._backs_off,
+            key_reads=self._key_reads,
         )
-        self._probed = any(probes.values()) or not (test.requests or self._runs_programs)
-        self._probes = [self._by_each(probes)]
+        self._has_probes = any(probes.values()) or not (test.requests or self._runs_programs)
+        self._probes = [self._probes_for_each_client(probes)]
         """The probes right after the heal. If these only read, the workload's own follow after the absences."""
         if reads:
-            self._probes.append(self._by_each(dict.fromkeys(self._threads, calls.probes)))
+            self._probes.append(self._probes_for_each_client(dict.fromkeys(self._threads, calls.probes)))
 
     def succeeded(self, op: Invocation, now: int) -> None:
-        self.answered.add(op.f)
+        self.succeeded_functions.add(op.f)
         if self._runs_programs:
-            self._lengths.setdefault(op.f, []).append(now - op.time)
+            self._program_durations.setdefault(op.f, []).append(now - op.time)
 
     def begin(self) -> None:
         """Extend the bound so that each client can run the slowest test program, which is not a slow recovery."""
         if self._runs_programs and self.bound:
-            slowest = max(map(median_low, self._lengths.values()), default=0)
-            self.bound *= 1 + TRIES * len(self._threads) * slowest // self.bound
-            self._probes[0].allow(self.bound, min(self._test.timeout, self.bound // TRIES))
+            slowest = max(map(median_low, self._program_durations.values()), default=0)
+            self.bound *= 1 + PROGRAM_ATTEMPTS * len(self._threads) * slowest // self.bound
+            self._probes[0].set_limits(self.bound, min(self._test.timeout, self.bound // PROGRAM_ATTEMPTS))
 
     def phases(self, is_read: Callable[[Invocation], bool]) -> list[Phase]:
         """The probes, the absences, and the workload's final requests."""
@@ -99,12 +106,12 @@ class Recovery:
             absence_phases.append(Phase("probes", later[0], later[0].deadline))
         elif calls.final and any(absence.fault.until_served for absence in self._absences):
             # The final requests have few tries, so each client first finds the servers that have come back.
-            reconnects = self._by_each(dict.fromkeys(self._threads, calls.probes[:1]))
+            reconnects = self._probes_for_each_client(dict.fromkeys(self._threads, calls.probes[:1]))
             absence_phases.append(Phase("away", reconnects, reconnects.deadline))
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         timeout = max(self._test.timeout, self.bound)
         if self._test.rules.reads_every_key and self.promised is not None:
-            final = FinalReads(final, is_read, timeout, has_failed=lambda: self.unserved() is not None)
+            final = FinalReads(final, is_read, timeout, has_failed=lambda: self.first_failure() is not None)
         elif self._test.rules.repeats_final_reads:
             final = FinalRequests(final, is_read, timeout)
         return [
@@ -116,20 +123,20 @@ class Recovery:
     def liveness(self, *, has_lost_servers: bool, is_over: bool) -> Liveness:
         """The verdict so far. `is_over` says whether the run came to the end of all probes."""
         if has_lost_servers:
-            return _not_judged("not checked: servers were lost")
+            return _not_checked("not checked: servers were lost")
         if self.promised is None:
-            return _not_judged("not checked: the system declares no `liveness` bound")
-        if (unserved := self.unserved()) is not None:
+            return _not_checked("not checked: the system declares no `liveness` bound")
+        if (unserved := self.first_failure()) is not None:
             return unserved
-        if not self._probed and self._runs_programs:
-            return _not_judged("in this run, only the checks test the recovery")
-        if not self._probed:
-            return _not_judged("the workload has no requests that test the recovery")
+        if not self._has_probes and self._runs_programs:
+            return _not_checked("in this run, only the checks test the recovery")
+        if not self._has_probes:
+            return _not_checked("the workload has no requests that test the recovery")
         if not is_over:
-            return _not_judged("the run ended before liveness was checked")
+            return _not_checked("the run ended before liveness was checked")
         if missed := next((absence for absence in self._absences if absence.probes.missed), None):
             gone = " and ".join(self._units[missed.fault.unit].nodes)
-            return _not_judged(f"not checked: all clients depend on {gone}, which was unavailable; use more --clients")
+            return _not_checked(f"not checked: all clients depend on {gone}, which was unavailable; use more --clients")
         away = [" ".join(unit.nodes) for unit in self._units.values() if unit.fault.until_served and unit.nodes]
         also = f"; the system also stayed available without {', then without '.join(away)}" if away else ""
         who = (
@@ -138,20 +145,20 @@ class Recovery:
         sentence = f"{who} was served within {self.bound / SECOND:g} s after the faults ended{also}"
         return Liveness(promised=True, met=True, sentence=sentence)
 
-    def unserved(self) -> Liveness | None:
+    def first_failure(self) -> Liveness | None:
         """The first failure to serve clients after the heal, if there was one."""
         since: int | None
         notes: list[str] = []
-        if self._patience.unanswered is not None:
-            sentence = self._patience.sentence(self.bound)
-            since = self._patience.unanswered.time
-            reason = f"pending {self._patience.unanswered.f}"
+        if self._extended_timeouts.first_timed_out is not None:
+            sentence = self._extended_timeouts.describe_failure(self.bound)
+            since = self._extended_timeouts.first_timed_out.time
+            reason = f"pending {self._extended_timeouts.first_timed_out.f}"
         elif probes := next((candidate for candidate in self._probes if candidate.missed), None):
             sentence, *notes = *probes.missed, *self._hints(probes)
             since = probes.since
             reason = probes.reason
         elif failed := next(filter(self._has_failed, self._absences), None):
-            sentence = failed.sentence(self._units[failed.fault.unit].nodes)
+            sentence = failed.describe_failure(self._units[failed.fault.unit].nodes)
             since = failed.probes.since
             reason = f"{failed.probes.reason} after {failed.fault.family}"
         else:
@@ -168,12 +175,12 @@ class Recovery:
 
     def _hints(self, probes: Probes) -> Iterator[str]:
         """Yield facts that help to explain the missed probes."""
-        never = [] if self._test.requests else sorted(probes.kinds - self.answered)
-        if not self.answered:
+        never = [] if self._test.requests else sorted(probes.kinds - self.succeeded_functions)
+        if not self.succeeded_functions:
             yield "no operation ever succeeded"
         elif never:
             yield f"no {' or '.join(never)} ever succeeded (if that is unsupported, choose another --workload)"
-        if error := probes.commonest_error:
+        if error := probes.most_common_error:
             yield f"most common client error: {displayed_error(error)}"
 
     def _has_failed(self, absence: Absence) -> bool:
@@ -181,25 +188,25 @@ class Recovery:
         if not absence.probes.missed:
             return False
         away = self._units[absence.fault.unit].nodes if absence.fault.until_served else ()
-        return not all(self._is_stranded(thread, (*away, *self._crashed())) for thread in self._threads)
+        return not all(self._is_stranded(thread, (*away, *self._failed_servers())) for thread in self._threads)
 
-    def _by_each(self, by_thread: Asked) -> Probes:
+    def _probes_for_each_client(self, by_thread: ProbesByThread) -> Probes:
         """Return probes that must succeed for each client, unless its own server has failed permanently."""
 
         def is_stranded(thread: int) -> bool:
-            return self._is_stranded(thread, self._crashed())
+            return self._is_stranded(thread, self._failed_servers())
 
         return Probes(
             by_thread,
             self.bound,
-            self._try_timeout,
+            self._attempt_timeout,
             is_stranded,
             backs_off=self._backs_off,
             slow=self._slow,
             key_reads=self._key_reads,
         )
 
-    def _crashed(self) -> list[str]:
+    def _failed_servers(self) -> list[str]:
         return [node for unit in self._units.values() if unit.fault.family == "crash" for node in unit.nodes]
 
 
@@ -209,5 +216,5 @@ def _only_final(calls: Calls) -> set[str]:
     return final and final - {probe().f for probe in calls.probes}
 
 
-def _not_judged(reason: str) -> Liveness:
+def _not_checked(reason: str) -> Liveness:
     return Liveness(promised=False, met=False, sentence=reason)

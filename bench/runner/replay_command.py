@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 from typing import Any, Final
 
-from splitbrain.nemesis.schedule_file import is_plan
+from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE, SWARM
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, SAME_SEED
@@ -16,17 +16,17 @@ from ..definition import arguments
 from ..definition.arguments import Option
 from ..definition.catalogue import SYSTEMS, TESTS, declared_name, is_simulated_compose_file, workload
 from ..definition.dates import SEEDED
-from ..definition.defaults import UNCAPPED, defaults_of
+from ..definition.defaults import UNCAPPED_OPERATIONS, defaults_of
 from ..definition.hosts import PYTHON, Remote
-from ..definition.mode_names import mode_of
-from ..definition.paths import shown_path
+from ..definition.mode_names import to_public_mode
+from ..definition.paths import display_path
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import OPTIONS, Test
 from ..runtimes.registry import runtime_kind_for
 from ..runtimes.runtime import RuntimeLog
 from .plan_kind import plan_kind
 
-FIRST: Final = ("bug", "workload", "faults", "world", "seed")
+LEADING_OPTIONS: Final = ("bug", "workload", "faults", "world", "seed")
 """The options that a reader looks for first in a command."""
 NO_TRACE: Final = RuntimeLog()
 """The empty default log, for callers that have no run."""
@@ -37,24 +37,29 @@ def command(test: Test) -> str:
 
     If the command line cannot express the test, such as a system defined in a notebook, return a line of Python.
     """
-    if test.system.startswith("__main__:") or test.trace or test.plan or (test.schedule and not is_plan(test.faults)):
+    if (
+        test.system.startswith("__main__:")
+        or test.trace
+        or test.plan
+        or (test.schedule and not is_schedule_file(test.faults))
+    ):
         of_plan = "from splitbrain import Aim, Outline, Plan, Scene; " if test.plan else ""
         return f"from splitbrain import *; {of_plan}run({test!r})"
     isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()
-    if implied := runtime_kind_for(test).implied:
-        return shell.join([*_on_cluster(test, implied), *isolated])
+    if implied := runtime_kind_for(test).implied_options:
+        return shell.join([*_cluster_command(test, implied), *isolated])
     spelled = {name: _importable(name) for name in (test.system, test.workload)}
     folders = os.pathsep.join(dict.fromkeys(folder for _, folder in spelled.values() if folder))
     words = [spelled[word][0] if word in spelled else word for word in (test.system, *_options(test))]
     if test.remote is not None:
-        words += _reached(test.remote)
+        words += _remote_options(test.remote)
     line = shell.join(["splitbrain", "run", *words, *isolated])
     return f"PYTHONPATH={shell.quote(folders)} {line}" if folders else line
 
 
 def replay_command(directory: Path, name: str = "replay") -> str:
     """Return the command that replays a saved run, or another subcommand that takes a run."""
-    return shell.join(["splitbrain", name, shown_path(directory)])
+    return shell.join(["splitbrain", name, display_path(directory)])
 
 
 def _importable(name: str) -> tuple[str, str]:
@@ -71,11 +76,11 @@ def _importable(name: str) -> tuple[str, str]:
     if file is None or is_installed(file.path) or os.path.realpath(file.folder) in known:
         return name, ""
     if "/" in file.name:  # a module of a package
-        return name, shown_path(file.folder)
-    return f"{shown_path(file.path)}:{name.rpartition(':')[2]}", ""
+        return name, display_path(file.folder)
+    return f"{display_path(file.path)}:{name.rpartition(':')[2]}", ""
 
 
-def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:
+def _cluster_command(test: Test, implied: tuple[str, ...]) -> list[str]:
     """The command for a cluster that already runs, without the options that the cluster decides."""
     probe = test.probe
     if probe is None:
@@ -91,12 +96,12 @@ def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:
 def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
     words = []
     defaults = {} if without else _defaults(test)
-    for name in dict.fromkeys((*FIRST, *OPTIONS)):
+    for name in dict.fromkeys((*LEADING_OPTIONS, *OPTIONS)):
         option = OPTIONS[name]
         value = getattr(test, name)
         is_chosen = value not in (None, defaults.get(name, option.usual))
         if is_chosen and (option.help or name == "seed") and name not in without:
-            words += _written(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
+            words += _option_words(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
     return words
 
 
@@ -112,7 +117,7 @@ def _defaults(test: Test) -> dict[str, object]:
     if test.rules.has_outages and not test.open_ended:
         del defaults["time"]  # Without --time the run could get longer.
     if test.is_timed:
-        defaults["operations"] = UNCAPPED
+        defaults["operations"] = UNCAPPED_OPERATIONS
     elif test.pins_operations:
         del defaults["operations"]
     if test.date != SEEDED:
@@ -125,18 +130,18 @@ def _defaults(test: Test) -> dict[str, object]:
     }
 
 
-def _written(flag: str, value: Any, option: Option) -> list[str]:
+def _option_words(flag: str, value: Any, option: Option) -> list[str]:
     """An option with its value, as words of a command line."""
     if value is True:
         return [flag]
     if option.convert is arguments.mode:
-        return [flag, mode_of(value)]
+        return [flag, to_public_mode(value)]
     if option.convert is arguments.pairs:
         return [word for name, setting in value for word in (flag, f"{name}={setting}")]
     return [flag, duration(value) if option.convert is arguments.duration else str(value)]
 
 
-def _reached(remote: Remote) -> list[str]:
+def _remote_options(remote: Remote) -> list[str]:
     words = [word for host in remote.hosts for word in ("--host", host)]
     if remote.known_hosts is not None:
         words += ["--known-hosts", remote.known_hosts]
@@ -156,7 +161,7 @@ def replay_guarantee(test: Test, trace: RuntimeLog = NO_TRACE, equal: bool | Non
     from Python may have had a different one, and so a different set order. No bundled system depends on that.
     """
     kind = runtime_kind_for(test)
-    if not kind.repeatable:
+    if not kind.is_deterministic:
         return NO_PROMISE
     if trace.forced:
         return "runs it again with the same seed, but not exactly, because a program had to be preempted"
@@ -170,7 +175,7 @@ def replay_guarantee(test: Test, trace: RuntimeLog = NO_TRACE, equal: bool | Non
     return EXACT_REPLAY if exact else "reproduces it, unless a node depends on set iteration order"
 
 
-def facts(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
+def parameter_rows(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
     """Return the test's parameters as (label, value) pairs, in display order."""
     name = declared_name(test.system)
     rows = {"system": test.system if name == test.system else f"{name} ({test.system})"}
@@ -214,7 +219,7 @@ def _describe_load(test: Test) -> str:
     if test.rate is not None and test.operations > test.rate * test.time / SECOND and not test.is_counted:
         rate = f"{pluralize(test.rate, 'operation')} per second"
         return rate if test.probe else f"{rate} for {duration(test.time)}"
-    if test.operations == UNCAPPED:
+    if test.operations == UNCAPPED_OPERATIONS:
         return f"operations for {duration(test.time)}"
     count = sum(request.at is not None for request in test.requests) if test.trace else test.operations
     return pluralize(count, "operation")
@@ -223,7 +228,7 @@ def _describe_load(test: Test) -> str:
 def _describe_faults(test: Test) -> str:
     if test.trace:
         return f"from a trace of {pluralize(len(test.trace), 'step')}"
-    has_inline_schedule = test.schedule and not is_plan(test.faults)
+    has_inline_schedule = test.schedule and not is_schedule_file(test.faults)
     faults = pluralize(len(test.schedule), "scheduled fault") if has_inline_schedule else test.faults
     return faults if test.plan is None else plan_kind(test.plan).describe(test.plan, faults)
 

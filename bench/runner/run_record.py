@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from splitbrain.checkers.advice.lints import nothing_acknowledged
-from splitbrain.checkers.stats import ERRORS, commonest_errors, frequent_errors
+from splitbrain.checkers.stats import ERRORS_PREFIX, errors_suffix, frequent_errors
 from splitbrain.checkers.verdict import Validity
-from splitbrain.reports.formatting.clients import client_names, renamed
-from splitbrain.reports.metrics.churn import place_of_walk
-from splitbrain.reports.metrics.crash_points import faults_at_place, place_sentence
+from splitbrain.reports.formatting.clients import client_names, with_client_names
+from splitbrain.reports.metrics.churn import describe_fault_sequence
+from splitbrain.reports.metrics.crash_points import describe_locations, last_faults_at_points
 from splitbrain.reports.metrics.suspension import stall_before_crash
 from splitbrain.reports.model.failure import IGNORED_PREFIX
 from splitbrain.reports.model.record import NO_PROMISE, Crash, Doubt, Finding, Grade, RunRecord
@@ -19,8 +19,8 @@ from splitbrain.systems.system import Deployment, System
 
 from ..checking.caveats import caveats_of, extent_of
 from ..checking.finished_run import FinishedRun
-from ..checking.grades import RuntimeFindings, beyond, grade_of
-from ..checking.inconclusive import InconclusiveReason, objection_to
+from ..checking.grades import RuntimeFindings, format_guarantees, grade_of
+from ..checking.inconclusive import InconclusiveReason, inconclusive_reason_of
 from ..checking.live_check import LiveChecker
 from ..checking.missed_faults import missed_faults
 from ..checking.responses.record import with_responses
@@ -29,9 +29,9 @@ from ..checking.stages import Verdicts
 from ..checking.unserved_majority import unserved_majority
 from ..definition.test import Test
 from ..runtimes.registry import runtime_kind_for
-from .replay_command import command, facts, replay_guarantee
+from .replay_command import command, parameter_rows, replay_guarantee
 
-SHOWN_READS = 4
+MAX_LISTED_READS = 4
 """Maximum number of reads that a warning names."""
 
 
@@ -44,13 +44,13 @@ def record_of(
     servers: int,
 ) -> RunRecord:
     """Build the record of a checked run. `interrupted` is the reason why the run or its check ended early, or ""."""
-    test, run = metrics.test, metrics.played
+    test, run = metrics.test, metrics.finished
     summary = run.summary
 
     # The verdict
-    inconclusive = objection_to(metrics)
-    inconclusive_reason = inconclusive.graded if inconclusive else None
-    runtime_reason = run.world.objection
+    inconclusive = inconclusive_reason_of(metrics)
+    inconclusive_reason = inconclusive.grade_and_reason if inconclusive else None
+    runtime_reason = run.runtime.inconclusive_reason
     findings = _counted_findings(metrics, checked)
     observed = RuntimeFindings(
         findings, summary.liveness, summary.crashes, inconclusive_reason, runtime_reason, interrupted, run.is_overloaded
@@ -74,35 +74,35 @@ def record_of(
     sentence = reason if is_decided_by_runtime else _with_details(reason, grade, metrics, live_checker)
     caveats = caveats_of(metrics) if grade == "valid" else ()
     if not has_failed and grade != "interrupted":
-        limits = (caveat.text for caveat in caveats or run.world.caveats)
-        sentence = "; ".join(filter(None, (sentence, *limits, run.world.remark)))
+        limits = (caveat.text for caveat in caveats or run.runtime.caveats)
+        sentence = "; ".join(filter(None, (sentence, *limits, run.runtime.remark)))
 
     names = client_names(run.history.operations) if grade != "valid" else {}
     record = RunRecord(
         grade=grade,
         sentence=sentence,
-        facts=(*facts(test, servers), *run.world.facts),
+        facts=(*parameter_rows(test, servers), *run.runtime.facts),
         command=command(test),
-        again=NO_PROMISE if run.interrupted else replay_guarantee(test, run.world.trace),
+        again=NO_PROMISE if run.interrupted else replay_guarantee(test, run.runtime.trace),
         healed_at=summary.healed_at,
         ended_at=summary.ended_at,
         effects=run.effects,
         findings=findings,
         liveness=summary.liveness,
-        event_log=run.world.trace.hash,
+        event_log=run.runtime.trace.hash,
         clients=test.clients,
-        warnings=(*warnings, *_unconfirmed_reads(run.world.servers, checked)),
-        beyond=tuple(renamed(line, names) for line in beyond(checked.graded)),
+        warnings=(*warnings, *_unconfirmed_reads(run.runtime.servers, checked)),
+        beyond=tuple(with_client_names(line, names) for line in format_guarantees(checked.graded)),
         crashes=summary.crashes,
         waited=summary.waited,
         started_at=summary.started_at,
         tested=metrics.tested,
         objection=runtime_reason or inconclusive_reason,
-        assertions=run.world.assertions,
-        place=place_of_walk(summary.changes) if has_failed else "",
+        assertions=run.runtime.assertions,
+        place=describe_fault_sequence(summary.changes) if has_failed else "",
         unserved_majority=outage.servers if outage else (),
         cut_short=bool(run.interrupted),
-        doubts=run.world.doubts if is_decided_by_runtime else _doubts(run, interrupted),
+        doubts=run.runtime.doubts if is_decided_by_runtime else _doubts(run, interrupted),
         ignored=ignored,
         server_count=servers,
         reason_code=reason_code,
@@ -114,12 +114,12 @@ def record_of(
     return with_responses(record, run, checked.verdicts)
 
 
-def with_place(record: RunRecord, fault_count: int) -> RunRecord:
+def with_location(record: RunRecord, fault_count: int) -> RunRecord:
     """Add the crash point or race location, if the last `fault_count` faults at such points cause the failure."""
-    faults, suffice = faults_at_place(record.effects, fault_count)
+    faults, suffice = last_faults_at_points(record.effects, fault_count)
     if record.grade not in ("invalid", "crashed") or not (faults and suffice):
         return record
-    return replace(record, place=place_sentence(faults, record.effects))
+    return replace(record, place=describe_locations(faults, record.effects))
 
 
 def warnings_of(
@@ -127,14 +127,14 @@ def warnings_of(
 ) -> tuple[str, ...]:
     """Return the warnings about unexpected events in a run."""
     warnings: list[str] = []
-    if _is_elsewhere(test, system):
+    if _runs_on_other_hosts(test, system):
         warnings += (f"{message}; check its host, and run again" for message in run.summary.lost)
     warnings += run.summary.warnings
     if run.summary.crashes:
         crash = run.summary.crashes[0]
         if warning := stall_before_crash(crash.node, crash.time, run.effects):
             warnings.append(warning)
-    warnings += run.world.warnings
+    warnings += run.runtime.warnings
     if live_checker:
         warnings += live_checker.warnings
     if system.monitors and not checked_invariants:
@@ -142,7 +142,7 @@ def warnings_of(
     return tuple(warnings)
 
 
-def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
+def group_name_warnings(system: System, deployment: Deployment) -> tuple[str, ...]:
     """Warn if the fault model and the deployment name a group differently, so that it gets no faults."""
     declared = set(system.fault_model.groups)
     deployed = set(deployment.groups.values())
@@ -159,7 +159,7 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
 def _relevant_warnings(warnings: Sequence[str], metrics: RunMetrics, *, has_failed: bool) -> Sequence[str]:
     """Drop the warnings that a failure supersedes, and add the missed faults unless the failure ended the run."""
     if has_failed:  # "Nothing to check" would seem to contradict the verdict.
-        superseded = set(nothing_acknowledged(metrics.played.history.outline))
+        superseded = set(nothing_acknowledged(metrics.finished.history.outline))
         warnings = [warning for warning in warnings if warning not in superseded]
         if metrics.test.heal_on_violation or metrics.test.stop_on_violation:
             return warnings
@@ -172,16 +172,16 @@ def _with_details(sentence: str, grade: Grade, metrics: RunMetrics, live_checker
         return sentence
     if live_checker and live_checker.stopped:
         sentence += f"; {live_checker.stopped}"
-    if grade == "valid" and metrics.played.summary.healed_at is not None:
-        sentence = _passed(sentence, metrics)
-    if grade not in ("invalid", "crashed") and ERRORS not in sentence:
-        sentence += commonest_errors(metrics.operations)
+    if grade == "valid" and metrics.finished.summary.healed_at is not None:
+        sentence = _pass_message(sentence, metrics)
+    if grade not in ("invalid", "crashed") and ERRORS_PREFIX not in sentence:
+        sentence += errors_suffix(metrics.operations)
     return sentence
 
 
 def _reason_code(graded: tuple[Grade, str], inconclusive: InconclusiveReason | None, run: FinishedRun) -> str:
     """Return the code of the rule that made the run or its history inconclusive, or ""."""
-    if inconclusive is not None and graded == inconclusive.graded:
+    if inconclusive is not None and graded == inconclusive.grade_and_reason:
         return inconclusive.code
     if graded[0] != "vacuous":
         return ""
@@ -197,24 +197,24 @@ def _doubts(run: FinishedRun, interrupted: str) -> tuple[Doubt, ...]:
 
 def _ignored_failures(metrics: RunMetrics, checked: Verdicts) -> Iterator[str]:
     """A warning for each failure that was observed and does not count."""
-    test, summary = metrics.test, metrics.played.summary
+    test, summary = metrics.test, metrics.finished.summary
     for finding in summary.findings:
         if _is_ignored(finding, metrics) and not _has_violation(checked):
             yield f"{IGNORED_PREFIX}{finding.title}, which --fail-on {test.goal} does not count"
-    if not _is_elsewhere(test, metrics.system):
+    if not _runs_on_other_hosts(test, metrics.system):
         yield from (f"{IGNORED_PREFIX}after a fault outside the fault model, {lost}" for lost in summary.lost)
     yield from summary.ignored
-    yield from _excused(summary.crashes)
+    yield from _ignored_crashes(summary.crashes)
 
 
-def _is_elsewhere(test: Test, system: System) -> bool:
+def _runs_on_other_hosts(test: Test, system: System) -> bool:
     return test.remote is not None or system.cluster is not None
 
 
 def _counted_findings(metrics: RunMetrics, checked: Verdicts) -> tuple[Finding, ...]:
     """Return the findings that count. One that --fail-on ignores is kept only as the precursor of a violation."""
     findings = (
-        replace(finding, is_ignored=_is_ignored(finding, metrics)) for finding in metrics.played.summary.findings
+        replace(finding, is_ignored=_is_ignored(finding, metrics)) for finding in metrics.finished.summary.findings
     )
     return tuple(finding for finding in findings if not finding.is_ignored or _has_violation(checked))
 
@@ -227,7 +227,7 @@ def _has_violation(checked: Verdicts) -> bool:
     return any(verdict.validity is Validity.INVALID for verdict in checked.verdicts)
 
 
-def _passed(sentence: str, metrics: RunMetrics) -> str:
+def _pass_message(sentence: str, metrics: RunMetrics) -> str:
     """The reason of the checkers, followed by what the run has tested."""
     tested = metrics.tested
     families = tested.families and f"faults: {tested.families}"
@@ -239,7 +239,11 @@ def _passed(sentence: str, metrics: RunMetrics) -> str:
 def _notes(metrics: RunMetrics, live_checker: LiveChecker | None) -> tuple[str, ...]:
     """The remarks on a pass that the terminal shows even without `-v`."""
     errors = frequent_errors(metrics.operations)
-    notes = errors and f"errors: {errors}", live_checker.stopped if live_checker else "", metrics.played.world.remark
+    notes = (
+        errors and f"errors: {errors}",
+        live_checker.stopped if live_checker else "",
+        metrics.finished.runtime.remark,
+    )
     return tuple(filter(None, notes))
 
 
@@ -247,11 +251,11 @@ def _unbroken_invariants(metrics: RunMetrics) -> tuple[str, ...]:
     """Invariants read the state of the nodes, so only a mode that can inspect them checks any."""
     if not metrics.system.monitors or runtime_kind_for(metrics.test).inspect is None:
         return ()
-    broken = {finding.monitor for finding in metrics.played.summary.findings}
+    broken = {finding.monitor for finding in metrics.finished.summary.findings}
     return tuple(monitor.name for monitor in metrics.system.monitors if monitor.name not in broken)
 
 
-def _excused(crashes: Sequence[Crash]) -> Iterator[str]:
+def _ignored_crashes(crashes: Sequence[Crash]) -> Iterator[str]:
     """Describe the crashes that are ignored because of a fault, with one line per node even if it crashed often."""
     times = Counter(crash.node for crash in crashes if crash.excuse)
     for node, count in times.items():
@@ -267,8 +271,8 @@ def _unconfirmed_reads(servers: ServerRecord | None, checked: Verdicts) -> tuple
     if servers is None or not servers.unconfirmed or not culprits.isdisjoint(servers.unconfirmed):
         return ()
     count = len(servers.unconfirmed)
-    first = ", ".join(f"{read} at {servers.asked.get(read)}" for read in servers.unconfirmed[:SHOWN_READS])
-    more = f" and {count - SHOWN_READS:,} more" if count > SHOWN_READS else ""
+    first = ", ".join(f"{read} at {servers.asked.get(read)}" for read in servers.unconfirmed[:MAX_LISTED_READS])
+    more = f" and {count - MAX_LISTED_READS:,} more" if count > MAX_LISTED_READS else ""
     advice = "" if culprits else "; try more seeds to see whether such a read can be stale"
     return (
         f"{count:,} {'read was' if count == 1 else 'reads were'} served faster than a quorum round trip "

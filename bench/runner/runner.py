@@ -51,7 +51,7 @@ from ..runtimes.actions import (
 from .client_pool import ClientPool
 from .controllers.churn import ChurnController
 from .controllers.plan_clock import NEVER
-from .fault_phase import fault_phase
+from .fault_phase import build_fault_phase
 from .incident_log import IncidentLog
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase
@@ -81,7 +81,7 @@ class Runner:
         self._renews_at_failover = bool(reads and outline.outages)
         reads = reads if outline.reads_first else ()
         self._extended_timeouts = ExtendedTimeouts()
-        self._faults, requests = fault_phase(test, system, workload, calls, plan)
+        self._faults, requests = build_fault_phase(test, system, workload, calls, plan)
         self._recovery = Recovery(
             test, system, calls, plan.faults, reads, self._faults.units, self._extended_timeouts, key_reads
         )
@@ -129,9 +129,9 @@ class Runner:
         self._started_at = self._now = now
         self._faults.begin(now)
 
-    def expect(self, recovery: int) -> None:
+    def expect_recovery(self, recovery: int) -> None:
         """Space the faults for a system that may take this long to recover."""
-        self._faults.clock.expect(recovery)
+        self._faults.clock.expect_recovery(recovery)
 
     @property
     def done(self) -> bool:
@@ -148,7 +148,7 @@ class Runner:
         if any(not crash.excuse for crash in self._incidents.crashes):
             return True
         promises_recovery = self._recovery.promised is not None
-        return promises_recovery and not self._incidents.lost_hosts and self._recovery.unserved() is not None
+        return promises_recovery and not self._incidents.lost_hosts and self._recovery.first_failure() is not None
 
     @property
     def operations(self) -> int:
@@ -167,7 +167,7 @@ class Runner:
 
     @property
     def summary(self) -> RunnerSummary:
-        controller = self._faults.course
+        controller = self._faults.controller
         return RunnerSummary(
             operations=self._pool.invoked_count,
             healed_at=self._healed_at,
@@ -188,8 +188,8 @@ class Runner:
             changes=controller.reported_changes if isinstance(controller, ChurnController) else (),
             due_at=self._faults.due_at,
             undone_at=self._undone_at,
-            left=self._faults.left,
-            awaited=self._extended_timeouts.counts,
+            unreached_faults=self._faults.unreached_faults,
+            overdue_counts=self._extended_timeouts.counts,
             warnings=tuple(controller.warnings),
         )
 
@@ -239,7 +239,7 @@ class Runner:
                     self._extended_timeouts.units[unit.fault.unit] = unit.fault.timeout
                 self._incidents.fault_started(unit, since, now)
             case FailedOver(unit):
-                self._faults.course.failed_over(unit, now)
+                self._faults.controller.failed_over(unit, now)
                 if self._renews_at_failover:
                     # Clients that the old leader still serves would never meet the new one.
                     for thread in self._pool.free_threads[::2]:
@@ -264,14 +264,14 @@ class Runner:
             case HostLost(server, reason):
                 self._incidents.host_lost(server, reason, now)
             case Crashed():
-                self._faults.course.crashed(event.excuse)
+                self._faults.controller.crashed(event.ignore_reason)
                 self._incidents.crashed(event, now, self._started_at)
             case InvariantBroken(monitor, sentence, node, reason):
                 finding = Finding(monitor=monitor, sentence=sentence, node=node, time=now, reason=reason)
                 self._incidents.findings.append(finding)
 
     def _advance_clock(self, now: int) -> None:
-        self._faults.clock.pass_time(now)
+        self._faults.clock.advance(now)
         self._now = now
 
     def _stop_requests(self) -> None:
@@ -282,7 +282,7 @@ class Runner:
         self._wait_until = None
         if not self._pool.free_threads and self._only_overdue():
             # The generator is only called for a free thread, so it cannot end the phase.
-            if now < (end := self._faults.course.deadline(now)):
+            if now < (end := self._faults.controller.deadline(now)):
                 self._wait_until = end
             else:
                 self._end_phase()
@@ -311,7 +311,7 @@ class Runner:
 
     def _begin_next_phase(self) -> None:
         """Skip the phases that no longer apply, and inject the next phase's fault if it has one."""
-        if self._incidents.lost_hosts or self._recovery.unserved() is not None:
+        if self._incidents.lost_hosts or self._recovery.first_failure() is not None:
             self._phases[:] = [phase for phase in self._phases if phase.name != "away"]
         while self._phases and self._phases[0].follows not in (None, *self._faults.units):
             del self._phases[0]

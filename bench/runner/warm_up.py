@@ -15,8 +15,8 @@ from itertools import chain, count, cycle
 from typing import Final, TypeAlias
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.data_types.durability import SETTLE
-from splitbrain.checkers.input_validation import malformed_answer
+from splitbrain.checkers.data_types.durability import SETTLE_NS
+from splitbrain.checkers.input_validation import find_malformed_response
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.reports.counterexample.responses import response_lines
@@ -33,11 +33,11 @@ from ..definition.generators import DONE, Context, Done, Generator, Request, Ste
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
-FIRST_SUCCESS: Final = 30 * SECOND
+FIRST_SUCCESS_TIMEOUT_NS: Final = 30 * SECOND
 """How long a cluster has for its first success, unless its adapter states `starts_within`."""
-OTHER_KINDS: Final = 10 * SECOND
+PER_KIND_TIMEOUT_NS: Final = 10 * SECOND
 """How long one kind of operation may fail while writes succeed, unless the adapter states `starts_within`."""
-PAUSE: Final = 50 * MILLISECOND
+RETRY_PAUSE_NS: Final = 50 * MILLISECOND
 """The time between a failure and the next try."""
 SEE_LOGS: Final = "See the service logs and adapter.log"
 SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a cluster that needs longer"
@@ -69,7 +69,7 @@ MISSING_KEY_READS: Final = 6
 MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
 """A correct system may reject these probes: the queue may be empty, or the tag may not match."""
 
-Draw: TypeAlias = Callable[[], Request]
+RequestFactory: TypeAlias = Callable[[], Request]
 Script: TypeAlias = Coroutine[Request, Completion, None]
 """Yields one request after another, and is sent the completion of each."""
 
@@ -111,19 +111,19 @@ def warm_up(
     if system.database.starts_within != Database.starts_within:
         declared_limit = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
     one_try = 0 if test.workload == TESTS else test.timeout  # A test program's timeout only guards against a hang.
-    time_limit = max(declared_limit or FIRST_SUCCESS, promised or 0, one_try)
+    time_limit = max(declared_limit or FIRST_SUCCESS_TIMEOUT_NS, promised or 0, one_try)
     if is_users(test.workload):
-        return FirstSuccess(calls.faults, test.timeout, time_limit, system.fault_model.application)
+        return FirstSuccessWarmUp(calls.faults, test.timeout, time_limit, system.fault_model.application)
     if not calls.probes:
         return None
-    per_kind = declared_limit or OTHER_KINDS
+    per_kind = declared_limit or PER_KIND_TIMEOUT_NS
     if isinstance(system.database, StoreAdapter):
         advice = PROCESS_ADVICE if has_process_client(system.database) else CONNECTION_ADVICE
         return StoreWarmUp(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, advice)
-    return EachKind(test, workload, calls.probes, promised, time_limit, per_kind)
+    return ProbeWarmUp(test, workload, calls.probes, promised, time_limit, per_kind)
 
 
-class FirstSuccess(WarmUp):
+class FirstSuccessWarmUp(WarmUp):
     """Sends a user workload's own requests slowly, until one succeeds.
 
     No requests are added, because the workload may expect to write first, and its probes may fail until it has. For an
@@ -137,26 +137,26 @@ class FirstSuccess(WarmUp):
         self._backs_off = is_application
         self._advice = SEE_LOGS if is_application else SLOW_CLUSTER
         self._timeout = timeout
-        self._patience = time_limit
-        self._end: int | None = None
-        self._again = 0
+        self._time_limit = time_limit
+        self._deadline: int | None = None
+        self._retry_at = 0
         self._served = False
         self._failure: Update | None = None
 
     def next(self, context: Context) -> Step:
-        self._end = self._end or context.now + self._patience
+        self._deadline = self._deadline or context.now + self._time_limit
         if self._served:
             return DONE
-        if context.now >= self._end:
+        if context.now >= self._deadline:
             if self._failure is not None:
-                self.problem = _not_served("no operation succeeded", self._patience, self._failure, self._advice)
+                self.problem = _not_served("no operation succeeded", self._time_limit, self._failure, self._advice)
             return DONE
-        if context.now < self._again:
-            return Wait(self._again)
+        if context.now < self._retry_at:
+            return Wait(self._retry_at)
         step = self._requests.next(context)
         if isinstance(step, Request):
-            waited = context.now - (self._end - self._patience)
-            self._again = context.now + max(PAUSE, waited // 4 if self._backs_off else 0)
+            waited = context.now - (self._deadline - self._time_limit)
+            self._retry_at = context.now + max(RETRY_PAUSE_NS, waited // 4 if self._backs_off else 0)
         return step
 
     def update(self, update: Update) -> None:
@@ -173,7 +173,7 @@ class FirstSuccess(WarmUp):
         return now + self._timeout
 
 
-class EachKind(WarmUp):
+class ProbeWarmUp(WarmUp):
     """Each client retries a write until it succeeds. One client then tries each other type of probe.
 
     The time limits are `time_limit` for the first writes, and `per_kind` for each other type (nanoseconds).
@@ -183,7 +183,7 @@ class EachKind(WarmUp):
         self,
         test: Test,
         workload: Workload,
-        probes: Sequence[Draw],
+        probes: Sequence[RequestFactory],
         promised: int | None,
         time_limit: int,
         per_kind: int,
@@ -192,19 +192,19 @@ class EachKind(WarmUp):
         self._probes = probes
         self._serves_all = promised is not None
         self._timeout = test.timeout
-        self._patience = time_limit
-        self._per_kind = per_kind
-        self._end: int | None = None
+        self._time_limit = time_limit
+        self._per_kind_limit = per_kind
+        self._first_writes_deadline: int | None = None
         """When the time for the first writes is over."""
         self._unserved = dict.fromkeys(range(test.clients), 0)
         """The threads without a successful write, and when each may try again."""
         self._failures: dict[int, Update] = {}
-        self._written: Update | None = None
+        self._successful_write: Update | None = None
         self._events: list[Event] = []
         self._script: Script | None = None
-        self._due: Request | Done | None = None
+        self._next_request: Request | Done | None = None
         """The script's next request; None while one is open."""
-        self._again = 0
+        self._retry_at = 0
 
     def next(self, context: Context) -> Step:
         if self._script is None:
@@ -212,13 +212,13 @@ class EachKind(WarmUp):
             if not isinstance(step, Done):
                 return step
             self._script = self._after_first_writes()
-            self._due = next(self._script, DONE)
-        if isinstance(self._due, Request) and context.now < self._again:
-            return Wait(self._again)
-        if isinstance(self._due, Request):
-            request, self._due = self._due, None
+            self._next_request = next(self._script, DONE)
+        if isinstance(self._next_request, Request) and context.now < self._retry_at:
+            return Wait(self._retry_at)
+        if isinstance(self._next_request, Request):
+            request, self._next_request = self._next_request, None
             return request
-        return self._due or Wait()
+        return self._next_request or Wait()
 
     def update(self, update: Update) -> None:
         completion = update.completion
@@ -227,104 +227,104 @@ class EachKind(WarmUp):
             return
         retry_at = completion.time + (0 if completion.outcome == "ok" else self._pause(completion.time))
         if self._script is not None:
-            self._again = retry_at
+            self._retry_at = retry_at
             try:
-                self._due = self._script.send(completion)
+                self._next_request = self._script.send(completion)
             except StopIteration:
-                self._due = DONE
+                self._next_request = DONE
         elif completion.outcome != "ok":
             self._unserved[update.thread] = retry_at
             self._failures[update.thread] = update
         else:
-            if self._written is None and not self._serves_all:  # Followers may always reject their clients.
-                self._end = completion.time + self._timeout
-            self._written = update
+            if self._successful_write is None and not self._serves_all:  # Followers may always reject their clients.
+                self._first_writes_deadline = completion.time + self._timeout
+            self._successful_write = update
             del self._unserved[update.thread]
 
     def deadline(self, thread: int, now: int) -> int:
         if self._script is not None:
-            return now + max(self._timeout, self._per_kind)
-        if self._serves_all and self._end is not None:
-            return max(self._end, now + self._timeout)
+            return now + max(self._timeout, self._per_kind_limit)
+        if self._serves_all and self._first_writes_deadline is not None:
+            return max(self._first_writes_deadline, now + self._timeout)
         return now + self._timeout
 
     def _pause(self, now: int) -> int:
-        return PAUSE
+        return RETRY_PAUSE_NS
 
     def _first_write(self, context: Context) -> Step:
         """DONE once no write is open, and all clients were served or the time is over."""
-        self._end = self._end or context.now + self._patience
+        self._first_writes_deadline = self._first_writes_deadline or context.now + self._time_limit
         free = [thread for thread in context.free if thread in self._unserved]
-        if not free or context.now >= self._end:
+        if not free or context.now >= self._first_writes_deadline:
             return DONE if len(context.free) == len(context.threads) else Wait()
         thread = min(free, key=self._unserved.__getitem__)
         if context.now < self._unserved[thread]:
             return Wait(self._unserved[thread])
-        return replace(self._write(), thread=thread)
+        return replace(self._new_write(), thread=thread)
 
     def _after_first_writes(self) -> Script:
-        if self._written is None or (self._unserved and self._serves_all):
-            self.problem = self._without_writes()
+        if self._successful_write is None or (self._unserved and self._serves_all):
+            self.problem = self._describe_failed_writes()
         else:
-            yield from self._other_kinds(self._written)
+            yield from self._probe_other_kinds(self._successful_write)
 
-    def _write(self) -> Request:
+    def _new_write(self) -> Request:
         for probe in self._probes:
             if (request := probe()).f in (*WRITES, "txn"):
                 break
         return request
 
-    def _without_writes(self) -> str:
+    def _describe_failed_writes(self) -> str:
         failure = self._failures[min(self._unserved)]
-        if self._written is None:
-            return _not_served(f"no {failure.op.f} succeeded", self._patience, failure)
+        if self._successful_write is None:
+            return _not_served(f"no {failure.op.f} succeeded", self._time_limit, failure)
         clients = ", ".join(f"c{thread}" for thread in self._unserved)
         return (
-            f"before any fault, no {failure.op.f} from {clients} succeeded within {self._patience / SECOND:g} s, "
-            f"although one from {self._written.op.node} did: {_error(failure.completion)}. If only a leader accepts "
+            f"before any fault, no {failure.op.f} from {clients} succeeded within {self._time_limit / SECOND:g} s, "
+            f"although one from {self._successful_write.op.node} did: {_error(failure.completion)}. If only a leader accepts "
             "writes, let each client try all of site.servers(); if some clients need not be served, set liveness=None"
         )
 
-    def _other_kinds(self, first: Update) -> Script:
+    def _probe_other_kinds(self, first: Update) -> Script:
         """Retry each probe type until it works. A write after each failure shows whether the system still serves."""
         written = Request(first.op.f, first.op.key, first.op.input)
         for probe in self._probes:
             failing_since: int | None = None  # Since when this type has failed while all writes succeeded.
             write_failed_at: int | None = None  # When a write first failed.
-            while (request := _following(probe(), written)).f != written.f:
+            while (request := _after_write(probe(), written)).f != written.f:
                 probe_result = yield replace(request, thread=first.thread)
-                if _is_answer(request, probe_result):
+                if _is_acceptable(request, probe_result):
                     break
-                write = self._write()
+                write = self._new_write()
                 write_result = yield replace(write, thread=first.thread)
                 if write_result.outcome != "ok":
                     failing_since = None
                     write_failed_at = write_failed_at or write_result.time
-                    if write_result.time - write_failed_at >= self._patience:
+                    if write_result.time - write_failed_at >= self._time_limit:
                         return  # The system has stopped serving, which the run itself will report.
                     continue
                 written = write
                 failing_since = failing_since or probe_result.time
-                if probe_result.time - failing_since >= self._per_kind:
+                if probe_result.time - failing_since >= self._per_kind_limit:
                     self.problem = (
-                        f"before any fault, no {request.f} succeeded within {self._per_kind / SECOND:g} s, although "
-                        f"each {write.f} did: {_error(probe_result)}. {self._sends(request.f)}"
+                        f"before any fault, no {request.f} succeeded within {self._per_kind_limit / SECOND:g} s, although "
+                        f"each {write.f} did: {_error(probe_result)}. {self._unsupported_advice(request.f)}"
                     )
                     return
-        self.problem = self._malformed()
+        self.problem = self._describe_malformed()
 
-    def _malformed(self) -> str:
+    def _describe_malformed(self) -> str:
         """Describe the first response that is malformed for its operation type, or return ""."""
         history = History.from_events(self._events)
-        if (error := malformed_answer(self._workload.checkers, history, Budget())) is None:
+        if (error := find_malformed_response(self._workload.checkers, history, Budget())) is None:
             return ""
-        return f"before any fault, {error}. {self._sends(history.operations[error.operation].f)}"
+        return f"before any fault, {error}. {self._unsupported_advice(history.operations[error.operation].f)}"
 
-    def _sends(self, f: str) -> str:
+    def _unsupported_advice(self, f: str) -> str:
         return f"The workload {self._workload.name} sends {f}: handle it in `invoke`, or choose another --workload"
 
 
-class StoreWarmUp(EachKind):
+class StoreWarmUp(ProbeWarmUp):
     """The warm-up of a declared store. It also reads a missing key: if that response were unrecognized, a lost write
     would pass for a failed read.
 
@@ -336,7 +336,7 @@ class StoreWarmUp(EachKind):
         self,
         test: Test,
         workload: Workload,
-        probes: Sequence[Draw],
+        probes: Sequence[RequestFactory],
         promised: int | None,
         time_limit: int,
         per_kind: int,
@@ -350,7 +350,7 @@ class StoreWarmUp(EachKind):
 
     def _pause(self, now: int) -> int:
         """Backs off, so that a wrong declaration costs a few hundred requests instead of thousands."""
-        return min(max(PAUSE, now // 10), SECOND // 2)
+        return min(max(RETRY_PAUSE_NS, now // 10), SECOND // 2)
 
     def _after_first_writes(self) -> Script:
         yield from super()._after_first_writes()
@@ -366,10 +366,10 @@ class StoreWarmUp(EachKind):
             yield from self._read_back(read)
 
     def _confirm_missing_key(self, read: Request) -> Script:
-        assert self._written is not None
+        assert self._successful_write is not None
         if any(exchange.meaning == "missing" and exchange.certainty == "guess" for exchange in self._exchanges):
             for _ in range(MISSING_KEY_READS):
-                yield replace(read, key=self._unwritten_key(), thread=self._written.thread)
+                yield replace(read, key=self._unwritten_key(), thread=self._successful_write.thread)
 
     def _read_back(self, read: Request) -> Script:
         """Write and read at growing intervals, until a read returns a written value.
@@ -377,15 +377,15 @@ class StoreWarmUp(EachKind):
         Each round has a new write, because the store may drop some. It also reads the previous round's key, because a
         write may take a while to become visible.
         """
-        assert self._written is not None
+        assert self._successful_write is not None
         threads = cycle(thread for thread in range(self._test.clients) if thread not in self._unserved)
         started = self._events[-1].time
-        time_limit = max(SETTLE, self._patience)
-        first_key = previous_key = self._written.op.key
+        time_limit = max(SETTLE_NS, self._time_limit)
+        first_key = previous_key = self._successful_write.op.key
         while not self._has_read_back():
-            write = replace(self._write(), thread=next(threads))
+            write = replace(self._new_write(), thread=next(threads))
             waited = self._events[-1].time - started
-            self._again = self._events[-1].time + waited // 2 + PAUSE
+            self._retry_at = self._events[-1].time + waited // 2 + RETRY_PAUSE_NS
             written = yield write
             for key in (first_key, previous_key, write.key):
                 last_read = yield replace(read, key=key, thread=write.thread)
@@ -418,14 +418,14 @@ class StoreWarmUp(EachKind):
     def _list_errors(self, read: Request) -> Script:
         errors: dict[str, str] = {}
         threads = {update.thread for update in self._failures.values()} | {0}
-        if self._written:
-            threads.add(self._written.thread)
+        if self._successful_write:
+            threads.add(self._successful_write.thread)
         for thread in sorted(threads):
-            for label, request in self._survey(read).items():
+            for label, request in self._sample_requests(read).items():
                 completion = yield replace(request, thread=thread)
                 if problem := _problem_with(completion, is_missing=label.endswith(OF_MISSING_KEY)):
                     line = f"{label}: {problem}"
-                    errors.setdefault(_gist(line, request), line)
+                    errors.setdefault(_deduplication_key(line, request), line)
         if errors:
             has_202 = any(
                 exchange.status == HTTPStatus.ACCEPTED and exchange.meaning == "unknown" for exchange in self._exchanges
@@ -435,16 +435,16 @@ class StoreWarmUp(EachKind):
             self.problem = "\n  ".join(lines)
 
     def _reads_missing_key(self, read: Request) -> Coroutine[Request, Completion, bool]:
-        assert self._written is not None
-        request = replace(read, key=self._unwritten_key(), thread=self._written.thread)
+        assert self._successful_write is not None
+        request = replace(read, key=self._unwritten_key(), thread=self._successful_write.thread)
         first = latest = yield request
-        while latest.outcome != "ok" and latest.time - first.time < self._per_kind:
+        while latest.outcome != "ok" and latest.time - first.time < self._per_kind_limit:
             latest = yield request
         return not _problem_with(latest, is_missing=True)
 
-    def _survey(self, read: Request) -> dict[str, Request]:
-        write = self._write()
-        others = (_following(probe(), write) for probe in self._probes)
+    def _sample_requests(self, read: Request) -> dict[str, Request]:
+        write = self._new_write()
+        others = (_after_write(probe(), write) for probe in self._probes)
         requests = {write.f: write} | {request.f: request for request in others if request.f != write.f}
         unwritten = self._unwritten_key(*(request.key for request in requests.values()))
         return requests | {f"{read.f} {OF_MISSING_KEY}": replace(read, key=unwritten)}
@@ -467,19 +467,19 @@ def _problem_with(completion: Completion, *, is_missing: bool = False) -> str:
     return ""
 
 
-def _gist(line: str, request: Request) -> str:
+def _deduplication_key(line: str, request: Request) -> str:
     """The line without the key, and without numbers other than statuses, so that similar errors are listed once."""
     return re.sub(rf"\b{re.escape(str(request.key))}\b|(?<!: )(?<!\d)\d+", "", line)
 
 
-def _following(request: Request, written: Request) -> Request:
+def _after_write(request: Request, written: Request) -> Request:
     """Adapt the request to read or replace the value just written, so that a correct system must accept it."""
     if request.f == "cas" and isinstance(request.input, tuple):
         return replace(request, key=written.key, input=(written.input, request.input[1]))
     return replace(request, key=written.key) if request.f in READS and request.key is not None else request
 
 
-def _is_answer(request: Request, completion: Completion) -> bool:
+def _is_acceptable(request: Request, completion: Completion) -> bool:
     return completion.outcome == "ok" or (completion.outcome == "fail" and request.f in MAY_BE_REFUSED)
 
 

@@ -46,14 +46,14 @@ class Inject(Struct, frozen=True):
     fault: Fault
 
 
-class Follow(Struct, frozen=True):
+class TrackCrashPoints(Struct, frozen=True):
     """Count the servers' disk events until the heal. The selector may choose a fault at each crash point."""
 
-    aimer: CrashPointSelector | None
-    staller: ThreadSuspender | None = None
+    crash_point_selector: CrashPointSelector | None
+    thread_suspender: ThreadSuspender | None = None
 
 
-class Listen(Struct, frozen=True):
+class CountPackets(Struct, frozen=True):
     """Pass packets between servers to `count`. The runtime reports `PacketArrived` when one completes it."""
 
     count: PacketCount
@@ -69,7 +69,7 @@ class Heal(Struct, frozen=True):
     """End all faults, disarm all triggers, and restore all but crashed servers. The runtime reports `Healed`."""
 
 
-Action: TypeAlias = Invoke | Discard | Arm | Inject | Follow | Listen | Undo | Heal
+Action: TypeAlias = Invoke | Discard | Arm | Inject | TrackCrashPoints | CountPackets | Undo | Heal
 
 
 class Completed(Struct, frozen=True):
@@ -129,7 +129,7 @@ class Crashed(Struct, frozen=True):
 
     node: str
     sentence: str
-    excuse: str = ""
+    ignore_reason: str = ""
     traceback: tuple[str, ...] = ()
     details: str = ""
     origin: Origin | None = None

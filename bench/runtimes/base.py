@@ -11,7 +11,7 @@ from splitbrain.nemesis.injection.interface import Injector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 
-from .actions import Action, Arm, Discard, Follow, Heal, Inject, Invoke, Listen, Undo
+from .actions import Action, Arm, CountPackets, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
 from .assertions.collector import Collector
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)
@@ -38,7 +38,7 @@ class BaseRuntime(Generic[AnyInjector]):
 
     @property
     def has_broken_assertion(self) -> bool:
-        return self._assertions is not None and self._assertions.is_broken
+        return self._assertions is not None and self._assertions.has_violation
 
     @property
     def effects(self) -> tuple[Effect, ...]:
@@ -51,30 +51,30 @@ class BaseRuntime(Generic[AnyInjector]):
             case Invoke():
                 self._clients[action.thread].invoke(action.op)
             case Discard(thread):
-                self._injector.given_up()
+                self._injector.record_client_timeout()
                 self._clients[thread].discard()
             case Inject(fault):
                 self._injector.inject(fault)
             case Arm(fault):
                 self._injector.arm(fault)
-            case Follow(selector, suspender):
-                self._follow_points(selector, suspender)
-            case Listen(count):
+            case TrackCrashPoints(selector, suspender):
+                self._track_crash_points(selector, suspender)
+            case CountPackets(count):
                 self._listen(count)
             case Undo(unit):
                 self._injector.undo(unit)
             case Heal():
                 self._heal()
 
-    def _explain(self, error: BaseException | None) -> None:
+    def _note_failed_assertion(self, error: BaseException | None) -> None:
         """Attach the first failed assertion to the error that ends the run, if any. The servers must have exited."""
         if error is not None and self._assertions is not None:
             self._assertions.note_on(error)
 
-    def _follow_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
+    def _track_crash_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
         """Handle `TrackCrashPoints`, which only runtimes with traced servers receive."""
         assert isinstance(self._injector, FaultInjector)
-        self._injector.follow(selector, suspender)
+        self._injector.watch_points(selector, suspender)
 
     def _listen(self, count: PacketCount) -> None:
         raise NotImplementedError("only simulated runtimes count packets")

@@ -26,12 +26,12 @@ from ..definition.catalogue import is_simulated_compose_file
 from ..definition.included_paths import included_paths
 from ..definition.secret_files import is_likely_secret
 from ..definition.test import Test
-from ..definition.user_files import UserFile, hashes, is_in_project, named_paths, own_files
+from ..definition.user_files import UserFile, hashes, is_in_project, named_paths, project_files_of
 from .provenance import MANIFEST, commits_of
 
 FORMAT: Final = 1
 MIB: Final = 1 << 20
-SIZE_LIMIT: Final = 512 * MIB
+MAX_BYTES: Final = 512 * MIB
 """Bytes before compression. A bundle is held in memory, by Dask's scheduler too."""
 
 
@@ -75,12 +75,12 @@ class Bundle:
         return working_directory
 
 
-def bundle_of(tests: Sequence[Test], further: Iterable[UserFile] = ()) -> Bundle:
+def bundle_of(tests: Sequence[Test], extra_files: Iterable[UserFile] = ()) -> Bundle:
     """Pack the project files that these tests use. Raises UsageError if they are too large or cannot be read."""
     for pattern in (pattern for test in tests for pattern in test.include.split(",")):
         if pattern and not any(included_paths(pattern)):
             raise UsageError(f"--include {pattern}: no file matches: paths are relative to the working directory")
-    used = {file for test in tests for file in own_files(test)}.union(further)
+    used = {file for test in tests for file in project_files_of(test)}.union(extra_files)
     requested = {path for test in tests for path in included_paths(test.include) if is_in_project(path)}
     files = [file for file in used if file.path in requested or _is_bundled_by_default(file.path)]
     folders = sorted(filter(Path.is_dir, requested))
@@ -143,10 +143,10 @@ def _add(archive: zipfile.ZipFile, name: str, data: bytes, mode: int) -> None:
 
 def _require_within_limit(paths: Sequence[Path]) -> None:
     sizes = {path: path.stat().st_size for path in paths}
-    if (total := sum(sizes.values())) > SIZE_LIMIT:
+    if (total := sum(sizes.values())) > MAX_BYTES:
         largest = max(sizes, key=sizes.__getitem__)
         raise UsageError(
-            f"the bundle would be {total / MIB:,.0f} MiB, but the limit is {SIZE_LIMIT // MIB} MiB: reduce "
+            f"the bundle would be {total / MIB:,.0f} MiB, but the limit is {MAX_BYTES // MIB} MiB: reduce "
             f"{os.path.relpath(largest)} ({sizes[largest] / MIB:,.0f} MiB), or install it on the PATH of each machine"
         )
 

@@ -7,14 +7,14 @@ from typing import Final
 from msgspec import Struct
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import DISKS, PACKETS, PROCESSES, Family
+from splitbrain.nemesis.family import FILE_ERRORS, PACKETS, RESOURCE_FAULTS, Family
 from splitbrain.nemesis.fault import Fault
 
-from ..definition.network_names import CAPTURING, CARRIED, NETWORKS
+from ..definition.network_names import CAPTURING, FAULTS_BY_NETWORK, NETWORKS
 from ..definition.test import Test
 
-ELSEWHERE: Final = "use Linux in a container, a virtual machine or WSL"
-ON_APPLE_SILICON: Final = (
+USE_LINUX_ADVICE: Final = "use Linux in a container, a virtual machine or WSL"
+APPLE_SILICON_ADVICE: Final = (
     "on Apple silicon, which has no simulator for external servers, start a Linux container with "
     "`--cap-add SYS_PTRACE`, and use --mode real --network proxies"
 )
@@ -30,44 +30,46 @@ class Capabilities(Struct, frozen=True, kw_only=True):
     """The runtime's name in error messages, such as "simulated mode"."""
     networks: Collection[str] = ("loopback",)
     """The accepted values of `--network`."""
-    carried: Collection[Family] = ()
+    packet_faults: Collection[Family] = ()
     """The fault types that the test's network implements at packet level."""
     needs_linux: bool = False
-    local: bool = False
+    is_local: bool = False
     """Whether the servers are processes of this machine."""
-    database: bool = False
+    has_adapter: bool = False
     """Whether the servers are external programs with an adapter."""
-    directories: bool = False
+    has_directories: bool = False
     """Whether each server has a real directory."""
-    traced: bool = False
+    is_traced: bool = False
     """Whether the servers and their network run under the tracer."""
-    lacks: Mapping[str, str] = {}
+    unsupported_faults: Mapping[str, str] = {}
     """Other unsupported fault types and patterns, each with a reason and advice."""
 
     @property
     def can_reset(self) -> bool:
         """Whether it can refuse and reset the connections of external servers."""
-        return self.database and "packets.reset" in self.carried
+        return self.has_adapter and "packets.reset" in self.packet_faults
 
 
-def of_processes(test: Test) -> Capabilities:
+def process_capabilities(test: Test) -> Capabilities:
     """Return the capabilities of a runtime whose servers are local or remote processes."""
     if test.world == "remote":
         return Capabilities(name="remote mode", networks=("loopback", "nftables"), needs_linux=True)
-    carried = CARRIED.get(test.network, ())
+    carried = FAULTS_BY_NETWORK.get(test.network, ())
     return Capabilities(
-        name=f"--network {test.network}", networks=NETWORKS, carried=carried, needs_linux=True, local=True
+        name=f"--network {test.network}", networks=NETWORKS, packet_faults=carried, needs_linux=True, is_local=True
     )
 
 
 def networks_with(families: Collection[str]) -> list[str]:
     """Return the networks of real mode that support all these fault types."""
-    return [name for name, carried in CARRIED.items() if carried.issuperset(families)]
+    return [name for name, carried in FAULTS_BY_NETWORK.items() if carried.issuperset(families)]
 
 
-def require_world(runtime: Capabilities, test: Test, advise: NetworkAdvice, *, capture: bool, keep_data: bool) -> None:
+def require_options(
+    runtime: Capabilities, test: Test, advise: NetworkAdvice, *, capture: bool, keep_data: bool
+) -> None:
     """Raise UsageError unless the runtime supports this platform, the test's network and the requested options."""
-    if keep_data and not runtime.directories:
+    if keep_data and not runtime.has_directories:
         raise UsageError(
             f"--keep-data applies only to external programs: the servers of {test.system} have no data directories"
         )
@@ -81,43 +83,47 @@ def require_world(runtime: Capabilities, test: Test, advise: NetworkAdvice, *, c
         raise UsageError(f"unknown network {test.network!r}: choose from {', '.join(NETWORKS)}")
     if test.network not in runtime.networks:
         raise UsageError(f"--network {test.network} requires --mode real: {runtime.name} has its own network")
-    if test.upgrade and not (runtime.database and runtime.local):
+    if test.upgrade and not (runtime.has_adapter and runtime.is_local):
         raise UsageError(
             "--upgrade applies only to external servers that Splitbrain starts on this machine: remove the option"
         )
-    if capture and not runtime.traced and not (runtime.local and test.network in CAPTURING):
-        advice = advise(CAPTURING, runtime.database)
+    if capture and not runtime.is_traced and not (runtime.is_local and test.network in CAPTURING):
+        advice = advise(CAPTURING, runtime.has_adapter)
         raise UsageError(f"--pcap: {runtime.name} does not support packet capture: {advice}")
 
 
 def require_platform(runtime: Capabilities, test: Test) -> None:
     """Raise UsageError if the runtime needs Linux and this is another platform."""
     if runtime.needs_linux and not sys.platform.startswith("linux"):
-        advice = f"{ELSEWHERE}; {ON_APPLE_SILICON}" if sys.platform == "darwin" and runtime.database else ELSEWHERE
+        advice = (
+            f"{USE_LINUX_ADVICE}; {APPLE_SILICON_ADVICE}"
+            if sys.platform == "darwin" and runtime.database
+            else USE_LINUX_ADVICE
+        )
         raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
 
 
 def require_families(runtime: Capabilities, test: Test, families: Collection[str], advise: NetworkAdvice) -> None:
     """Raise UsageError unless the runtime has the packets, processes or programs that these fault types act on."""
-    packets = [family for family in PACKETS if family in families and family not in runtime.carried]
+    packets = [family for family in PACKETS if family in families and family not in runtime.packet_faults]
     if packets:
-        advice = advise(networks_with(packets), runtime.database)
+        advice = advise(networks_with(packets), runtime.has_adapter)
         raise UsageError(f"faults: {runtime.name} does not support {', '.join(packets)}: {advice}")
 
-    processes = [family for family in PROCESSES if family in families]
-    if processes and not runtime.local:
+    processes = [family for family in RESOURCE_FAULTS if family in families]
+    if processes and not runtime.is_local:
         raise UsageError(f"faults: {runtime.name} has no local processes: use --mode real for {', '.join(processes)}")
-    if runtime.database and "links.hold" in families and "links.hold" not in runtime.carried:
-        advice = advise(networks_with(["links.hold"]), runtime.database)
+    if runtime.has_adapter and "links.hold" in families and "links.hold" not in runtime.packet_faults:
+        advice = advise(networks_with(["links.hold"]), runtime.has_adapter)
         raise UsageError(f"faults: {runtime.name} does not support links.hold: {advice}")
-    if "members" in families and not (runtime.database and runtime.local):
+    if "members" in families and not (runtime.has_adapter and runtime.is_local):
         raise UsageError(
             "faults: members applies only to external servers that Splitbrain starts on this machine: remove it"
         )
     if "upgrade" in families and not test.upgrade:
         raise UsageError("faults: upgrade needs two versions: pass --upgrade OLD:NEW")
-    disks = [family for family in (*DISKS, "power", "corruption") if family in families]
-    if disks and not runtime.database:
+    disks = [family for family in (*FILE_ERRORS, "power", "corruption") if family in families]
+    if disks and not runtime.has_adapter:
         raise UsageError(f"faults: {', '.join(disks)} applies only to external servers: use the disk.* faults instead")
 
 
@@ -130,9 +136,11 @@ def require_rejections(runtime: Capabilities, faults: Collection[Fault]) -> None
         )
 
 
-def require_not_lacking(runtime: Capabilities, names: Collection[str]) -> None:
+def reject_unsupported_faults(runtime: Capabilities, names: Collection[str]) -> None:
     """Raise UsageError for an unsupported fault type or pattern, listing all that share the first one's reason."""
-    lacking = [name for name in runtime.lacks if name in names]
+    lacking = [name for name in runtime.unsupported_faults if name in names]
     if lacking:
-        reason = runtime.lacks[lacking[0]]
-        raise UsageError(f"faults: {', '.join(name for name in lacking if runtime.lacks[name] == reason)}: {reason}")
+        reason = runtime.unsupported_faults[lacking[0]]
+        raise UsageError(
+            f"faults: {', '.join(name for name in lacking if runtime.unsupported_faults[name] == reason)}: {reason}"
+        )

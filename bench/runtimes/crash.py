@@ -32,15 +32,15 @@ from splitbrain.support.units import SECOND
 from .actions import Crashed
 from .logged_tracebacks import traceback_ending_at, without_group_margin
 
-TAIL = 400
+MAX_TAIL_CHARS = 400
 """How much of a server's log an error shows, in characters."""
 
-LOOKED_AT = 1 << 16
+MAX_SEARCHED_CHARS = 1 << 16
 """How much of a log's end is searched for the line that names the cause, in characters."""
 LAST_LINES = 3
 
 
-_CAUSE = re.compile(
+_ERROR_LINE = re.compile(
     r"(panic|fatal error|Caused by|Exception in thread .*|terminate called .*|thread '.*' panicked .*): ?"
     r"|[\w.$:]*(Error|Exception|Interrupt)( \[\w+\])?(: |$)|\s+what\(\): "
     r"|.*\([\w:]*(Error|Exception)\)$|\S+:\d+:in .*\([A-Z][\w:]*\)$"
@@ -56,13 +56,15 @@ _FRAME = re.compile(r"\s|at |from |goroutine |#?\d+: |$")
 """Matches the start of a stack frame line, or an empty line."""
 _GO_FRAME = re.compile(r"\S+\(.*\)|\[signal .*")
 
-_PLACE = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)(?:, in (\S+))?')
+_SOURCE_LOCATION = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)(?:, in (\S+))?')
 """Captures the file, line number and optional function of a stack frame."""
-_OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime/|java\.base/|<anonymous>|<string>")
+_LIBRARY_FRAME = re.compile(
+    r"node:|node_modules|site-packages|/lib/python|/src/runtime/|java\.base/|<anonymous>|<string>"
+)
 """Matches stack frames outside the program's own code."""
 
 _SANITIZER = re.compile(r"(?<=SUMMARY: )\w+Sanitizer: .*")
-_LAST_WORDS = re.compile(r"\b(fatal|panic|critical|error|assert\w*|cannot|failed|corrupt\w*)\b.*", re.IGNORECASE)
+_GENERIC_ERROR = re.compile(r"\b(fatal|panic|critical|error|assert\w*|cannot|failed|corrupt\w*)\b.*", re.IGNORECASE)
 """An error in a program's own format. It counts only in the last line of the log."""
 _SHUTDOWN_LINES = 10
 """A program that logs this many more lines after an error has probably survived it."""
@@ -73,7 +75,7 @@ _PATH = re.compile(r"\S*/\S*")
 _KEY = re.compile(r"(?<![\w-])[xyz](?![\w-])")
 """The keys of the bundled workloads. All their other keys contain a digit."""
 _ADDRESS = re.compile(r"\d+(\.\d+){3}:\d+")
-_SUDDEN = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGKILL", "SIGPIPE")
+_SUDDEN_SIGNALS = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGKILL", "SIGPIPE")
 """Signals that leave a program no time to log. It has survived the errors in its log, unless an assertion failed."""
 
 
@@ -111,7 +113,7 @@ def with_time(sentence: str, time: int, details: str) -> str:
     return f"{sentence} at {time / SECOND:.3f} s{details}"
 
 
-def ending(code: int | None) -> str:
+def describe_exit_code(code: int | None) -> str:
     """Describe an exit code: `with code 3`, `with code -9 (Killed)`."""
     signal_name = signal.strsignal(-code) if code is not None and code < 0 else None
     return f"with code {code}" + (f" ({signal_name})" if signal_name else "")
@@ -123,9 +125,9 @@ def tail_of(log: Path, since: int = 0) -> str:
 
 def tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
     """Return the last lines of a log, ignoring its first `since` bytes."""
-    text = _text_of(log, since) or ""
-    lines = text.strip()[-TAIL:].splitlines()
-    if len(text.strip()) > TAIL and len(lines) > 1:
+    text = _read_end(log, since) or ""
+    lines = text.strip()[-MAX_TAIL_CHARS:].splitlines()
+    if len(text.strip()) > MAX_TAIL_CHARS and len(lines) > 1:
         del lines[0]  # Its beginning is cut off.
     return tuple(filter(None, map(str.strip, lines))) or (f"see {log}",)
 
@@ -147,56 +149,58 @@ def error_and_tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
     return (error, "…", *tail)
 
 
-def cause_of(log: Path) -> str:
+def error_or_tail_of(log: Path) -> str:
     """Return the last error in a log or, if there is none, the last lines before any trailing stack trace."""
-    lines = _end_of(log)
+    lines = _read_last_lines(log)
     if lines is None:
         return f"see {log}"
-    if error := _named(lines):
+    if error := _describe_last_error(lines):
         return error
 
     # A stack trace of an unknown format shows as lines that differ only in their digits.
-    last_pattern = _alike(lines[-1]) if lines else ""
-    ends_in_trace = len(lines) > LAST_LINES and all(_alike(line) == last_pattern for line in lines[-LAST_LINES:])
+    last_pattern = _without_digits(lines[-1]) if lines else ""
+    ends_in_trace = len(lines) > LAST_LINES and all(
+        _without_digits(line) == last_pattern for line in lines[-LAST_LINES:]
+    )
 
     def is_trace_line(line: str) -> bool:
-        return bool(_FRAME.match(line)) or (ends_in_trace and _alike(line) == last_pattern)
+        return bool(_FRAME.match(line)) or (ends_in_trace and _without_digits(line) == last_pattern)
 
     while lines and is_trace_line(lines[-1]):
         lines.pop()
     summary = " | ".join(line.strip() for line in lines[-LAST_LINES:])
-    return summary[-TAIL:] or tail_of(log)
+    return summary[-MAX_TAIL_CHARS:] or tail_of(log)
 
 
 def error_in(log: Path, since: int = 0) -> str:
     """Return the last error in a log with its source location, or ""."""
-    return _named(_end_of(log, since) or [])
+    return _describe_last_error(_read_last_lines(log, since) or [])
 
 
-def _end_of(log: Path, since: int = 0) -> list[str] | None:
-    text = _text_of(log, since)
-    return None if text is None else [*map(without_group_margin, text[-LOOKED_AT:].splitlines())]
+def _read_last_lines(log: Path, since: int = 0) -> list[str] | None:
+    text = _read_end(log, since)
+    return None if text is None else [*map(without_group_margin, text[-MAX_SEARCHED_CHARS:].splitlines())]
 
 
-def _text_of(log: Path, since: int) -> str | None:
+def _read_end(log: Path, since: int) -> str | None:
     try:
         with log.open("rb") as file:
-            file.seek(max(since, log.stat().st_size - 4 * LOOKED_AT))  # a character has up to four bytes
-            return file.read(4 * LOOKED_AT).decode(errors="replace")
+            file.seek(max(since, log.stat().st_size - 4 * MAX_SEARCHED_CHARS))  # a character has up to four bytes
+            return file.read(4 * MAX_SEARCHED_CHARS).decode(errors="replace")
     except OSError:
         return None
 
 
-def _named(lines: Sequence[str]) -> str:
+def _describe_last_error(lines: Sequence[str]) -> str:
     """Return the last error in these lines with its source location, or ""."""
-    number = _last_error(lines)
+    number = _last_error_index(lines)
     if number is None:
         return ""
-    location = None if _PLACE.search(f" {lines[number]}") else _place(lines, number)
+    location = None if _SOURCE_LOCATION.search(f" {lines[number]}") else _innermost_frame(lines, number)
     return _error_at(lines, number) + (f" ({location[1]}:{location[2]})" if location else "")
 
 
-def _last_error(lines: Sequence[str]) -> int | None:
+def _last_error_index(lines: Sequence[str]) -> int | None:
     return next((number for number in reversed(range(len(lines))) if _is_error(lines, number)), None)
 
 
@@ -205,7 +209,7 @@ def _is_error(lines: Sequence[str], number: int) -> bool:
         return not traceback.is_ignored
     line = lines[number]
     with_next_line = "\n".join(lines[number : number + 2])
-    return bool(_CAUSE.match(line) or _failed_assertion(line) or _CLASS_AND_FRAME.match(with_next_line))
+    return bool(_ERROR_LINE.match(line) or _failed_assertion(line) or _CLASS_AND_FRAME.match(with_next_line))
 
 
 def _failed_assertion(line: str) -> str:
@@ -218,17 +222,17 @@ def _error_at(lines: Sequence[str], number: int) -> str:
     error = _failed_assertion(lines[number]) or lines[number].strip()
     if error.endswith(":") and len(lines) > number + 1:  # Rust prints the panic message on the next line.
         error += f" {lines[number + 1].strip()}"
-    return error[:TAIL]
+    return error[:MAX_TAIL_CHARS]
 
 
-def _place(lines: Sequence[str], error_index: int) -> re.Match[str] | None:
+def _innermost_frame(lines: Sequence[str], error_index: int) -> re.Match[str] | None:
     """Find the program's innermost stack frame. Python prints frames before the error, other languages after it."""
     python_headers = ("Traceback", "Exception Group Traceback")
     trace = list(takewhile(lambda line: not line.startswith(python_headers), reversed(lines[:error_index])))
     has_python_header = len(trace) < error_index
     if not has_python_header:
         trace = list(takewhile(_is_frame, lines[error_index + 1 :]))
-    locations = (_PLACE.search(line) for line in trace if not _OTHERS.search(line))
+    locations = (_SOURCE_LOCATION.search(line) for line in trace if not _LIBRARY_FRAME.search(line))
     return next(filter(None, locations), None)
 
 
@@ -236,7 +240,7 @@ def _is_frame(line: str) -> bool:
     return bool(_FRAME.match(line) or _GO_FRAME.fullmatch(line))
 
 
-def _alike(line: str) -> str:
+def _without_digits(line: str) -> str:
     """Remove the digits from a line, which makes the frames of most stack traces equal."""
     return re.sub(r"\d+", "", line)
 
@@ -252,7 +256,7 @@ def crash_of(error: BaseException) -> Crashed:
         return Crashed(error.node, where, "", frames, _with_line(details, error), origin)
     node = error.node if isinstance(error, NodeError) else ""
     server, log = (error.server, error.log) if isinstance(error, CrashError) else ("", ())
-    return Crashed(node, sentence_of(error), "", frames, origin=origin, server=server, log=log)
+    return Crashed(node, message_with_line(error), "", frames, origin=origin, server=server, log=log)
 
 
 def origin_of(error: BaseException) -> Origin:
@@ -290,9 +294,9 @@ def _raises_for_caller(frame: FrameType, error: BaseException) -> bool:
 def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
     """Identify a process exit by its signal or exit code and the error in its log. Other log lines are ignored."""
     status = "closed output" if code is None else exit_name(code)
-    lines = _end_of(log, since) or []
-    index = _last_error(lines)
-    if status in _SUDDEN and (index is None or not _failed_assertion(lines[index])):
+    lines = _read_last_lines(log, since) or []
+    index = _last_error_index(lines)
+    if status in _SUDDEN_SIGNALS and (index is None or not _failed_assertion(lines[index])):
         return Origin(CRASH, error=status)
     if index is None or _was_survived(lines, index):
         return Origin(CRASH, _final_message(lines), status)
@@ -302,7 +306,7 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
     if traceback := traceback_ending_at(lines, index):
         reason = traceback.without_variable_words(reason)
 
-    location = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, index)
+    location = _SOURCE_LOCATION.search(f" {_ADDRESS.sub('', error)}") or _innermost_frame(lines, index)
     if location is None:
         return Origin(CRASH, reason, status)
     file, line, function = location.groups(default="")
@@ -314,7 +318,7 @@ def _final_message(lines: Sequence[str]) -> str:
     for line in reversed(lines[-_SHUTDOWN_LINES:]):
         if fatal := FATAL_LEVEL.search(line):
             return _logged_reason(fatal)
-    error = _LAST_WORDS.search(lines[-1]) if lines else None
+    error = _GENERIC_ERROR.search(lines[-1]) if lines else None
     return _logged_reason(error) if error else ""
 
 
@@ -335,7 +339,7 @@ def _without_values(error: str) -> str:
     return normalize_message(_KEY.sub("0", _PATH.sub("…", error)))  # Masks `x:` exactly like `k3:`.
 
 
-def sentence_of(error: BaseException) -> str:
+def message_with_line(error: BaseException) -> str:
     """Return the error's message with the source line that raised it."""
     return _with_line("the code of the system called sys.exit" if isinstance(error, SystemExit) else str(error), error)
 
@@ -345,7 +349,7 @@ def _with_line(text: str, error: BaseException) -> str:
     return encodable(f"{text} ({line})" if line else text)
 
 
-def named_sentence_of(error: BaseException) -> str:
+def describe_exception(error: BaseException) -> str:
     """Return the error's class, message and source line, as in `KeyError: 'x' (store.py:42)`."""
     colon = ":" if str(error) else ""
-    return f"{type(error).__name__}{colon} {sentence_of(error).strip()}".strip()
+    return f"{type(error).__name__}{colon} {message_with_line(error).strip()}".strip()

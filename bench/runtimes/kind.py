@@ -34,7 +34,7 @@ class RuntimeConfig:
     """Whether to record trace events."""
     observed: bool = False
     """Whether an inspected runtime records each handler's effects, which takes several times as long."""
-    say: Callable[[str], None] = lambda _: None
+    on_progress: Callable[[str], None] = lambda _: None
     """Receives progress messages during startup."""
     plan: Plan | None = None
     """The fault schedule, for a runtime that must prepare some faults before its servers start."""
@@ -43,7 +43,7 @@ class RuntimeConfig:
 
 
 @dataclass(frozen=True)
-class OwnFaults:
+class CustomFaultPlanner:
     """Plans a runtime's faults instead of the nemesis. They begin in order, and outlast the run."""
 
     families: Callable[[System, Test], Collection[str]]
@@ -55,15 +55,15 @@ class OwnFaults:
 class RuntimeKind:
     """The static description of a runtime. Each defines one as `KIND` in a `kind.py` that imports on any platform."""
 
-    fit: Callable[[System, Test], System]
+    adapt_system: Callable[[System, Test], System]
     """Adapts the system to this runtime. Raises UsageError for options that do not apply."""
-    abilities: Callable[[Test], Capabilities]
+    capabilities: Callable[[Test], Capabilities]
     provenance: Callable[[System, Test], Provenance]
     """Identifies the code that a run of the adapted system would currently depend on."""
     open: Callable[[RuntimeConfig], AbstractContextManager[Runtime]]
-    repeatable: bool = False
+    is_deterministic: bool = False
     """Whether runs are deterministic, in virtual time. Only such runs are rerun and shrunk."""
-    costly: bool = False
+    is_expensive: bool = False
     """Whether even a short deterministic run takes seconds of CPU time. If so, reruns are few and use all cores."""
     inspect: Callable[[RuntimeConfig], AbstractContextManager[InspectedRuntime]] | None = None
     """Opens a runtime with in-process node objects, which monitors can check and whose steps can be recorded."""
@@ -71,6 +71,6 @@ class RuntimeKind:
     """Whether to suggest `--mode simulated` after a failure."""
     machine_note: Callable[[], str] = lambda: ""
     """Returns a note on this machine's limitations, or ""."""
-    own_faults: OwnFaults | None = None
-    implied: tuple[str, ...] = ()
+    fault_planner: CustomFaultPlanner | None = None
+    implied_options: tuple[str, ...] = ()
     """The test options that the system's name implies, which a command line must omit."""

@@ -9,11 +9,13 @@ def network_advice(networks: Collection[str], external: bool) -> str:
     if not sys.platform.startswith("linux"):
         return f"on Linux, use --mode real --network {' or '.join(networks)}"
     from .processes.networks.network import enabling_step, missing  # They need Linux.
-    from .tracer.self_test import obstacle
+    from .tracer.self_test import tracer_unavailable_reason
 
     if working := [name for name in networks if not missing(name, external=external)]:
         return f"use --mode real --network {' or '.join(working)}"
     easiest = next(iter(networks))
     step = f"{enabling_step(easiest)}, and use --mode real --network {easiest}"
-    can_simulate = "proxies" in networks and not obstacle()  # The simulator has the same faults as proxies.
+    can_simulate = (
+        "proxies" in networks and not tracer_unavailable_reason()
+    )  # The simulator has the same faults as proxies.
     return f"use --mode simulated without --network; or {step}" if can_simulate else step

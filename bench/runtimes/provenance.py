@@ -18,7 +18,7 @@ DEPENDENCIES = (msgspec,)
 """The libraries that affect a run. The others only display it, or affected only earlier versions."""
 MANIFEST = ".splitbrain-bundle.json"
 """The file at the top of a bundle. It names the commit of the files below it."""
-KERNEL = 4
+KERNEL_VERSION = 4
 """The version of the simulated kernel. Increment it when a fix changes a service's run for the same seed."""
 
 

@@ -9,7 +9,7 @@ from splitbrain.support.loading import resolve
 from splitbrain.systems.system import System
 
 from ..definition import catalogue
-from ..definition.mode_names import MODES, RUNNING, WORLDS
+from ..definition.mode_names import MODES, RUNNING, STORED_MODES
 from ..definition.test import Test
 from .kind import RuntimeKind
 
@@ -29,7 +29,7 @@ def kind_of(system: System | None, test: Test) -> RuntimeKind:
 
     Raises UsageError for an unknown mode. The kind's `adapt_system` rejects a system that does not support the mode.
     """
-    if test.world not in (*WORLDS, RUNNING):
+    if test.world not in (*STORED_MODES, RUNNING):
         raise UsageError(f"unknown mode {test.world!r}: choose from {', '.join(MODES)}")
     simulated = test.world == "simulated"
     servers = system

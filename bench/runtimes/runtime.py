@@ -61,7 +61,7 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """Figures of the run with their names, in display order."""
     warnings: tuple[str, ...] = ()
     """Unexpected conditions to report to the user."""
-    objection: tuple[Grade, str] | None = None
+    inconclusive_reason: tuple[Grade, str] | None = None
     """The verdict and reason if the run cannot pass despite correct responses, as when a command fails."""
     doubts: tuple[Doubt, ...] = ()
     """The run's doubts, if `inconclusive_reason` decides its verdict."""
@@ -87,7 +87,7 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     moments: tuple[Trigger, ...] = ()
     file_operations: tuple[str, ...] = ()
     """The file system calls of traced servers. `moments` has their disk events (nemesis/injection/points.py)."""
-    needs_start_control: bool = False
+    needs_control_run: bool = False
     """Whether an application failed to serve after a kill during its first start. It may fail without faults too."""
 
 
@@ -129,7 +129,7 @@ class StoppedProcess(Struct, frozen=True):
     virtual_ids: Mapping[int, int]
 
 
-class TracedWorld(Runtime, Protocol):
+class TracedRuntime(Runtime, Protocol):
     """A runtime whose servers run under the tracer."""
 
     def release(self) -> Mapping[str, Sequence[StoppedProcess]]:
@@ -149,5 +149,5 @@ class InspectedRuntime(Runtime, Protocol):
     def last_states(self) -> tuple[FinalState, ...]:
         """Return the current state of each server in an observed run."""
 
-    def redraw(self, seed: int) -> None:
+    def reseed(self, seed: int) -> None:
         """Reseed the message delays, sync durations and the nodes' random generators."""

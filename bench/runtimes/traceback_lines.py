@@ -10,10 +10,10 @@ from splitbrain.reports.events.values import encode, text
 from splitbrain.reports.formatting.text import encodable, truncate_text
 from splitbrain.support.tracebacks import file_of, own_frames
 
-FRAMES: Final = 6
+MAX_FRAMES: Final = 6
 """Number of frames that are shown, the innermost ones."""
 
-VALUES: Final = 6
+MAX_VARIABLES: Final = 6
 """Number of variables that are shown."""
 
 _NAMES: Final = re.compile(r"""(?:"[^"]*"|'[^']*'|#.*)|(?<![\w.])([A-Za-z_]\w*(?:\.\w+)*)""")
@@ -22,14 +22,14 @@ _MISSING: Final = object()
 
 def traceback_lines(error: BaseException) -> tuple[str, ...]:
     """Return one line per frame, innermost last, then the values of the variables in the innermost source line."""
-    frames = own_frames(error)[-FRAMES:]
+    frames = own_frames(error)[-MAX_FRAMES:]
     if not frames:
         return ()
     lines = [
         f"{file_of(frame)}:{line} in {frame.f_code.co_name}: {truncate_text(_source(frame, line), 110)}"
         for frame, line in frames
     ]
-    values = [*dict.fromkeys(_values(*frames[-1]))][:VALUES]
+    values = [*dict.fromkeys(_values(*frames[-1]))][:MAX_VARIABLES]
     if values:
         lines.append(f"where {', '.join(values)}")
     return tuple(map(encodable, lines))

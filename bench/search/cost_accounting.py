@@ -21,7 +21,7 @@ def work_of(result: RunResult) -> int:
     return len(result.history) + search_tuning.WORK_OF_START * starts + search_tuning.WORK_OF_SECOND * server_seconds
 
 
-class Ledger:
+class WorkLedger:
     """Tracks the work of each strategy. Runs that are unlikely to find anything new are charged extra.
 
     Strategies have their stored names: `aimed` (crash points), `drawn` (random faults), `walk` (quorum churn) and
@@ -35,50 +35,50 @@ class Ledger:
         self.runs: Counter[RunKind] = Counter()
         self.avoided: set[str] = set()
         """The strategies and sizes that do not suit the system."""
-        self.failures_of_walks: set[str] = set()
+        self.churn_failures: set[str] = set()
         self.kinds = kinds
-        self._tried = {*tried}
-        self._weight_of_aimed = search_tuning.AIMED_IN_APPLICATIONS if is_application else 1
+        self._tried_sites = {*tried}
+        self._point_weight = search_tuning.APPLICATION_CRASH_POINT_COST if is_application else 1
         """The factor by which crash-point and suspension runs are charged. A larger one makes them rarer."""
         self._work: Counter[RunKind] = Counter()
         self._last_work: dict[RunKind, int] = {}
         self.has_sites = self._is_exhausted = False
 
     def add(self, kind: RunKind, work: int, coverage: RunCoverage) -> None:
-        work = work or self._expected(kind)
+        work = work or self._expected_work(kind)
         self.runs[kind] += 1
         self.avoided.update(coverage.avoided)
         self._last_work[kind] = work
         self.has_sites |= coverage.has_sites
         if kind == "aimed":
-            self._is_exhausted = self._has_run_out(coverage)
-        penalty = search_tuning.WITHOUT_NEW_SITES if kind == "aimed" and self._is_exhausted else 1
+            self._is_exhausted = self._has_few_sites_left(coverage)
+        penalty = search_tuning.NO_NEW_SITES_COST if kind == "aimed" and self._is_exhausted else 1
         self._work[kind] += work * penalty
-        self._tried.update(coverage.tried)
+        self._tried_sites.update(coverage.tried)
         self.add_stalls(coverage)
         if kind == "walk" and coverage.unplaced:
-            self.failures_of_walks.add(coverage.unplaced)
-        if self.runs["aimed"] and not self.has_sites and self.runs.total() >= search_tuning.WITHOUT_SITES:
+            self.churn_failures.add(coverage.unplaced)
+        if self.runs["aimed"] and not self.has_sites and self.runs.total() >= search_tuning.MAX_RUNS_WITHOUT_SITES:
             self.avoided.add("aimed")
 
     def add_stalls(self, coverage: RunCoverage) -> None:
         if coverage.stalled:
             self.stalls.add(coverage)
 
-    def least_served(self, started_runs: dict[RunKind, int]) -> RunKind:
+    def next_strategy(self, started_runs: dict[RunKind, int]) -> RunKind:
         """Return the strategy furthest behind its share. An unfinished run is assumed to cost as much as the last."""
 
         def work(kind: RunKind) -> float:
-            so_far = self._work[kind] + (started_runs[kind] - self.runs[kind]) * self._expected(kind)
-            weight = self._weight_of_aimed if kind in ("aimed", "stall") else 1
-            head_start = (weight - 1) * self._expected("drawn")  # so that a rare kind does not come first
+            so_far = self._work[kind] + (started_runs[kind] - self.runs[kind]) * self._expected_work(kind)
+            weight = self._point_weight if kind in ("aimed", "stall") else 1
+            head_start = (weight - 1) * self._expected_work("drawn")  # so that a rare kind does not come first
             return head_start + weight * so_far / search_tuning.SHARES[kind]
 
         kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
         takes_turns = (
             kinds[:2] == ["aimed", "drawn"]
             and "walk" not in kinds
-            and self._weight_of_aimed == 1
+            and self._point_weight == 1
             and not self._is_exhausted
         )
         if (
@@ -87,15 +87,15 @@ class Ledger:
             return "aimed"
         return min(kinds, key=work) if kinds else "drawn"
 
-    def _has_run_out(self, coverage: RunCoverage) -> bool:
+    def _has_few_sites_left(self, coverage: RunCoverage) -> bool:
         """Return whether few crash points are left to try.
 
         Early runs do not decide this, because the first omits some moves. Untried points may be unreachable.
         """
-        new_sites = set(coverage.tried) - self._tried
+        new_sites = set(coverage.tried) - self._tried_sites
         if coverage.untried:
-            return self.runs["aimed"] > search_tuning.FOR_UNTRIED_SITES and not new_sites
-        return self.runs["aimed"] > 1 and len(new_sites) < search_tuning.FEW
+            return self.runs["aimed"] > search_tuning.UNTRIED_SITE_RUNS and not new_sites
+        return self.runs["aimed"] > 1 and len(new_sites) < search_tuning.MIN_FAULTS_PER_ROUND
 
-    def _expected(self, kind: RunKind) -> int:
+    def _expected_work(self, kind: RunKind) -> int:
         return self._last_work.get(kind) or max(self._last_work.values(), default=1)

@@ -30,16 +30,16 @@ class CoverageTable:
 
     tried: Counter[str] = field(default_factory=Counter)
     failing: set[str] = field(default_factory=set)
-    unplaced: set[str] = field(default_factory=set)
+    unlocalized: set[str] = field(default_factory=set)
     """The keys of the failures that it could not trace to a site."""
-    rests: dict[str, float] = field(default_factory=dict)
+    disabled_until: dict[str, float] = field(default_factory=dict)
     """For each suspended move or fault type, the run count at which the search may use it again."""
     runs: int = 0
 
     @property
     def avoided(self) -> set[str]:
         """The risky moves and fault types that the next run must not use."""
-        return {name for name, until in self.rests.items() if self.runs < until}
+        return {name for name, until in self.disabled_until.items() if self.runs < until}
 
     def take_stall_points(self) -> "CoverageTable":
         """Remove the suspension points from this table, and return them as a new one."""
@@ -50,10 +50,10 @@ class CoverageTable:
         self.runs += 1
         self.tried.update(run.tried + run.stalled)
         self.failing.update(run.blamed[-1:])
-        self.unplaced.update(filter(None, [run.unplaced]))
+        self.unlocalized.update(filter(None, [run.unplaced]))
         if run.masked_by in MAY_REST:
-            self.rests[run.masked_by] = self.runs + RESTING_RUNS
-        self.rests |= dict.fromkeys(run.avoided, inf)
+            self.disabled_until[run.masked_by] = self.runs + RESTING_RUNS
+        self.disabled_until |= dict.fromkeys(run.avoided, inf)
 
 
 class _Stored(msgspec.Struct):

@@ -11,21 +11,23 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 from ..definition.test import Test
 from . import sizes
 from .search_strategy import PlannedRun, SearchState, SearchStrategy
-from .suspension.planning import with_riding_stalls
+from .suspension.planning import with_background_stalls
 
 
 class RandomFaults(SearchStrategy):
     def applies(self, test: Test) -> bool:
         return True
 
-    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.of_drawn_run(test, state.earlier, state.fixed)
+    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
+        chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed)
         test = replace(test, **chosen)
         if _adds_stalls(test, state):
-            test = with_riding_stalls(test)
-        return PlannedRun(test, SearchCost("drawn", tuple(chosen.items())), tuple(sorted(state.ledger.stalls.unplaced)))
+            test = with_background_stalls(test)
+        return PlannedRun(
+            test, SearchCost("drawn", tuple(chosen.items())), tuple(sorted(state.ledger.stalls.unlocalized))
+        )
 
-    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         return test
 
 
@@ -35,4 +37,4 @@ def _adds_stalls(test: Test, state: SearchState) -> bool:
     if "stall" in ledger.kinds and "stall" in test.faults:
         return True
     has_worked = ledger.stalls.runs > 0 and "stall" not in ledger.avoided
-    return has_worked and state.earlier >= search_tuning.PLAIN_RUNS and state.earlier % 2 == 0
+    return has_worked and state.earlier_runs >= search_tuning.PLAIN_RUNS and state.earlier_runs % 2 == 0

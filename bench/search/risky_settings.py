@@ -16,8 +16,8 @@ from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Aim, Move
-from splitbrain.nemesis.search_tuning import LEAST_OPERATIONS, OTHER_SEEDS
-from splitbrain.reports.model.failure import Failure, fails_alike, failure_of, failures_of, inner_failures
+from splitbrain.nemesis.search_tuning import MIN_CONTROL_OPERATIONS, OTHER_SEEDS
+from splitbrain.reports.model.failure import Failure, failure_of, failures_of, has_same_failure, inner_failures
 from splitbrain.systems.large_values import OPTION
 
 from ..definition.test import Test
@@ -34,11 +34,11 @@ class Risk:
     """
 
     name: str
-    words: str
+    label: str
     limit: str
     advice: str
     """How the user can resolve an unknown outcome."""
-    excuses_answers: bool
+    ignores_violations: bool
     came_before_failure: Callable[[RunResult], bool]
     without: Callable[[Test], Test]
     alone: Callable[[RunResult], Test]
@@ -48,34 +48,34 @@ class Risk:
 
 
 @dataclass(frozen=True)
-class Weighed:
+class RiskAssessment:
     """`witness` is the run that demonstrates the outcome. `without_move` is a rerun without the risky move."""
 
     outcome: Literal["failure", "excused", "unknown"]
-    shown_by: RunResult
-    careful: RunResult
+    witness: RunResult
+    without_move: RunResult
 
 
-def weigh(result: RunResult, risk: Risk, run: Run) -> Weighed:
+def assess_risk(result: RunResult, risk: Risk, run: Run) -> RiskAssessment:
     """Classify a failure after a risky move, using control runs."""
     failure = failure_of(result)
     assert failure is not None
     without_move = run(risk.without(result.test))
-    if fails_alike(result, without_move):
-        return Weighed("failure", without_move, without_move)
+    if has_same_failure(result, without_move):
+        return RiskAssessment("failure", without_move, without_move)
     alone = run(risk.alone(result))
     failures_alone = _all_failures(alone)
     if any(map(failure.is_related, failures_alone)):
-        is_ignored = risk.excuses_answers or failure.kind != "answer"
-        return Weighed("excused" if is_ignored else "unknown", alone, without_move)
+        is_ignored = risk.ignores_violations or failure.kind != "answer"
+        return RiskAssessment("excused" if is_ignored else "unknown", alone, without_move)
     if not failures_alone and not risk.may_be_limit(result, alone, run):
-        return Weighed("failure", result, without_move)
+        return RiskAssessment("failure", result, without_move)
     for _ in range(OTHER_SEEDS):
         if not without_move.found_by:
             without_move = run(replace(without_move.test, seed=without_move.test.seed + 1))
-    if fails_alike(result, without_move):
-        return Weighed("failure", without_move, without_move)
-    return Weighed("unknown", result, without_move)
+    if has_same_failure(result, without_move):
+        return RiskAssessment("failure", without_move, without_move)
+    return RiskAssessment("unknown", result, without_move)
 
 
 def faults_before_failure(result: RunResult) -> list[Effect]:
@@ -107,7 +107,7 @@ def _all_failures(control: RunResult) -> list[Failure]:
 # Skipped time
 
 
-def _skips(result: RunResult) -> int:
+def _skip_count(result: RunResult) -> int:
     return sum(effect.family == "idle" for effect in faults_before_failure(result))
 
 
@@ -118,7 +118,7 @@ def _without_skips(test: Test) -> Test:
 
 def _only_skips(result: RunResult) -> Test:
     moves: tuple[Move, ...] = ("idle", "burst")
-    return _only_moves(result.test, moves * _skips(result))
+    return _only_moves(result.test, moves * _skip_count(result))
 
 
 def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
@@ -126,7 +126,7 @@ def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
     if not any(effect.place for effect in faults_before_failure(result)):
         return True
     restart: tuple[Move, ...] = ("oversleep",)
-    moves = (*restart * _skips(result), *aim_of(result.test).moves)
+    moves = (*restart * _skip_count(result), *aim_of(result.test).moves)
     return bool(run(_only_moves(result.test, moves)).found_by)
 
 
@@ -136,11 +136,11 @@ def _only_moves(test: Test, moves: tuple[Move, ...]) -> Test:
 
 SKIPPED_TIME: Final = Risk(
     name="idle",
-    words="skipped time",
+    label="skipped time",
     limit="a lease, deadline or TTL may have expired",
     advice="if so, disable time skips by listing the fault types, as in `--faults partition,kill,pause,power`",
-    excuses_answers=True,
-    came_before_failure=lambda result: _skips(result) > 0,
+    ignores_violations=True,
+    came_before_failure=lambda result: _skip_count(result) > 0,
     without=_without_skips,
     alone=_only_skips,
     may_be_limit=_may_be_deadline,
@@ -156,7 +156,7 @@ def _with_small_values(test: Test) -> Test:
 
 
 def _without_faults(result: RunResult) -> Test:
-    return replace(result.test, plan=None, faults="none", operations=max(LEAST_OPERATIONS, len(result.history)))
+    return replace(result.test, plan=None, faults="none", operations=max(MIN_CONTROL_OPERATIONS, len(result.history)))
 
 
 def _may_be_too_large(result: RunResult, alone: RunResult, run: Run) -> bool:
@@ -167,10 +167,10 @@ def _may_be_too_large(result: RunResult, alone: RunResult, run: Run) -> bool:
 
 LARGE_VALUES: Final = Risk(
     name="large values",
-    words="large values",
+    label="large values",
     limit="the server or its adapter may accept only numbers or short strings",
     advice=f"if so, pass `-o {OPTION}=small`; otherwise pass `-o {OPTION}=large` to count this as a failure",
-    excuses_answers=False,
+    ignores_violations=False,
     came_before_failure=lambda result: result.plan.aim is not None and result.plan.aim.enlarges_values,
     without=_with_small_values,
     alone=_without_faults,

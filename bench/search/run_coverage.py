@@ -6,7 +6,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from ..run import RunResult
 
 
-def sites_of(result: RunResult) -> RunCoverage | None:
+def coverage_of(result: RunResult) -> RunCoverage | None:
     """Return the run's coverage, or None if it recorded no trigger events and suspended no thread."""
     stalled = tuple(effect.place.site for effect in result.record.effects if effect.place and effect.family == "stall")
     if not (result.moments or stalled):

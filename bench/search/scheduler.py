@@ -19,7 +19,7 @@ from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 from ..definition.test import Test
 from . import sizes
 from .churn.planning import is_store
-from .cost_accounting import Ledger
+from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable
 from .crash_points.planning import is_traced
 from .search_strategy import PlannedRun, SearchState
@@ -39,26 +39,26 @@ class Scheduler:
 
     def __init__(self, test: Test, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()) -> None:
         self._table = table
-        self._fixed = {*fixed, *sizes.given(test)}
-        self._ledger = Ledger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
+        self._fixed = {*fixed, *sizes.explicit_sizes(test)}
+        self._ledger = WorkLedger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
         self._is_traced = is_traced(test)
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
         """The numbers of each strategy's runs."""
-        self._ended: dict[int, tuple[int, RunCoverage]] = {}
+        self._outcomes: dict[int, tuple[int, RunCoverage]] = {}
         """The work and the coverage of each finished run, by its number."""
 
     def is_ready(self, number: int) -> bool:
         """Return whether all runs that this run's plan depends on have ended."""
         if self._is_independent(number):
             return True
-        if not all(run in self._ended for run in range(self._ledger.runs.total(), _known_to(number))):
+        if not all(run in self._outcomes for run in range(self._ledger.runs.total(), _known_run_count(number))):
             return False
-        if self._is_aimed_run_waiting():  # No later kind may be decided before that run is planned.
+        if self._is_crash_point_run_waiting():  # No later kind may be decided before that run is planned.
             return False
-        return self._kind_of(number) != "aimed" or not self._is_aimed_run_waiting()
+        return self._kind_of(number) != "aimed" or not self._is_crash_point_run_waiting()
 
     def next_test(self, number: int, test: Test) -> PlannedRun:
         """Plan a run, from the test with its seed. Runs must be ready, and in order unless they are independent."""
@@ -66,17 +66,17 @@ class Scheduler:
             return PlannedRun(test, SearchCost("drawn"))
         kind = self._kind_of(number)
         if kind == "aimed":
-            self._add_to_table(self._teachers())
+            self._add_to_table(self._prerequisite_runs())
         state = SearchState(len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table)
-        return STRATEGIES[kind].next_turn(test, state)
+        return STRATEGIES[kind].plan_run(test, state)
 
     def learn(self, number: int, work: int, coverage: RunCoverage) -> None:
         """Record a finished run, which may be from before the campaign was resumed."""
-        self._ended[number] = work, replace(coverage, seen=(), operations=(), interrupted=())
+        self._outcomes[number] = work, replace(coverage, seen=(), operations=(), interrupted=())
 
     def final_table(self, last: float) -> CoverageTable:
         """The table with all runs up to the number `last`. No run may follow."""
-        ended = [number for number in self._ended if number <= last and not self._is_independent(number)]
+        ended = [number for number in self._outcomes if number <= last and not self._is_independent(number)]
         self._kind_of(max(ended, default=0))
         self._add_to_table([run for run in self._runs.get("aimed", [])[self._table.runs :] if run <= last])
         stalls = self._ledger.stalls
@@ -94,10 +94,10 @@ class Scheduler:
             return "drawn"
         ledger = self._ledger
         for undecided in range(len(self._kinds), number + 1):
-            for known in range(ledger.runs.total(), _known_to(undecided)):
+            for known in range(ledger.runs.total(), _known_run_count(undecided)):
                 ledger.add(self._kinds[known], *self._outcome(known))
             begun = {kind: len(runs) for kind, runs in self._runs.items()}
-            self._kinds.append("drawn" if self._is_independent(undecided) else ledger.least_served(begun))
+            self._kinds.append("drawn" if self._is_independent(undecided) else ledger.next_strategy(begun))
             self._runs[self._kinds[-1]].append(undecided)
         return self._kinds[number]
 
@@ -108,12 +108,12 @@ class Scheduler:
             offset = number - search_tuning.FIRST_INDEPENDENT
             return offset >= 0 and offset % search_tuning.INDEPENDENT_EVERY == 0
         offset = number - search_tuning.RANDOM_RUNS_FIRST
-        return offset < 0 or offset % search_tuning.NODE_WALK_EVERY > 0
+        return offset < 0 or offset % search_tuning.NODE_CHURN_EVERY > 0
 
-    def _is_aimed_run_waiting(self) -> bool:
-        return self._kinds[-1:] == ["aimed"] and not all(run in self._ended for run in self._teachers())
+    def _is_crash_point_run_waiting(self) -> bool:
+        return self._kinds[-1:] == ["aimed"] and not all(run in self._outcomes for run in self._prerequisite_runs())
 
-    def _teachers(self) -> list[int]:
+    def _prerequisite_runs(self) -> list[int]:
         """Return the crash-point runs to add to the table before the latest is planned. Early runs need all of them."""
         earlier = len(self._runs["aimed"]) - 1
         return self._runs["aimed"][self._table.runs : earlier - earlier // search_tuning.OVERLAP]
@@ -124,9 +124,9 @@ class Scheduler:
             self._table.add(coverage)
 
     def _outcome(self, number: int) -> tuple[int, RunCoverage]:
-        return self._ended.get(number, (0, RunCoverage()))
+        return self._outcomes.get(number, (0, RunCoverage()))
 
 
-def _known_to(number: int) -> int:
+def _known_run_count(number: int) -> int:
     """The number of runs whose work decides the kind of this run. The others may still be running."""
-    return number - max(search_tuning.LEAST_OVERLAP, number // search_tuning.OVERLAP)
+    return number - max(search_tuning.MIN_OVERLAP, number // search_tuning.OVERLAP)

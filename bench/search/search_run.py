@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import IGNORED_PREFIX, UNWEIGHED
+from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING, IGNORED_PREFIX
 
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, NotSaved
@@ -21,13 +21,13 @@ from ..storage.run_directory import run_path
 from ..time_budget import OutOfTime
 from .cost_accounting import work_of
 from .risky_settings import Run
-from .run_coverage import sites_of
+from .run_coverage import coverage_of
 
-PROOFS: Final = "excused"
+CONTROL_RUNS_FOLDER: Final = "excused"
 """The folder in `runs/` for runs that justify ignoring a failure, or that show a doubtful one."""
 LOCALIZATION_SECONDS: Final = 60.0
 """The CPU time limit for all reruns that localize one failure."""
-QUOTED: Final = 200
+MAX_QUOTED_CHARS: Final = 200
 """The maximum number of characters of a failure message to quote in a warning."""
 
 
@@ -44,12 +44,12 @@ class SearchRun(ABC):
     def __init__(
         self, run: Run, investigation: Investigation, on_result: Callable[[RunResult], None], folder: Path | None = None
     ) -> None:
-        self.sites = RunCoverage()
+        self.coverage = RunCoverage()
         self._run = run
         self._investigation = investigation
-        self._tell = on_result
+        self._on_result = on_result
         self._folder = folder
-        self._stored: Path | None = None
+        self._saved_directory: Path | None = None
         self._notes: list[str] = []
         self._ignored: list[str] = []
 
@@ -58,77 +58,79 @@ class SearchRun(ABC):
         return self._investigation.subject
 
     @abstractmethod
-    def judge(self, test: Test) -> None:
+    def execute(self, test: Test) -> None:
         """Run the test, and decide its verdict. Raises KeyboardInterrupt if Ctrl-C comes after a failure."""
 
     @abstractmethod
-    def find_place(self, skip_localization: Collection[str]) -> None:
+    def localize(self, skip_localization: Collection[str]) -> None:
         """Localize the failure, unless its key is in `skip_localization`."""
 
-    def keep(self, run_in: Callable[[RunResult, Path], RunResult]) -> None:
+    def save(self, run_in: Callable[[RunResult, Path], RunResult]) -> None:
         """Rerun a run that did not pass to record its logs and trace, and replace the saved run with it."""
-        if self._folder is None or self._stored is None or self.result.grade == "interrupted":
+        if self._folder is None or self._saved_directory is None or self.result.grade == "interrupted":
             return
         if self.result.was_stopped:
             raise KeyboardInterrupt
         directory = self._folder / run_id(self.result.test)
         saved = self._investigation.save(self.result, lambda: run_in(self.result, directory))
         if not isinstance(saved, NotSaved):
-            self._take(saved)
+            self._replace_result(saved)
         elif saved.interrupted:
             raise KeyboardInterrupt
         else:
-            self._hold(self.result, f"logs and trace were not saved: {saved.reason}")
+            self._set_result(self.result, f"logs and trace were not saved: {saved.reason}")
 
-    def _counted(self, first: RunResult) -> RunResult:
+    def _record_coverage(self, first: RunResult) -> RunResult:
         """Record coverage and work from the first run, even if a rerun later becomes the result."""
-        self.sites = replace(sites_of(first) or RunCoverage(), avoided=self.sites.avoided)
+        self.coverage = replace(coverage_of(first) or RunCoverage(), avoided=self.coverage.avoided)
         self.effort = replace(self.effort, work=work_of(first))
         return first
 
     @contextmanager
-    def _blaming(self) -> Iterator[None]:
+    def _localizing(self) -> Iterator[None]:
         """Limit the CPU time of localization. On timeout, keep the latest result and add a warning."""
         try:
             with self._investigation.localizing(LOCALIZATION_SECONDS):
                 yield
         except OutOfTime:
             limit = f"failure localization reached its limit of {LOCALIZATION_SECONDS:g} CPU seconds"
-            self._hold(self.result, f"{limit}: use `splitbrain shrink` to continue")
+            self._set_result(self.result, f"{limit}: use `splitbrain shrink` to continue")
 
-    def _hold(self, result: RunResult, *warnings: str) -> None:
+    def _set_result(self, result: RunResult, *warnings: str) -> None:
         """Make this the result. It is stored unless it has passed, or `_save_control` has stored it."""
         all_warnings = tuple(dict.fromkeys((*self._notes, *warnings, *result.record.warnings)))
         ignored = tuple(dict.fromkeys((*self._ignored, *result.record.ignored)))
         result = changed(result, record=replace(result.record, warnings=all_warnings, ignored=ignored), directory=None)
         if self._folder is not None and result.grade != "valid" and "risky-move" not in result.record.doubts:
-            self._tell(result)
+            self._on_result(result)
             result = store(result, self._folder / f"{run_id(result.test)}-first")
-        self._take(result)
+        self._replace_result(result)
 
-    def _hold_until_control(self, result: RunResult) -> None:
+    def _set_provisional_result(self, result: RunResult) -> None:
         """Save a failure provisionally, because a control run may show that the search's own settings caused it."""
-        self._hold(changed(result, record=replace(result.record, doubts=("control-pending",))), UNWEIGHED)
+        self._set_result(
+            changed(result, record=replace(result.record, doubts=("control-pending",))), CONTROL_PENDING_WARNING
+        )
 
     def _ignore(self, explanation: str) -> None:
         """Tell the user why a failure does not count."""
         self._notes.append(IGNORED_PREFIX + explanation)
         self._ignored.append(IGNORED_PREFIX + explanation)
 
-    def _take(self, result: RunResult) -> None:
-        if self._stored is not None and result.unwritten:
+    def _replace_result(self, result: RunResult) -> None:
+        if self._saved_directory is not None and result.unwritten:
             return  # The disk is full, so the stored run stays the result.
-        replaced, self._stored = self._stored, result.directory
+        replaced, self._saved_directory = self._saved_directory, result.directory
         self._investigation.subject = result
-        self._tell(result)
+        self._on_result(result)
         if replaced is not None:
             rmtree(replaced, ignore_errors=True)
 
     def _avoid(self, name: str) -> None:
-        self.sites = replace(self.sites, avoided=(*self.sites.avoided, name))
+        self.coverage = replace(self.coverage, avoided=(*self.coverage.avoided, name))
 
-    def _shown(self, result: RunResult) -> str:
+    def _save_control(self, result: RunResult) -> str:
         """Save a run in `CONTROL_RUNS_FOLDER` if runs are saved, and return the command that reproduces it."""
         if self._folder is not None:
-            result = store(result, run_path(self._folder.parent, PROOFS, result.test))
+            result = store(result, run_path(self._folder.parent, CONTROL_RUNS_FOLDER, result.test))
         return result.record.command

@@ -8,7 +8,7 @@ from typing import Any
 from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ..definition.test import Test
-from .cost_accounting import Ledger
+from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable
 from .search_run import SearchRun
 
@@ -17,11 +17,11 @@ from .search_run import SearchRun
 class SearchState:
     """The knowledge from which a strategy plans its next run."""
 
-    earlier: int
+    earlier_runs: int
     """The number of earlier runs of this strategy."""
     fixed: Collection[str]
     """The sizes of the test that must not change."""
-    ledger: Ledger
+    ledger: WorkLedger
     crash_points: CoverageTable
 
 
@@ -31,7 +31,7 @@ class PlannedRun:
 
     test: Test
     effort: SearchCost
-    unplaced: tuple[str, ...] = ()
+    skip_localization: tuple[str, ...] = ()
 
 
 class SearchStrategy(ABC):
@@ -45,9 +45,9 @@ class SearchStrategy(ABC):
         """Whether the system and the user's options allow this strategy."""
 
     @abstractmethod
-    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
+    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         """Plan a run from the test with its seed."""
 
     @abstractmethod
-    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         """The test with a fresh plan like a stored one, which may no longer fit the system's code."""

@@ -17,20 +17,20 @@ from ..runner.prepared_run import deploy
 SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
 
 
-def given(test: Test) -> list[str]:
+def explicit_sizes(test: Test) -> list[str]:
     """The sizes that are not the defaults of the test's system, or that the user has pinned."""
-    default = with_usual(test, SIZES)
+    default = with_default_sizes(test, SIZES)
     pinned = ["operations"] if test.pins_operations else []
     return [name for name in SIZES if name in pinned or getattr(test, name) != getattr(default, name)]
 
 
-def with_usual(test: Test, names: Collection[str]) -> Test:
+def with_default_sizes(test: Test, names: Collection[str]) -> Test:
     """The test with the defaults of its system for these sizes."""
     defaults = defaults_of(test.system, test.workload, test.world, test.options)
     return replace(test, **{name: defaults.get(name) for name in names})
 
 
-def of_drawn_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
+def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     """Shorten the first random-fault runs of external programs. Applications are exempt: they need long faults."""
     system, workload = resolve(test)
     operations = search_tuning.FIRST_OPERATIONS * (earlier_runs + 1)
@@ -39,14 +39,16 @@ def of_drawn_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[
     return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
 
 
-def of_walk(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
+def for_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     """Choose sizes for quorum churn: many keys unless the test has only one, and more servers in some later runs."""
     if not resolve(test)[0].fault_model.traced:
-        return _of_node_walk(test, earlier_runs, fixed)
-    sizes = {"keys": search_tuning.KEYS} if "keys" not in fixed and 1 < test.keys < search_tuning.KEYS else {}
+        return _for_node_churn(test, earlier_runs, fixed)
+    sizes = (
+        {"keys": search_tuning.CHURN_KEYS} if "keys" not in fixed and 1 < test.keys < search_tuning.CHURN_KEYS else {}
+    )
     is_due = (
-        earlier_runs >= search_tuning.SMALL_WALKS
-        and (earlier_runs - search_tuning.SMALL_WALKS) % search_tuning.LARGER_WALKS == 0
+        earlier_runs >= search_tuning.SMALL_CHURN_RUNS
+        and (earlier_runs - search_tuning.SMALL_CHURN_RUNS) % search_tuning.LARGE_CHURN_EVERY == 0
     )
     if not is_due or "servers" in fixed or not _can_grow(test):
         return sizes
@@ -58,7 +60,7 @@ def of_walk(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, 
     return sizes
 
 
-def _of_node_walk(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
+def _for_node_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     sizes = {}
     if "keys" not in fixed and 1 < test.keys < search_tuning.NODE_KEYS:
         sizes["keys"] = search_tuning.NODE_KEYS

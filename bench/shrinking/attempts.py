@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.reports.model.failure import anomaly_of, failure_of
 
-from ..checking.lost_writes import named_as
+from ..checking.lost_writes import reclassify_as
 from ..checking.stages import Verdicts
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, expected_cost
@@ -23,7 +23,7 @@ from .failure_hints import with_later_value
 from .passes import Candidates
 from .workers import Workers
 
-TRY: Final = 100
+ATTEMPT_OVERHEAD_EVENTS: Final = 100
 """The fixed overhead of one attempt, counted in events."""
 
 
@@ -44,26 +44,26 @@ class ShrinkAttempts:
         checkpoint: Checkpoint,
         on_result: Callable[[RunResult], None] = lambda _: None,
     ) -> None:
-        self.failed = investigation.subject
+        self.original = investigation.subject
         self.checkpoint = checkpoint
         self.result: RunResult | None = None
         self._latest: RunResult | None = None
         self.events_left = 0
-        self.share = 1.0
+        self.max_time_share = 1.0
         self._workers = workers
         self._investigation = investigation
-        self._tell = on_result
+        self._on_result = on_result
 
     @property
     def smallest(self) -> RunResult:
-        return self.failed if self.result is None else self.result
+        return self.original if self.result is None else self.result
 
-    def allow(self, runs: int) -> None:
+    def set_budget(self, runs: int) -> None:
         """Set the budget to the cost of `runs` reruns of the original run."""
-        self.events_left = runs * (self.failed.events + TRY)
+        self.events_left = runs * (self.original.events + ATTEMPT_OVERHEAD_EVENTS)
 
-    def allow_at_least(self, runs: int) -> None:
-        self.events_left = max(self.events_left, runs * (self.failed.events + TRY))
+    def ensure_budget(self, runs: int) -> None:
+        self.events_left = max(self.events_left, runs * (self.original.events + ATTEMPT_OVERHEAD_EVENTS))
 
     @contextmanager
     def separate_budget(self, runs: int | None = None) -> Iterator[None]:
@@ -73,7 +73,7 @@ class ShrinkAttempts:
         """
         before = self.events_left
         if runs is not None:
-            self.allow(runs)
+            self.set_budget(runs)
         try:
             yield
         finally:
@@ -82,14 +82,14 @@ class ShrinkAttempts:
     def resume(self) -> None:
         """Resume from the checkpoint's smallest test if it still fails. Otherwise reset the checkpoint."""
         checkpoint = self.checkpoint
-        if checkpoint.smallest == self.failed.test:
-            self.result = self.failed
+        if checkpoint.smallest == self.original.test:
+            self.result = self.original
         elif checkpoint.smallest is not None and not self._fails(checkpoint.smallest, ()):
             checkpoint.smallest = None
             checkpoint.passes = 0
             checkpoint.tried = set()
 
-    def first(self, tests: Iterable[Test], seeds: int = 0) -> bool:
+    def try_in_order(self, tests: Iterable[Test], seeds: int = 0) -> bool:
         """Try the tests in order, and adopt the first that reproduces the failure. Return whether one did."""
         (remaining,) = tee(tests, 1)  # A tee iterator can be copied.
         for test in remaining:
@@ -97,7 +97,7 @@ class ShrinkAttempts:
                 break
             for fails in self._with_each_seed(test, seeds, partial(copy, remaining)):
                 if fails or any(
-                    self._fails(candidate, ()) for candidate in with_later_value(self.failed, self._latest)
+                    self._fails(candidate, ()) for candidate in with_later_value(self.original, self._latest)
                 ):
                     return True
         return False
@@ -106,11 +106,11 @@ class ShrinkAttempts:
         """Whether the test shows the bug, perhaps as another anomaly. Only the same failure becomes the result."""
         if self._fails(test, ()):
             return True
-        failure = failure_of(self.failed)
+        failure = failure_of(self.original)
         latest = self._latest
         return failure is not None and latest is not None and failure.is_related(failure_of(latest), in_race=True)
 
-    def take(self, reduction: Callable[[], Candidates], seeds: int = 0) -> None:
+    def run_reduction(self, reduction: Callable[[], Candidates], seeds: int = 0) -> None:
         """Try the candidates of one reduction, each with the last failing seed and up to `seeds` others."""
         outcomes: list[bool] = []
 
@@ -118,7 +118,7 @@ class ShrinkAttempts:
             return replace(test, seed=self.smallest.test.seed)
 
         def later() -> Iterator[Test]:
-            return map(with_latest_seed, _after_a_pass(reduction, outcomes))
+            return map(with_latest_seed, _later_candidates(reduction, outcomes))
 
         proposals = reduction()
         proposal = next(proposals, None)
@@ -147,33 +147,33 @@ class ShrinkAttempts:
         cost = expected_cost(test, self.smallest)
         # Saving the smallest run takes one more rerun.
         reserve = cost if self.result is None else self.result.cpu_seconds
-        if self._investigation.allowance.share_after() > self.share:
+        if self._investigation.time_budget.share_after() > self.max_time_share:
             raise OutOfTime
         self._latest = result = self._investigation.attempt(partial(self._workers.result, test, later), cost, reserve)
-        self.events_left -= TRY + (0 if result is None else result.events)
+        self.events_left -= ATTEMPT_OVERHEAD_EVENTS + (0 if result is None else result.events)
         fails = result is not None and self._investigation.is_reproduction(result)
         if fails:
             assert result is not None
-            result = _with_original_name(result, self.failed)
+            result = _with_original_name(result, self.original)
             self.result = result
             self.checkpoint.smallest = test
         self.checkpoint.tried.add(run_id(test))
         if result is not None:
-            self._tell(result)
+            self._on_result(result)
         return fails
 
 
 def _with_original_name(attempt: RunResult, original: RunResult) -> RunResult:
     if anomaly_of(attempt) == anomaly_of(original):
         return attempt
-    verdicts = named_as(Verdicts(attempt.verdicts), anomaly_of(original)).verdicts
+    verdicts = reclassify_as(Verdicts(attempt.verdicts), anomaly_of(original)).verdicts
     sentence = attempt.record.sentence
     for old, new in zip(attempt.verdicts, verdicts, strict=True):
         sentence = sentence.replace(old.reason, new.reason)
     return replace_data(attempt, verdicts=verdicts, record=replace(attempt.record, sentence=sentence))
 
 
-def _after_a_pass(reduction: Callable[[], Candidates], outcomes: Sequence[bool]) -> Iterator[Test]:
+def _later_candidates(reduction: Callable[[], Candidates], outcomes: Sequence[bool]) -> Iterator[Test]:
     """Yield a reduction's later candidates, assuming that none fails.
 
     A generator cannot be copied, so the reduction is restarted and sent its earlier outcomes.

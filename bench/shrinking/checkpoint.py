@@ -62,6 +62,6 @@ def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
     return stored if is_current else fresh
 
 
-def keep_original(original: Test, directory: Path) -> None:
+def save_original(original: Test, directory: Path) -> None:
     """Store the original test with a shrunk run, because `--emit-test` writes both."""
     msgspec.structs.replace(read_checkpoint(directory), original=original).save(directory)

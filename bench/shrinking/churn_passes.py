@@ -19,24 +19,24 @@ from splitbrain.reports.model.failure import failure_of
 from ..definition.test import Test
 from ..run import RunResult
 from ..runner.controllers.stepped import UNTIL_UNDONE
-from .passes import Candidates, fewer
+from .passes import Candidates, remove_chunks
 
 Scenes = tuple[Scene, ...]
 
-SHORT_WALK: Final = max(search_tuning.BLAMED_TAILS) + 1
+MAX_SHORT_SCENES: Final = max(search_tuning.LOCALIZATION_TAILS) + 1
 """A plan of up to this many scenes is short enough to try removing each one."""
-REACH: Final = 4
+WINDOW_RADIUS: Final = 4
 """The number of scenes on each side of a window's center."""
 
 
-def scenes_played(result: RunResult) -> int:
+def completed_scene_count(result: RunResult) -> int:
     """Count the scenes completed before the failure or the end of the run. Each makes one server unavailable."""
     failure = failure_of(result)
     end = result.record.ended_at if failure is None else failure.time
     return _scenes_until(result, end)
 
 
-def shorter_walks(result: RunResult) -> Iterator[Test]:
+def shorter_churn_tests(result: RunResult) -> Iterator[Test]:
     """Tests with fewer or lighter scenes than the run, the greatest gain first."""
     return (
         replace(result.test, seed=seed, plan=replace(result.plan, walk=scenes)) for scenes, seed in _attempts(result)
@@ -49,45 +49,47 @@ def tails_before_damage(result: RunResult, fails: Callable[[Test], bool]) -> lis
     A prefix repeats the run exactly, and its final reads show damage that clients noticed only much later.
     """
     scenes = result.plan.walk
-    lengths = range(scenes_played(result))
+    lengths = range(completed_scene_count(result))
     shortest = bisect_left(lengths, True, lo=1, key=lambda length: fails(_with_scenes(result, scenes[:length])))
-    return [_with_scenes(result, _startable(scenes[:shortest][-length:])) for length in search_tuning.BLAMED_TAILS]
+    return [
+        _with_scenes(result, _startable(scenes[:shortest][-length:])) for length in search_tuning.LOCALIZATION_TAILS
+    ]
 
 
-def walk_tails(result: RunResult) -> Iterator[Test]:
+def churn_tails(result: RunResult) -> Iterator[Test]:
     """Tests with only the last scenes before the failure, the shortest first."""
-    return (_with_scenes(result, tail) for tail in _tails(result) if len(tail) <= SHORT_WALK)
+    return (_with_scenes(result, tail) for tail in _tails(result) if len(tail) <= MAX_SHORT_SCENES)
 
 
-def walk_windows(result: RunResult) -> Iterator[Test]:
+def churn_windows(result: RunResult) -> Iterator[Test]:
     """Tests with a few consecutive scenes of a long plan, starting with those around the counterexample's operations.
 
     A write may be lost many scenes before a read shows it, and then no tail reproduces the failure.
     """
     scenes = result.plan.walk
     failure = failure_of(result)
-    if len(scenes) <= SHORT_WALK or failure is None:
+    if len(scenes) <= MAX_SHORT_SCENES or failure is None:
         return
     suspects = [_scenes_until(result, op.completed or op.invoked) for op in failure.operations]
-    for middle in (*suspects, *range(scenes_played(result), 0, -REACH)):
-        yield _with_scenes(result, _startable(scenes[max(0, middle - REACH) : middle + REACH]))
+    for middle in (*suspects, *range(completed_scene_count(result), 0, -WINDOW_RADIUS)):
+        yield _with_scenes(result, _startable(scenes[max(0, middle - WINDOW_RADIUS) : middle + WINDOW_RADIUS]))
 
 
 def light_tails(result: RunResult) -> Iterator[Test]:
     """The tails with at most one write per scene. They are cheap enough to try with many seeds."""
     for tail in (*_tails(result), result.plan.walk):
         light = tuple(_with_writes(scene, 1) for scene in tail)
-        if len(light) <= SHORT_WALK and light != result.plan.walk:
+        if len(light) <= MAX_SHORT_SCENES and light != result.plan.walk:
             yield _with_scenes(result, light)
 
 
-def fewer_walk_scenes(result: RunResult) -> Candidates:
+def fewer_churn_scenes(result: RunResult) -> Candidates:
     """Remove scenes, always keeping the first."""
     first, *later = result.plan.walk
-    yield from fewer(tuple(later), lambda left: _with_scenes(result, (first, *left)))
+    yield from remove_chunks(tuple(later), lambda left: _with_scenes(result, (first, *left)))
 
 
-def plainer_scenes(result: RunResult) -> Candidates:
+def simpler_scenes(result: RunResult) -> Candidates:
     """Apply each of `_SIMPLIFICATIONS` to all scenes, keeping the changes that preserve the failure."""
     scenes = result.plan.walk
     for simplify in _SIMPLIFICATIONS:
@@ -121,10 +123,10 @@ def _scenes_until(result: RunResult, time: int) -> int:
 
 
 def _tails(result: RunResult) -> Iterator[Scenes]:
-    completed = result.plan.walk[: max(1, scenes_played(result))]
+    completed = result.plan.walk[: max(1, completed_scene_count(result))]
     if not completed:
         return
-    for length in (*search_tuning.BLAMED_TAILS, len(completed)):
+    for length in (*search_tuning.LOCALIZATION_TAILS, len(completed)):
         if len(tail := _startable(completed[-length:])) < len(result.plan.walk):
             yield tail
 
@@ -136,10 +138,10 @@ def _with_scenes(result: RunResult, scenes: Scenes) -> Test:
 def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
     """Yield smaller plans with their seeds. Seeds vary too, because the winner of an election is random."""
     all_scenes, seed = result.plan.walk, result.test.seed
-    scenes = all_scenes[: max(1, scenes_played(result))]
-    for length in search_tuning.BLAMED_TAILS:
+    scenes = all_scenes[: max(1, completed_scene_count(result))]
+    for length in search_tuning.LOCALIZATION_TAILS:
         if len(tail := _startable(scenes[-length:])) < len(scenes):
-            yield from ((tail, seed + offset) for offset in range(search_tuning.BLAMED_SEEDS))
+            yield from ((tail, seed + offset) for offset in range(search_tuning.LOCALIZATION_SEEDS))
     failure = failure_of(result)
     shows_late = failure is not None and failure.time > (result.record.healed_at or failure.time)
     if shows_late and len(scenes) > 1:  # Any scene may have done the harm.
@@ -147,9 +149,9 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
         yield _startable(scenes[len(scenes) // 2 :]), seed
     if len(scenes) < len(all_scenes):
         yield scenes, seed
-    if len(scenes) > SHORT_WALK:
+    if len(scenes) > MAX_SHORT_SCENES:
         return
-    for max_writes in search_tuning.BLAMED_WRITES:
+    for max_writes in search_tuning.LOCALIZATION_WRITES:
         if (lighter := tuple(_with_writes(scene, max_writes) for scene in scenes)) != scenes:
             yield lighter, seed
     if len(scenes) <= 1:

@@ -13,7 +13,7 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.sampling import log_uniform
 from splitbrain.reports.formatting.text import pluralize
-from splitbrain.reports.model.failure import failure_of, first_sign
+from splitbrain.reports.model.failure import failure_of, underlying_failure
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -24,15 +24,15 @@ from ..run import RunResult
 from ..runner.preparation import families, prepare
 from ..time_budget import OutOfTime
 
-REPEATS: Final = 20
-SECONDS: Final = 3.0
+MAX_RERUNS: Final = 20
+MAX_CPU_SECONDS: Final = 3.0
 """The search stops after this many reruns or CPU seconds, whichever comes first."""
-SHARE: Final = 0.3
+MAX_TIME_SHARE: Final = 0.3
 """The share of the time for shrinking that the search may take."""
 FAMILIES: Final[Sequence[Family]] = ("partition", "kill", "pause")
 
 
-def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult, str]:
+def find_client_impact(result: RunResult, investigation: Investigation) -> tuple[RunResult, str]:
     """Return a rerun with a client-visible violation, or else the original run, together with an explanation.
 
     The explanation is "" if no invariant was the failure, or if the user fixed the requests or faults.
@@ -51,10 +51,10 @@ def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult
         return result, "No client-visible violation. One may require partitions or kills, which this test lacks."
     investigation.subject = result
     random = stream(test.seed, "carrying on")
-    deadline = processor_time() + SECONDS
+    deadline = processor_time() + MAX_CPU_SECONDS
     reruns = 0
-    while reruns < REPEATS and not (reruns and processor_time() > deadline):
-        if investigation.allowance.share_after(result.cpu_seconds) > (SHARE if reruns else 1):
+    while reruns < MAX_RERUNS and not (reruns and processor_time() > deadline):
+        if investigation.time_budget.share_after(result.cpu_seconds) > (MAX_TIME_SHARE if reruns else 1):
             break
         plan = _with_further_faults(result.plan, violation.source, allowed, random)
         try:
@@ -63,14 +63,14 @@ def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult
             break
         reruns += 1
         failure = failure_of(rerun)
-        if failure is not None and failure.kind == "answer" and violation.is_same(first_sign(rerun)):
+        if failure is not None and failure.kind == "answer" and violation.is_same(underlying_failure(rerun)):
             return rerun, (
                 f"The original run violated only the invariant {violation.finder}. "
                 "Additional faults turned that into this client-visible violation."
             )
     return result, (
         f"No client-visible violation in this run or {pluralize(reruns, 'rerun')} with additional faults "
-        f"(limit: {SECONDS:g} s of CPU time). To search for one, use --fail-on linearizable --until-failure."
+        f"(limit: {MAX_CPU_SECONDS:g} s of CPU time). To search for one, use --fail-on linearizable --until-failure."
     )
 
 

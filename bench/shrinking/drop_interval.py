@@ -19,17 +19,17 @@ from splitbrain.nemesis.fault import Fault, Trigger
 
 from ..definition.test import Test
 from .failure_hints import FailureHints
-from .keep_interval import LEAD, with_plain_faults
-from .passes import Candidates, whole
+from .keep_interval import LEAD_NS, with_timed_faults
+from .passes import Candidates, without_orphans
 
-Stretch: TypeAlias = tuple[int, int]
+Interval: TypeAlias = tuple[int, int]
 """An interval (start, end), in nanoseconds since the start of the test."""
 
-WORTH: Final = 0.25
+MIN_SAVED_SHARE: Final = 0.25
 """Waits are cut if that saves this share of the time."""
 
 
-def scenes_of(hints: FailureHints, test: Test) -> list[Stretch]:
+def fault_intervals(hints: FailureHints, test: Test) -> list[Interval]:
     """Return the intervals from each fault to the next nonoverlapping one. A server's restart is not an overlap."""
     started_at = hints.run.record.started_at
     starts = list[int]()
@@ -37,11 +37,11 @@ def scenes_of(hints: FailureHints, test: Test) -> list[Stretch]:
     for start, stop in sorted(hints.spans.values()):
         if start >= busy_until and 0 <= start - started_at < test.time:
             starts.append(start - started_at)
-        busy_until = max(busy_until, start + 1, stop - LEAD)
+        busy_until = max(busy_until, start + 1, stop - LEAD_NS)
     return list(pairwise((*starts, test.time)))
 
 
-def long_waits(hints: FailureHints, test: Test) -> list[Stretch]:
+def long_waits(hints: FailureHints, test: Test) -> list[Interval]:
     """Return the intervals more than a timeout from the counterexample and any fault boundary, if worth cutting."""
     times = (*(time for span in hints.spans.values() for time in span), *(op.invoked for op in hints.evidence))
     event_times = sorted(
@@ -49,31 +49,31 @@ def long_waits(hints: FailureHints, test: Test) -> list[Stretch]:
     )
     middles = ((before + test.timeout, after - test.timeout) for before, after in pairwise(event_times))
     waits = [(begin, end) for begin, end in middles if begin < end]
-    return waits if sum(end - begin for begin, end in waits) > WORTH * test.time else []
+    return waits if sum(end - begin for begin, end in waits) > MIN_SAVED_SHARE * test.time else []
 
 
 def with_short_waits(hints: FailureHints, test: Test) -> Candidates:
     """Remove the long waits, if there are any."""
-    if (waits := long_waits(hints, test)) and (shorter := without(hints, test, waits)):
+    if (waits := long_waits(hints, test)) and (shorter := without_intervals(hints, test, waits)):
         yield shorter
 
 
-def beginnings_with_end(hints: FailureHints, test: Test) -> Iterator[Test]:
+def prefixes_with_end(hints: FailureHints, test: Test) -> Iterator[Test]:
     """Yield tests with the first 1, 3, 9, … fault intervals, followed by the last one.
 
     Damage to a server's files may show only much later. The prefix runs identically, so it does the same damage.
     """
-    intervals = scenes_of(hints, test)
+    intervals = fault_intervals(hints, test)
     count = 1
     while 4 * count <= len(intervals):
-        if shorter := without(hints, test, (*intervals[count:-1], *long_waits(hints, test))):
+        if shorter := without_intervals(hints, test, (*intervals[count:-1], *long_waits(hints, test))):
             yield shorter
         count *= 3
 
 
-def without(hints: FailureHints, test: Test, intervals: Collection[Stretch]) -> Test | None:
+def without_intervals(hints: FailureHints, test: Test, intervals: Collection[Interval]) -> Test | None:
     """Remove these intervals from the test. Return None if no request or too little time remains."""
-    removed = _joined(intervals)
+    removed = _merge_overlapping(intervals)
     started_at = hints.run.record.started_at
 
     def stays(time: int) -> bool:
@@ -90,7 +90,7 @@ def without(hints: FailureHints, test: Test, intervals: Collection[Stretch]) -> 
         at = replace(at, after=shifted(at.after)) if isinstance(at, Trigger) else shifted(at)
         return replace(fault, at=at, lasts=max(1, shifted(start + fault.lasts) - shifted(start)))
 
-    plain = with_plain_faults(hints, test).schedule
+    plain = with_timed_faults(hints, test).schedule
     faults = tuple(
         fault if fault.after_heal else moved(fault) for fault in plain if fault.in_first_start or stays(start_of(fault))
     )
@@ -98,9 +98,9 @@ def without(hints: FailureHints, test: Test, intervals: Collection[Stretch]) -> 
     requests = tuple(
         request if request.at is None else changed(request, at=shifted(request.at)) for request in remaining
     )
-    if not requests or shifted(test.time) < LEAD:
+    if not requests or shifted(test.time) < LEAD_NS:
         return None
-    return replace(test, time=shifted(test.time), requests=requests, schedule=whole(faults))
+    return replace(test, time=shifted(test.time), requests=requests, schedule=without_orphans(faults))
 
 
 def with_pause(test: Test, start: int, length: int) -> Test:
@@ -120,8 +120,8 @@ def with_pause(test: Test, start: int, length: int) -> Test:
     return replace(test, time=test.time + length, requests=requests, schedule=tuple(map(moved, test.schedule)))
 
 
-def _joined(intervals: Collection[Stretch]) -> Sequence[Stretch]:
-    joined: list[Stretch] = []
+def _merge_overlapping(intervals: Collection[Interval]) -> Sequence[Interval]:
+    joined: list[Interval] = []
     for begin, end in sorted(intervals):
         if joined and begin <= joined[-1][1]:
             previous_begin, previous_end = joined.pop()

@@ -11,7 +11,7 @@ from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
-from splitbrain.reports.formatting.named_values import atoms, named_by
+from splitbrain.reports.formatting.named_values import atoms, operations_by_mentioned_value
 from splitbrain.reports.model.failure import Failure, FailureKind, failure_of
 from splitbrain.reports.model.record import Finding
 from splitbrain.systems.database import READS
@@ -19,7 +19,7 @@ from splitbrain.systems.database import READS
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..run import RunResult
-from .pinned_test import chosen
+from .pinned_test import pinned_tests
 
 
 @dataclass(frozen=True)
@@ -41,11 +41,11 @@ class FailureHints:
     begin: int
     end: int
     spans: Mapping[int, tuple[int, int]]
-    aimed: Sequence[int]
-    caught: Mapping[int, int]
+    point_faults: Sequence[int]
+    request_hit_at: Mapping[int, int]
 
 
-def clues_of(result: RunResult) -> FailureHints:
+def hints_of(result: RunResult) -> FailureHints:
     record = result.record
     begun = sorted(
         (effect for effect in record.effects if effect.started is not None), key=lambda effect: effect.started or 0
@@ -54,7 +54,7 @@ def clues_of(result: RunResult) -> FailureHints:
     begun = [effect for effect in begun if effect.unit not in before_history]
     spans = {effect.unit: (effect.started or 0, effect.stopped or record.ended_at) for effect in begun}
     failure = failure_of(result)
-    evidence, end = _located(failure, result, spans)
+    evidence, end = _locate(failure, result, spans)
     point_faults = [effect.unit for effect in begun if effect.place is not None and spans[effect.unit][0] <= end]
     begin = min((end, *(op.invoked for op in evidence)))
     if point_faults:
@@ -69,10 +69,10 @@ def clues_of(result: RunResult) -> FailureHints:
     return FailureHints(result, failure.kind if failure else None, evidence, begin, end, spans, point_faults, caught)
 
 
-def suspects(hints: FailureHints) -> Iterator[set[int]]:
+def suspected_requests(hints: FailureHints) -> Iterator[set[int]]:
     """Yield groups of request indices, starting with the groups that the failure most likely requires."""
     operations = operations_of_requests(hints.run, hints.run.test)
-    evidence = {op.index for op in (*hints.evidence, *_sources(hints.evidence, hints.run.history.operations))}
+    evidence = {op.index for op in (*hints.evidence, *_source_writes(hints.evidence, hints.run.history.operations))}
     keys = {op.key for op in hints.evidence}
     clients = {op.process for op in hints.evidence}
     fault_boundaries = [time for span in hints.spans.values() for time in span]
@@ -103,9 +103,9 @@ def has_evidence(hints: FailureHints, test: Test) -> bool:
     return all(op.index in requested for op in hints.evidence)
 
 
-def is_named_at_once(hints: FailureHints) -> bool:
+def is_classified_immediately(hints: FailureHints) -> bool:
     """Return whether the anomaly can be classified without any response after the counterexample."""
-    proof = _proof(failure_of(hints.run))
+    proof = _counterexample(failure_of(hints.run))
     if proof is None or proof.anomaly == LOST:
         return False
     return hints.end == _end_of(proof.operations)
@@ -118,14 +118,16 @@ def with_later_value(failed: RunResult, attempt: RunResult | None) -> Iterator[T
     """
     if attempt is None or not (attempt.test.requests or attempt.plan.walk):
         return
-    original = _proof(failure_of(failed))
-    proof = _proof(failure_of(attempt))
+    original = _counterexample(failure_of(failed))
+    proof = _counterexample(failure_of(attempt))
     if original is None or proof is None or original.anomaly not in MAYBE_STALE or proof.anomaly != LOST:
         return
     test = attempt.test
     if attempt.plan.walk:  # Churn generates requests, so they must be pinned before any can be added.
-        hints = clues_of(attempt)
-        test = replace(max(chosen(attempt), key=lambda pinned: has_evidence(hints, pinned)), stop_on_violation=False)
+        hints = hints_of(attempt)
+        test = replace(
+            max(pinned_tests(attempt), key=lambda pinned: has_evidence(hints, pinned)), stop_on_violation=False
+        )
     requests = test.requests
     used = {request.input for request in requests}
     of_key = [op for op in failed.history.operations if op.key == proof.key]
@@ -156,7 +158,7 @@ def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation
     return by_index
 
 
-def _located(
+def _locate(
     failure: Failure | None, result: RunResult, spans: Mapping[int, tuple[int, int]]
 ) -> tuple[Sequence[Operation], int]:
     """The operations and the end of the run's failure."""
@@ -165,11 +167,11 @@ def _located(
         return (), result.record.ended_at
     if failure.kind == "liveness":
         return (), _stalled_at(failure, result, spans)
-    if proof := _proof(failure):
+    if proof := _counterexample(failure):
         evidence = (*proof.operations, *_witnesses(proof, operations))
         return evidence, _end_of(evidence)
     if isinstance(failure.source, Finding) and failure.kind == "check":
-        for named in named_by(failure.source.sentence, operations).values():
+        for named in operations_by_mentioned_value(failure.source.sentence, operations).values():
             # A check looks only after the heal. The work of an operation is most likely lost in the next fault.
             last = _end_of(named)
             return named, min((stop for start, stop in spans.values() if start >= last), default=last)
@@ -185,7 +187,7 @@ def _stalled_at(failure: Failure, result: RunResult, spans: Mapping[int, tuple[i
     return min((start for start, _ in spans.values() if start >= served), default=served) + result.test.timeout
 
 
-def _proof(failure: Failure | None) -> Evidence | None:
+def _counterexample(failure: Failure | None) -> Evidence | None:
     return failure.evidence if failure and failure.operations else None
 
 
@@ -205,7 +207,7 @@ def _other_reads(proof: Evidence, operations: Sequence[Operation]) -> Iterator[O
     return (op for op in reads if op.outcome == "ok" and op.index != proof.culprit)
 
 
-def _sources(evidence: Sequence[Operation], operations: Sequence[Operation]) -> list[Operation]:
+def _source_writes(evidence: Sequence[Operation], operations: Sequence[Operation]) -> list[Operation]:
     """Return the earlier writes whose values the counterexample depends on, as a compare-and-set does."""
     needed_values = {(op.key, value) for op in evidence for value in atoms((op.input, op.output))}
     sources = []

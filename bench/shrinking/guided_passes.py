@@ -25,33 +25,33 @@ from splitbrain.systems.random_streams import stream
 from ..definition.test import Test
 from ..runner.preparation import resolve
 from ..runtimes.registry import runtime_kind_for
-from .drop_interval import scenes_of, with_pause, with_short_waits, without
-from .failure_hints import FailureHints, is_named_at_once, operations_of_requests, suspects
-from .keep_interval import LEAD, early_excerpt, late_excerpt, requests_before_fault, with_plain_faults
-from .passes import Candidates, T, earlier_end, fewer_by_chance, simpler_values, whole
+from .drop_interval import fault_intervals, with_pause, with_short_waits, without_intervals
+from .failure_hints import FailureHints, is_classified_immediately, operations_of_requests, suspected_requests
+from .keep_interval import LEAD_NS, early_excerpt, late_excerpt, requests_before_fault, with_timed_faults
+from .passes import Candidates, T, earlier_end, remove_by_probability, simpler_values, without_orphans
 from .specific_messages import with_one_message_class, with_specific_messages
 
-GUESSES: Final = 3
+MAX_GUESSES: Final = 3
 """The number of suspect request groups to try before the complete pinned test is known to fail."""
-MOST: Final = 0.75
+MAX_RETAINED_SHARE: Final = 0.75
 """A candidate that keeps a larger share of the requests or faults is not worth an attempt."""
-NEEDED: Final = 2
+EXPECTED_REQUIRED: Final = 2
 """The expected number of required faults, and of required requests outside the counterexample."""
-LIKELY: Final = 0.9
+COUNTEREXAMPLE_PRIOR: Final = 0.9
 """The prior probability that a request of the counterexample is required."""
-LITTLE: Final = 16
+MAX_INDIVIDUAL_ITEMS: Final = 16
 """Up to this many faults or requests can be tried individually."""
 REROLLS: Final = 40
 """The number of rounds in which the most suspect requests get different timing."""
-PADDING: Final = 4
+MAX_PADDING_REQUESTS: Final = 4
 """The most requests in a small padding."""
-NEARBY: Final = 2
+NEARBY_REQUESTS: Final = 2
 """Of this many last requests before a fault, one is moved close to it."""
-IN_FLIGHT: Final = 2
+MAX_LEAD_FACTOR: Final = 2
 """That request's maximum lead on the fault, in median operation durations."""
-SLACK: Final = 4
+SLACK_FACTOR: Final = 4
 """The pause after an operation of the counterexample, in multiples of its duration."""
-PATIENCE: Final = 8
+MAX_CONSECUTIVE_MISSES: Final = 8
 """If this many consecutive candidates lose the failure, it probably depends on timing."""
 
 
@@ -60,12 +60,12 @@ def guesses(hints: FailureHints) -> Iterator[Test]:
 
     They cost little more than starting the system. There are none if the failure involves many faults.
     """
-    schedule = _with_forerunners(with_plain_faults(hints, hints.run.test), _active(hints))
-    if not hints.evidence or len(schedule) > LITTLE:
+    schedule = _with_dependencies(with_timed_faults(hints, hints.run.test), _active_faults(hints))
+    if not hints.evidence or len(schedule) > MAX_INDIVIDUAL_ITEMS:
         return
-    for test in islice(_with_suspects(hints), GUESSES):
+    for test in islice(_with_suspects(hints), MAX_GUESSES):
         units = {fault.unit for fault in schedule} & {fault.unit for fault in test.schedule}
-        guess = replace(test, schedule=whole(tuple(fault for fault in schedule if fault.unit in units)))
+        guess = replace(test, schedule=without_orphans(tuple(fault for fault in schedule if fault.unit in units)))
         near = changed(hints, spans={unit: span for unit, span in hints.spans.items() if unit in units})
         yield next(chain(late_excerpt(near, guess), early_excerpt(near, guess)), guess)
 
@@ -75,7 +75,7 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
     if hints.kind == "liveness" and not any(fault.after_heal for fault in test.schedule):
         probes = [request for request in test.requests if request.at is None]  # Each would wait for the whole time.
         return replace(test, requests=(*(request for request in test.requests if request.at is not None), *probes[:1]))
-    if not runtime_kind_for(test).costly or test.goal != "all":
+    if not runtime_kind_for(test).is_expensive or test.goal != "all":
         return test
     if hints.kind == "crash" and test.rules.stops_at_symptoms:
         return replace(test, stop_on_violation=True)
@@ -84,7 +84,7 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
     is_streamed = any(
         isinstance(checker, StreamedChecker) and checker.name == finder for checker in resolve(test)[1].checkers
     )
-    return replace(test, stop_on_violation=True) if is_streamed and is_named_at_once(hints) else test
+    return replace(test, stop_on_violation=True) if is_streamed and is_classified_immediately(hints) else test
 
 
 def run_to_its_end(hints: FailureHints) -> Candidates:
@@ -96,12 +96,12 @@ def run_to_its_end(hints: FailureHints) -> Candidates:
 def searched_end(hints: FailureHints) -> Candidates:
     """Bisect for an earlier end if the time of the failure is unknown."""
     if not hints.evidence and hints.end - hints.run.record.started_at >= hints.run.test.time:
-        yield from earlier_end(hints.run.test, precision=2 * LEAD)
+        yield from earlier_end(hints.run.test, precision=2 * LEAD_NS)
 
 
 def shorter_run(hints: FailureHints) -> Candidates:
     """Keep only the failure's time interval, or only one fault with a few requests before it."""
-    test = _on_time(hints)
+    test = _with_actual_send_times(hints)
     for proposal in chain(late_excerpt(hints, test), requests_before_fault(hints, test), early_excerpt(hints, test)):
         if (yield proposal):
             return
@@ -109,34 +109,36 @@ def shorter_run(hints: FailureHints) -> Candidates:
 
 def without_long_waits(hints: FailureHints) -> Candidates:
     """Cut out the middle of long faults and long fault-free intervals."""
-    return with_short_waits(hints, _on_time(hints))
+    return with_short_waits(hints, _with_actual_send_times(hints))
 
 
-def fewer_scenes(hints: FailureHints) -> Candidates:
+def fewer_fault_intervals(hints: FailureHints) -> Candidates:
     """Remove faults together with their intervals and requests. Keep the last interval and the counterexample's."""
-    test = _on_time(hints)
+    test = _with_actual_send_times(hints)
     counterexample_times = [op.invoked - hints.run.record.started_at for op in hints.evidence]
     removable = [
         (start, end)
-        for start, end in scenes_of(hints, test)[:-1]
+        for start, end in fault_intervals(hints, test)[:-1]
         if not any(start <= time < end for time in counterexample_times)
     ]
-    priors = _chances(dict.fromkeys(removable, 1))
-    yield from fewer_by_chance(priors, lambda remaining: without(hints, test, priors.keys() - remaining))
+    priors = _priors(dict.fromkeys(removable, 1))
+    yield from remove_by_probability(
+        priors, lambda remaining: without_intervals(hints, test, priors.keys() - remaining)
+    )
 
 
-def plain_faults(hints: FailureHints) -> Candidates:
+def timed_faults(hints: FailureHints) -> Candidates:
     """Replace triggers with recorded times, so that each fault can be removed independently."""
-    if (plain := with_plain_faults(hints, hints.run.test)) != hints.run.test:
+    if (plain := with_timed_faults(hints, hints.run.test)) != hints.run.test:
         yield plain
 
 
-def each_plain_fault(hints: FailureHints) -> Candidates:
+def each_timed_fault(hints: FailureHints) -> Candidates:
     """Like `timed_faults`, but for one fault at a time."""
     test = hints.run.test
-    if len(test.schedule) > LITTLE:
+    if len(test.schedule) > MAX_INDIVIDUAL_ITEMS:
         return
-    for index, plain in enumerate(with_plain_faults(hints, test).schedule):
+    for index, plain in enumerate(with_timed_faults(hints, test).schedule):
         proposal = replace(test, schedule=(*test.schedule[:index], plain, *test.schedule[index + 1 :]))
         if proposal != test and (yield proposal):
             test = proposal
@@ -146,26 +148,26 @@ def last_fault_by_site(hints: FailureHints) -> Candidates:
     """Remove earlier crash-point faults, and trigger the last one the first time that a server reaches its point."""
     test = hints.run.test
     for fault in test.schedule:
-        if fault.unit in hints.aimed[-1:] and isinstance(fault.at, Trigger) and fault.at.type:
+        if fault.unit in hints.point_faults[-1:] and isinstance(fault.at, Trigger) and fault.at.type:
             by_site = replace(fault, at=replace(fault.at, after=0, n=1))
-            moves = tuple(fault for fault in test.schedule if fault.unit not in hints.aimed)
+            moves = tuple(fault for fault in test.schedule if fault.unit not in hints.point_faults)
             for schedule in dict.fromkeys(((by_site,), (*moves, by_site))):
-                if schedule == test.schedule or (yield replace(test, schedule=whole(schedule))):
+                if schedule == test.schedule or (yield replace(test, schedule=without_orphans(schedule))):
                     return
 
 
 def faults_near_failure(hints: FailureHints) -> Candidates:
     """Keep only the last one or two crash-point faults, or else the faults that were active during the failure."""
     test = hints.run.test
-    for units in (hints.aimed[-1:], hints.aimed[-2:], _active(hints)):
-        schedule = _with_forerunners(test, units)
-        if 0 < len(schedule) <= MOST * len(test.schedule) and (yield replace(test, schedule=schedule)):
+    for units in (hints.point_faults[-1:], hints.point_faults[-2:], _active_faults(hints)):
+        schedule = _with_dependencies(test, units)
+        if 0 < len(schedule) <= MAX_RETAINED_SHARE * len(test.schedule) and (yield replace(test, schedule=schedule)):
             return
 
 
 def requests_near_evidence(hints: FailureHints) -> Candidates:
     """Keep the counterexample's requests, and add groups of suspects until the test fails."""
-    if len(hints.run.test.requests) <= LITTLE:
+    if len(hints.run.test.requests) <= MAX_INDIVIDUAL_ITEMS:
         return
     for proposal in _with_suspects(hints):
         if (yield proposal):
@@ -177,7 +179,7 @@ def with_time_to_settle(hints: FailureHints) -> Candidates:
 
     Then it no longer matters how long an election takes, or whether the fault has blocked a client.
     """
-    test = _on_time(hints)
+    test = _with_actual_send_times(hints)
     last_fault = max((start for start, _ in _spans(hints, by_chance=False) if start < hints.end), default=hints.end)
     following = (op for op in hints.evidence if 0 < op.invoked - last_fault < test.timeout)
     first = min((_requested_at(hints, op) for op in following), default=test.time)
@@ -190,12 +192,12 @@ def with_slack(hints: FailureHints) -> Candidates:
 
     A read that starts just as a write completes is stale only until the write gets slightly slower. Then they overlap.
     """
-    test = original = _on_time(hints)
+    test = original = _with_actual_send_times(hints)
     latest_first = sorted(hints.evidence, key=lambda op: op.invoked, reverse=True)
     for later, earlier in pairwise(latest_first):
         requested = _requested_at(hints, later)
         if earlier.completed is not None and requested < original.time:
-            slack = min(LEAD, SLACK * (earlier.completed - earlier.invoked))
+            slack = min(LEAD_NS, SLACK_FACTOR * (earlier.completed - earlier.invoked))
             if 0 <= later.invoked - earlier.completed < slack // 2:
                 test = with_pause(test, requested, slack)
     if test != original:
@@ -209,28 +211,28 @@ def rerolled_cores(hints: FailureHints) -> Iterator[Test]:
     requests one by one keeps losing the failure. Small tests are cheap, so many timings can be tried instead. Padding
     with a few random requests shifts only the delays. Another seed also changes the leader and the draws of each fault.
     """
-    test = _on_time(hints)
+    test = _with_actual_send_times(hints)
     random = stream(hints.run.test.seed, "shrinking", "padding")
-    max_requests = int(MOST * len(test.requests))
-    evidence, *groups = islice(suspects(hints), GUESSES)
-    if drawing := _drawing_with_evidence(hints):
+    max_requests = int(MAX_RETAINED_SHARE * len(test.requests))
+    evidence, *groups = islice(suspected_requests(hints), MAX_GUESSES)
+    if drawing := _requests_sharing_randomness(hints):
         groups.insert(0, drawing)
     cores = [core for core in accumulate((evidence, *groups), or_) if 0 < len(core) <= max_requests]
     for seed, core in enumerate(islice(cycle(cores), REROLLS)):
-        in_flight = (_with_requests_in_flight(hints, test, cores[0], random) for _ in range(NEARBY))
+        in_flight = (_with_requests_in_flight(hints, test, cores[0], random) for _ in range(NEARBY_REQUESTS))
         yield from (candidate for candidate in in_flight if len(candidate.requests) <= max_requests)
         others = [index for index in range(len(test.requests)) if index not in core]
-        for size in (random.randint(1, PADDING), len(others) // 4):
+        for size in (random.randint(1, MAX_PADDING_REQUESTS), len(others) // 4):
             padding = random.sample(others, min(size, max_requests - len(core)))
-            yield _with_only(hints, test, core.union(padding))
-        yield replace(_with_only(hints, test, core), seed=seed)
+            yield _with_only_requests(hints, test, core.union(padding))
+        yield replace(_with_only_requests(hints, test, core), seed=seed)
 
 
 def cores_with_specific_messages(hints: FailureHints) -> Iterator[Test]:
     """Tests with only the most suspect requests, in which random message faults hit the same messages as in the run."""
-    test = _on_time(hints)
+    test = _with_actual_send_times(hints)
     operations = operations_of_requests(hints.run, hints.run.test)
-    evidence = next(suspects(hints))
+    evidence = next(suspected_requests(hints))
     keys = {op.key for op in hints.evidence}
     concurrent = {
         index
@@ -240,7 +242,7 @@ def cores_with_specific_messages(hints: FailureHints) -> Iterator[Test]:
     for core in (evidence, evidence | concurrent):
         if 0 < len(core) < len(test.requests):
             core_operations = [op for index, op in operations.items() if index in core]
-            yield from with_specific_messages(hints, _with_only(hints, test, core), core_operations)
+            yield from with_specific_messages(hints, _with_only_requests(hints, test, core), core_operations)
 
 
 def cores_with_one_message_class(hints: FailureHints) -> Iterator[Test]:
@@ -266,12 +268,14 @@ def fewer_requests_of_check(hints: FailureHints) -> Candidates:
 
 def fewer_requests(hints: FailureHints) -> Candidates:
     """Remove requests, the least suspect first. Even the counterexample's may go, if others show the failure."""
-    test = _on_time(hints)
-    evidence, *groups = suspects(hints)
+    test = _with_actual_send_times(hints)
+    evidence, *groups = suspected_requests(hints)
     others = (index for index in range(len(test.requests)) if index not in evidence)
-    priors = _chances({index: 2 ** sum(index in group for group in groups) for index in others})
-    priors |= dict.fromkeys(sorted(evidence), LIKELY)
-    yield from fewer_by_chance(priors, lambda indices: _with_only(hints, test, indices) if indices else None)
+    priors = _priors({index: 2 ** sum(index in group for group in groups) for index in others})
+    priors |= dict.fromkeys(sorted(evidence), COUNTEREXAMPLE_PRIOR)
+    yield from remove_by_probability(
+        priors, lambda indices: _with_only_requests(hints, test, indices) if indices else None
+    )
 
 
 def fewer_requests_until_stuck(hints: FailureHints) -> Candidates:
@@ -280,7 +284,7 @@ def fewer_requests_until_stuck(hints: FailureHints) -> Candidates:
     misses = 0
     with suppress(StopIteration):
         proposal = next(proposals)
-        while misses < PATIENCE or len(proposal.requests) <= LITTLE:
+        while misses < MAX_CONSECUTIVE_MISSES or len(proposal.requests) <= MAX_INDIVIDUAL_ITEMS:
             fails = yield proposal
             misses = 0 if fails else misses + 1
             proposal = proposals.send(fails)
@@ -290,19 +294,21 @@ def fewer_faults(hints: FailureHints) -> Candidates:
     """Remove faults, starting with the ones that had no effect."""
     test = hints.run.test
     effective = {effect.unit for effect in hints.run.record.effects if effect.count}
-    priors = _chances({fault.unit: 10 if fault.unit in effective else 1 for fault in test.schedule})
+    priors = _priors({fault.unit: 10 if fault.unit in effective else 1 for fault in test.schedule})
 
     def with_only(units: set[int]) -> Test:
-        return replace(test, schedule=whole(tuple(fault for fault in test.schedule if fault.unit in units)))
+        return replace(test, schedule=without_orphans(tuple(fault for fault in test.schedule if fault.unit in units)))
 
-    yield from fewer_by_chance(priors, with_only)
+    yield from remove_by_probability(priors, with_only)
 
 
 def without_each_fault(hints: FailureHints) -> Candidates:
     """Remove one fault at a time, together with the faults that depend on it."""
     test = hints.run.test
     for removed in reversed(test.schedule):
-        proposal = replace(test, schedule=whole(tuple(fault for fault in test.schedule if fault.unit != removed.unit)))
+        proposal = replace(
+            test, schedule=without_orphans(tuple(fault for fault in test.schedule if fault.unit != removed.unit))
+        )
         if removed in test.schedule and (yield proposal):
             test = proposal
 
@@ -330,12 +336,12 @@ def clients_of_same_servers(hints: FailureHints) -> Candidates:
 
 
 def _with_suspects(hints: FailureHints) -> Iterator[Test]:
-    test = _on_time(hints)
+    test = _with_actual_send_times(hints)
     included = set[int]()
-    for indices in suspects(hints):
+    for indices in suspected_requests(hints):
         included |= indices
-        if 0 < len(included) <= MOST * len(test.requests):
-            yield _with_only(hints, test, included)
+        if 0 < len(included) <= MAX_RETAINED_SHARE * len(test.requests):
+            yield _with_only_requests(hints, test, included)
 
 
 def _with_requests_in_flight(hints: FailureHints, test: Test, core: set[int], random: Random) -> Test:
@@ -344,20 +350,20 @@ def _with_requests_in_flight(hints: FailureHints, test: Test, core: set[int], ra
     A fault may have to fall between a message and its acknowledgment. That moment moves with every removed request.
     """
     durations = [(op.completed or 0) - op.invoked for op in hints.run.history.operations if op.outcome == "ok"]
-    longest_lead = IN_FLIGHT * median_low(durations or [0])
+    longest_lead = MAX_LEAD_FACTOR * median_low(durations or [0])
     timed = sorted((request.at, index) for index, request in enumerate(test.requests) if request.at is not None)
     requests = list(test.requests)
     included = set(core)
     for started, _ in _spans(hints, by_chance=False):
         start = started - hints.run.record.started_at
         if earlier := [index for at, index in timed if at < start < test.time and index not in included]:
-            index = random.choice(earlier[-NEARBY:])
+            index = random.choice(earlier[-NEARBY_REQUESTS:])
             requests[index] = changed(requests[index], at=max(0, start - random.randint(0, longest_lead)))
             included.add(index)
-    return _with_only(hints, replace(test, requests=tuple(requests)), included)
+    return _with_only_requests(hints, replace(test, requests=tuple(requests)), included)
 
 
-def _drawing_with_evidence(hints: FailureHints) -> set[int]:
+def _requests_sharing_randomness(hints: FailureHints) -> set[int]:
     """The requests that use up a fault's random draws, and so decide which messages of the counterexample it hits."""
     windows = [
         (start, op.invoked)
@@ -375,26 +381,26 @@ def _spans(hints: FailureHints, *, by_chance: bool) -> list[tuple[int, int]]:
     return [span for unit, span in hints.spans.items() if (unit in partial) == by_chance]
 
 
-def _active(hints: FailureHints) -> list[int]:
+def _active_faults(hints: FailureHints) -> list[int]:
     """Return the ids of the faults active during the failure, except request faults that hit no request."""
     idle = {effect.unit for effect in hints.run.record.effects if effect.family in REQUESTS and not effect.count}
     active = (unit for unit, (start, stop) in hints.spans.items() if start <= hints.end and stop >= hints.begin)
     return [unit for unit in active if unit not in idle]
 
 
-def _with_forerunners(test: Test, units: Collection[int]) -> tuple[Fault, ...]:
+def _with_dependencies(test: Test, units: Collection[int]) -> tuple[Fault, ...]:
     """Return these faults, the faults of the recovery phase, and their transitive dependencies."""
     schedule = tuple(fault for fault in test.schedule if fault.unit in units or fault.after_heal)
     missing = {unit for fault in schedule for unit in fault.refers_to} - {*units}
-    return _with_forerunners(test, {*units, *missing}) if missing else whole(schedule)
+    return _with_dependencies(test, {*units, *missing}) if missing else without_orphans(schedule)
 
 
-def _chances(weights: Mapping[T, int]) -> dict[T, float]:
+def _priors(weights: Mapping[T, int]) -> dict[T, float]:
     total = sum(weights.values())
-    return {item: min(0.5, NEEDED * weight / total) for item, weight in weights.items()}
+    return {item: min(0.5, EXPECTED_REQUIRED * weight / total) for item, weight in weights.items()}
 
 
-def _on_time(hints: FailureHints) -> Test:
+def _with_actual_send_times(hints: FailureHints) -> Test:
     """Return the test with each request scheduled at the time at which it was actually sent.
 
     A request waits while its client is busy, so it would start too early once earlier requests are removed.
@@ -412,14 +418,14 @@ def _requested_at(hints: FailureHints, operation: Operation) -> int:
     return hints.run.timing.requested.get(operation.index, operation.invoked) - hints.run.record.started_at
 
 
-def _with_only(hints: FailureHints, test: Test, indices: set[int]) -> Test:
+def _with_only_requests(hints: FailureHints, test: Test, indices: set[int]) -> Test:
     """Keep only these requests. Drop a fault that hit a removed request, because it would now hit another one."""
-    operations = operations_of_requests(hints.run, hints.run.test) if hints.caught else {}
+    operations = operations_of_requests(hints.run, hints.run.test) if hints.request_hit_at else {}
 
     def hit_another(time: int) -> bool:
         open_then = {index for index, op in operations.items() if op.invoked <= time <= (op.completed or time)}
         return bool(open_then) and open_then.isdisjoint(indices)
 
-    removed = {unit for unit, time in hints.caught.items() if hit_another(time)}
-    schedule = whole(tuple(fault for fault in test.schedule if fault.unit not in removed))
+    removed = {unit for unit, time in hints.request_hit_at.items() if hit_another(time)}
+    schedule = without_orphans(tuple(fault for fault in test.schedule if fault.unit not in removed))
     return replace(test, requests=tuple(test.requests[index] for index in sorted(indices)), schedule=schedule)

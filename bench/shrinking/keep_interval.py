@@ -16,14 +16,14 @@ from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
 from .failure_hints import FailureHints, operations_of_requests
-from .passes import whole
+from .passes import without_orphans
 
-LEAD: Final = 200 * MILLISECOND
+LEAD_NS: Final = 200 * MILLISECOND
 """How long an excerpt's requests precede its first fault. They open connections and write initial values."""
 HEAD_STARTS: Final = (128, 32, 8, 2)
 """How long before a fault a request is made so that the fault hits its work, in multiples of a request's duration."""
-AT_ONCE: Final = 4
-KINDS: Final = 3
+CONCURRENT_REQUESTS: Final = 4
+MAX_RACING_TYPES: Final = 3
 """To provoke a race, concurrent requests are sent for each of this many most common operation types."""
 NEXT_FAULTS: Final = 3
 """The number of faults after a request that are suspected of interrupting its work."""
@@ -36,19 +36,19 @@ def late_excerpt(hints: FailureHints, test: Test) -> Iterator[Test]:
     """
     spans = sorted(((start, stop) for start, stop in hints.spans.values() if start <= hints.end), reverse=True)
     last_fault_start = max((start for start, _ in spans), default=hints.begin)
-    begin = min(hints.begin, last_fault_start) - LEAD
+    begin = min(hints.begin, last_fault_start) - LEAD_NS
     for start, stop in spans:
-        if start - LEAD < begin <= stop:
-            begin = start - LEAD
+        if start - LEAD_NS < begin <= stop:
+            begin = start - LEAD_NS
     started_at = hints.run.record.started_at
-    served = _first_served(hints)
+    served = _first_success_at(hints)
     time_to_failure = min(hints.end - started_at, test.time)
     saved_time = begin - served
-    if saved_time > max(LEAD, time_to_failure // 4):
+    if saved_time > max(LEAD_NS, time_to_failure // 4):
         yield from _excerpt(hints, test, begin - started_at, served - started_at)
 
 
-def last_scene(hints: FailureHints, test: Test) -> Iterator[Test]:
+def excerpt_of_last_faults(hints: FailureHints, test: Test) -> Iterator[Test]:
     """Keep only the last faults, even if the counterexample starts earlier. They may produce another one."""
     late = list(late_excerpt(hints, test))
     return (excerpt for excerpt in late_excerpt(changed(hints, begin=hints.end), test) if excerpt not in late)
@@ -56,7 +56,7 @@ def last_scene(hints: FailureHints, test: Test) -> Iterator[Test]:
 
 def early_excerpt(hints: FailureHints, test: Test) -> Iterator[Test]:
     """Yield the test truncated at its failure, if that saves enough time."""
-    if hints.end - hints.run.record.started_at < test.time - LEAD:
+    if hints.end - hints.run.record.started_at < test.time - LEAD_NS:
         yield from _excerpt(hints, test, 0, 0)
 
 
@@ -80,10 +80,10 @@ def requests_before_fault(hints: FailureHints, test: Test) -> Iterator[Test]:
     median_duration = median_low(durations.values())
 
     started_at = record.started_at
-    earliest = _first_served(hints) - started_at
+    earliest = _first_success_at(hints) - started_at
     since = min((op.invoked for op in hints.evidence), default=started_at)
     later_faults = [(start, stop) for start, stop in hints.spans.values() if since <= start < started_at + test.time]
-    timed_test = with_plain_faults(hints, test)
+    timed_test = with_timed_faults(hints, test)
     final_requests = [request for request in test.requests if request.at is None]
 
     for start, stop in later_faults[:NEXT_FAULTS]:
@@ -95,39 +95,39 @@ def requests_before_fault(hints: FailureHints, test: Test) -> Iterator[Test]:
             yield from _excerpt(changed(hints, end=stop), candidate, send_times[0], earliest)
 
 
-def requests_at_once(hints: FailureHints, test: Test) -> Iterator[Test]:
+def concurrent_requests(hints: FailureHints, test: Test) -> Iterator[Test]:
     """For each of the most common operation types, yield a fault-free test with a few concurrent requests.
 
     A check that names no operation, such as a check of a total, often fails because requests race.
     """
     if hints.kind != "check" or hints.evidence or test.clients < 2:
         return
-    first = _first_served(hints) - hints.run.record.started_at
-    threads = range(min(AT_ONCE, test.clients))
-    for f, _ in Counter(request.f for request in test.requests).most_common(KINDS):
+    first = _first_success_at(hints) - hints.run.record.started_at
+    threads = range(min(CONCURRENT_REQUESTS, test.clients))
+    for f, _ in Counter(request.f for request in test.requests).most_common(MAX_RACING_TYPES):
         same_type = (request for request in test.requests if request.f == f)
         requests = tuple(
             changed(request, at=first, thread=thread) for thread, request in zip(threads, same_type, strict=False)
         )
         if 1 < len(requests) < len(test.requests):
-            yield replace(test, requests=requests, schedule=(), time=first + LEAD)
+            yield replace(test, requests=requests, schedule=(), time=first + LEAD_NS)
 
 
-def with_plain_faults(hints: FailureHints, test: Test) -> Test:
+def with_timed_faults(hints: FailureHints, test: Test) -> Test:
     """Replace fault triggers with the recorded start times and durations, wherever a time is precise enough."""
     effects = {effect.unit: effect for effect in hints.run.record.effects}
 
     def plain(fault: Fault) -> Fault:
         is_plain = isinstance(fault.at, int) and fault.until is None
-        if is_plain or fault.unit not in hints.spans or fault.after_heal or _needs_its_moment(fault):
+        if is_plain or fault.unit not in hints.spans or fault.after_heal or _needs_trigger(fault):
             return fault
         lasts = hints.run.timing.lasted(effects[fault.unit], hints.run.record.ended_at)
-        return replace(_at_its_start(hints, fault), lasts=lasts, until=None)
+        return replace(_at_recorded_start(hints, fault), lasts=lasts, until=None)
 
     return replace(test, schedule=tuple(map(plain, test.schedule)))
 
 
-def _first_served(hints: FailureHints) -> int:
+def _first_success_at(hints: FailureHints) -> int:
     """Return the invocation time of the first successful operation, on the mode's clock."""
     served = (op.invoked for op in hints.run.history.operations if op.outcome == "ok")
     return min(served, default=hints.run.record.started_at)
@@ -148,9 +148,9 @@ def _excerpt(hints: FailureHints, test: Test, begin: int, new_begin: int) -> Ite
         at = fault.at
         if isinstance(at, Trigger) and (at.follows in units or (at.follows is None and at.after >= begin)):
             return replace(fault, at=replace(at, after=max(0, at.after - shift)))
-        if isinstance(at, Trigger) and _needs_its_moment(fault):
+        if isinstance(at, Trigger) and _needs_trigger(fault):
             return replace(fault, at=replace(at, after=new_begin, follows=None))
-        timed = _at_its_start(hints, fault)
+        timed = _at_recorded_start(hints, fault)
         return replace(timed, at=timed.begins - shift)
 
     needs_recovery = end == test.time or hints.kind == "liveness"  # The failure may need what follows the heal.
@@ -166,10 +166,10 @@ def _excerpt(hints: FailureHints, test: Test, begin: int, new_begin: int) -> Ite
     )
     requests = (*timed, *(request for request in test.requests if needs_recovery and request.at is None))
     if requests and begin < end:
-        yield replace(test, time=end - shift, requests=requests, schedule=whole(tuple(map(moved, faults))))
+        yield replace(test, time=end - shift, requests=requests, schedule=without_orphans(tuple(map(moved, faults))))
 
 
-def _at_its_start(hints: FailureHints, fault: Fault) -> Fault:
+def _at_recorded_start(hints: FailureHints, fault: Fault) -> Fault:
     """Replace a fault's trigger with its recorded start time."""
     effect = next(effect for effect in hints.run.record.effects if effect.unit == fault.unit)
     on = fault.on
@@ -179,6 +179,6 @@ def _at_its_start(hints: FailureHints, fault: Fault) -> Fault:
     return replace(fault, at=(effect.started or 0) - hints.run.record.started_at, on=on)
 
 
-def _needs_its_moment(fault: Fault) -> bool:
+def _needs_trigger(fault: Fault) -> bool:
     """Whether the fault must fall between two calls of a server, which a fixed time would miss in another run."""
     return isinstance(fault.at, Trigger) and fault.at.moment in ("point", "writes", "sync_start", "sync_done", "caught")

@@ -14,20 +14,26 @@ from ..definition.test import Test
 from . import guided_passes
 from .attempts import ShrinkAttempts
 from .churn_passes import (
-    SHORT_WALK,
-    fewer_walk_scenes,
+    MAX_SHORT_SCENES,
+    churn_tails,
+    churn_windows,
+    fewer_churn_scenes,
     light_tails,
-    plainer_scenes,
-    shorter_walks,
+    shorter_churn_tests,
+    simpler_scenes,
     tails_before_damage,
-    walk_tails,
-    walk_windows,
 )
-from .drop_interval import beginnings_with_end, with_short_waits
-from .failure_hints import FailureHints, clues_of, has_evidence
-from .keep_interval import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
-from .passes import FINE, SMALL, Candidates, Reduction
-from .pinned_test import chosen
+from .drop_interval import prefixes_with_end, with_short_waits
+from .failure_hints import FailureHints, has_evidence, hints_of
+from .keep_interval import (
+    concurrent_requests,
+    early_excerpt,
+    excerpt_of_last_faults,
+    late_excerpt,
+    requests_before_fault,
+)
+from .passes import READABILITY_REDUCTIONS, SIZE_REDUCTIONS, Candidates, Reduction
+from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
 
@@ -38,34 +44,34 @@ FEW_SEEDS, MANY_SEEDS = 4, 24
 """How many other seeds a test is tried with: at first, and if the failure needs luck."""
 SEEDS_OF_RACE, SEEDS_OF_RARE_RACE = 100, 1000
 """The number of seeds for a test of a few requests that needs one order of its messages: at first, and last."""
-POLISH: Final = 15
+POLISH_BUDGET: Final = 15
 """The budget of the passes that only improve readability, in reruns of the failed run."""
 # The budgets of other passes, in the same unit.
-WALK: Final = 30
-SIMPLER_WALK: Final = 15
-REROLL: Final = 15
-RESTART: Final = 15
-RARE_RACE: Final = 150
+CHURN_BUDGET: Final = 30
+SIMPLER_CHURN_BUDGET: Final = 15
+REROLL_BUDGET: Final = 15
+RESTART_BUDGET: Final = 15
+RARE_RACE_BUDGET: Final = 150
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
 
 
-def schedule(seeds: int) -> list[Pass]:
+def ordered_passes(seeds: int) -> list[Pass]:
     """Return the passes in order. `seeds` is the affordable number of extra seeds per candidate."""
     passes: list[Pass] = [
-        partial(_smaller_walk, seeds=seeds) if seeds else _shorter_walk,
-        _first_cut,
+        partial(_shrink_cheap_churn, seeds=seeds) if seeds else _shrink_costly_churn,
+        _pin_test,
         _cuts(
             guided_passes.without_long_waits,
             guided_passes.last_fault_by_site,
             guided_passes.faults_near_failure,
             guided_passes.searched_end,
         ),
-        _repeated(
+        _until_stable(
             _cuts(guided_passes.shorter_run, guided_passes.without_long_waits, guided_passes.requests_near_evidence)
         ),
-        _cuts(guided_passes.fewer_requests_of_check, guided_passes.fewer_scenes),
-        _cuts(guided_passes.plain_faults, guided_passes.fewer_faults),
+        _cuts(guided_passes.fewer_requests_of_check, guided_passes.fewer_fault_intervals),
+        _cuts(guided_passes.timed_faults, guided_passes.fewer_faults),
         _cuts(guided_passes.shorter_run, guided_passes.fewer_requests_until_stuck),
         _specific_messages,
         _restart_while_large,
@@ -75,58 +81,58 @@ def schedule(seeds: int) -> list[Pass]:
     few = min(FEW_SEEDS, seeds)
     return [
         *passes,
-        _round(SMALL, 0),
-        _round(SMALL, few),
+        _round(SIZE_REDUCTIONS, 0),
+        _round(SIZE_REDUCTIONS, few),
         _rare_race,
-        _round((*SMALL, *FINE), few),
-        _repeated(_round((*SMALL, *FINE), seeds)),
-        lambda attempts: attempts.allow(POLISH),
-        _round(FINE, few),
+        _round((*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), few),
+        _until_stable(_round((*SIZE_REDUCTIONS, *READABILITY_REDUCTIONS), seeds)),
+        lambda attempts: attempts.set_budget(POLISH_BUDGET),
+        _round(READABILITY_REDUCTIONS, few),
     ]
 
 
-def finish(attempts: ShrinkAttempts) -> None:
+def run_final_passes(attempts: ShrinkAttempts) -> None:
     """Let the smallest run come to its end, and try it without each of its faults."""
-    attempts.allow(POLISH)
-    if not attempts.failed.test.stop_on_violation:
+    attempts.set_budget(POLISH_BUDGET)
+    if not attempts.original.test.stop_on_violation:
         _cuts(guided_passes.run_to_its_end)(attempts)
-    _repeated(_cuts(guided_passes.without_each_fault))(attempts)
+    _until_stable(_cuts(guided_passes.without_each_fault))(attempts)
     _cuts(without_rejections)(attempts)
 
 
-def _shorter_walk(attempts: ShrinkAttempts) -> None:
+def _shrink_costly_churn(attempts: ShrinkAttempts) -> None:
     """Shorten a churn plan if attempts are costly. Each step left adds an election that later cuts may change."""
-    with attempts.separate_budget(WALK):
+    with attempts.separate_budget(CHURN_BUDGET):
         while len(attempts.smallest.plan.walk) > 1:
-            batches = (light_tails, FEW_SEEDS), (shorter_walks, 0), (shorter_walks, FEW_SEEDS)
-            if not any(attempts.first(step(attempts.smallest), seeds) for step, seeds in batches):
+            batches = (light_tails, FEW_SEEDS), (shorter_churn_tests, 0), (shorter_churn_tests, FEW_SEEDS)
+            if not any(attempts.try_in_order(step(attempts.smallest), seeds) for step, seeds in batches):
                 return
 
 
-def _smaller_walk(attempts: ShrinkAttempts, seeds: int) -> None:
+def _shrink_cheap_churn(attempts: ShrinkAttempts, seeds: int) -> None:
     """Shorten and simplify a churn plan if attempts are cheap, using several seeds and a separate budget."""
     if not attempts.smallest.plan.walk:
         return
     few = min(FEW_SEEDS, seeds)
-    with attempts.separate_budget(WALK):
-        is_short = len(attempts.smallest.plan.walk) <= SHORT_WALK
-        if not is_short and not attempts.first(walk_tails(attempts.smallest), 1):
-            _excerpt_of_walk(attempts, seeds)
+    with attempts.separate_budget(CHURN_BUDGET):
+        is_short = len(attempts.smallest.plan.walk) <= MAX_SHORT_SCENES
+        if not is_short and not attempts.try_in_order(churn_tails(attempts.smallest), 1):
+            _find_churn_excerpt(attempts, seeds)
         for count in (0, few, seeds):
-            attempts.first(walk_tails(attempts.smallest), count)
-    with attempts.separate_budget(SIMPLER_WALK):
-        for step in (plainer_scenes, fewer_walk_scenes):
+            attempts.try_in_order(churn_tails(attempts.smallest), count)
+    with attempts.separate_budget(SIMPLER_CHURN_BUDGET):
+        for step in (simpler_scenes, fewer_churn_scenes):
             if attempts.smallest.plan.walk:  # An attempt may have turned it into fixed requests.
-                attempts.take(partial(step, attempts.smallest), few)
+                attempts.run_reduction(partial(step, attempts.smallest), few)
 
 
-def _excerpt_of_walk(attempts: ShrinkAttempts, seeds: int) -> None:
+def _find_churn_excerpt(attempts: ShrinkAttempts, seeds: int) -> None:
     """Find a few consecutive steps of a long churn plan that fail alone."""
     suspects = tails_before_damage(attempts.smallest, attempts.has_related_failure)
     for count in (0, min(FEW_SEEDS, seeds), seeds):
-        if attempts.first(suspects, count):
+        if attempts.try_in_order(suspects, count):
             return
-        if attempts.first(walk_windows(attempts.smallest), count // FEW_SEEDS):
+        if attempts.try_in_order(churn_windows(attempts.smallest), count // FEW_SEEDS):
             return
 
 
@@ -134,9 +140,9 @@ def _specific_messages(attempts: ShrinkAttempts) -> None:
     """Keep the messages that were lost. Their delays still change, so the race needs some seeds."""
     if not _is_large(attempts):
         return
-    cores = list(guided_passes.cores_with_specific_messages(clues_of(attempts.smallest)))
-    with attempts.separate_budget(REROLL):
-        if any(attempts.first(cores, seeds) for seeds in (0, FEW_SEEDS, MANY_SEEDS, SEEDS_OF_RACE)):
+    cores = list(guided_passes.cores_with_specific_messages(hints_of(attempts.smallest)))
+    with attempts.separate_budget(REROLL_BUDGET):
+        if any(attempts.try_in_order(cores, seeds) for seeds in (0, FEW_SEEDS, MANY_SEEDS, SEEDS_OF_RACE)):
             _cuts(guided_passes.fewer_faults)(attempts)
 
 
@@ -144,7 +150,7 @@ def _rare_race(attempts: ShrinkAttempts) -> None:
     """The other requests may only select the delays of a race. A test without them is cheap enough for many seeds."""
     if not _is_large(attempts):
         return
-    hints = clues_of(attempts.smallest)
+    hints = hints_of(attempts.smallest)
     widened = list(guided_passes.cores_with_one_message_class(hints))
     batches = (
         (widened, FEW_SEEDS),
@@ -152,18 +158,18 @@ def _rare_race(attempts: ShrinkAttempts) -> None:
         (widened, SEEDS_OF_RACE),
         (guided_passes.racing_core(hints), SEEDS_OF_RARE_RACE),
     )
-    with attempts.separate_budget(RARE_RACE):
-        is_found = any(attempts.first(tests, seeds) for tests, seeds in batches)
+    with attempts.separate_budget(RARE_RACE_BUDGET):
+        is_found = any(attempts.try_in_order(tests, seeds) for tests, seeds in batches)
     if is_found:
-        attempts.allow_at_least(RESTART)
+        attempts.ensure_budget(RESTART_BUDGET)
 
 
 def _reroll(attempts: ShrinkAttempts) -> None:
     """Look for a timing with which the most suspect requests fail almost alone."""
-    with attempts.separate_budget(REROLL):
+    with attempts.separate_budget(REROLL_BUDGET):
         _cuts(guided_passes.with_slack, guided_passes.with_time_to_settle)(attempts)
         while _is_large(attempts):
-            if not attempts.first(guided_passes.rerolled_cores(clues_of(attempts.smallest))):
+            if not attempts.try_in_order(guided_passes.rerolled_cores(hints_of(attempts.smallest))):
                 return
 
 
@@ -172,18 +178,18 @@ def _restart_while_large(attempts: ShrinkAttempts) -> None:
     while _is_large(attempts):
         before = len(attempts.smallest.test.requests)
         _reroll(attempts)
-        attempts.allow_at_least(RESTART)
+        attempts.ensure_budget(RESTART_BUDGET)
         _cuts(guided_passes.shorter_run, guided_passes.fewer_faults, guided_passes.fewer_requests)(attempts)
-        if len(attempts.smallest.test.requests) > guided_passes.MOST * before:
+        if len(attempts.smallest.test.requests) > guided_passes.MAX_RETAINED_SHARE * before:
             return
 
 
-def _first_cut(attempts: ShrinkAttempts) -> bool:
+def _pin_test(attempts: ShrinkAttempts) -> bool:
     """Find a test with fixed faults and requests that fails."""
     if _has_requests(attempts):
         return True
-    batches = _first_attempts(clues_of(attempts.smallest))
-    return any(attempts.first(tests, seeds) for tests, seeds in batches)
+    batches = _first_attempts(hints_of(attempts.smallest))
+    return any(attempts.try_in_order(tests, seeds) for tests, seeds in batches)
 
 
 def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]:
@@ -192,7 +198,7 @@ def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]
     Even the complete pinned test differs in timing from the run, because only an outage polls roles so often. If it
     passes, the failure depends on chance, and a short attempt is as likely to hit it as a long one.
     """
-    full_tests = sorted(chosen(hints.run), key=lambda test: not has_evidence(hints, test))
+    full_tests = sorted(pinned_tests(hints.run), key=lambda test: not has_evidence(hints, test))
     late_excerpts: list[Test] = []
     if full_tests and has_evidence(hints, full_tests[0]):
         complete = guided_passes.until_first_symptom(hints, full_tests[0])
@@ -202,12 +208,12 @@ def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]
         guesses = list(guided_passes.guesses(changed(hints, run=changed(hints.run, test=complete))))
         yield guesses, 0
         yield list(with_frequent_resets(guesses)), FEW_SEEDS
-        yield [*requests_at_once(hints, complete), *requests_before_fault(hints, complete)], 0
-        late_excerpts = [*last_scene(hints, complete), *late_excerpts]
+        yield [*concurrent_requests(hints, complete), *requests_before_fault(hints, complete)], 0
+        late_excerpts = [*excerpt_of_last_faults(hints, complete), *late_excerpts]
         for late in late_excerpts:
             # Together, these attempts cost no more than one attempt from the start.
             yield [late], min(FEW_SEEDS, len(from_start.requests) // len(late.requests) - 1)
-        yield [*beginnings_with_end(hints, from_start), *with_short_waits(hints, from_start)], 0
+        yield [*prefixes_with_end(hints, from_start), *with_short_waits(hints, from_start)], 0
         yield [*early, *with_short_waits(hints, complete), complete], 0
     yield full_tests, 0
     yield late_excerpts[-1:], MANY_SEEDS
@@ -220,7 +226,7 @@ def _cuts(*cuts: Cut) -> Pass:
         if not _has_requests(attempts):
             return
         for cut in cuts:
-            attempts.take(partial(cut, clues_of(attempts.smallest)))
+            attempts.run_reduction(partial(cut, hints_of(attempts.smallest)))
 
     return run_pass
 
@@ -228,14 +234,14 @@ def _cuts(*cuts: Cut) -> Pass:
 def _round(reductions: Sequence[Reduction], seeds: int) -> Pass:
     def run_pass(attempts: ShrinkAttempts) -> None:
         if _has_requests(attempts):
-            attempts.take(partial(guided_passes.each_plain_fault, clues_of(attempts.smallest)), seeds)
+            attempts.run_reduction(partial(guided_passes.each_timed_fault, hints_of(attempts.smallest)), seeds)
             for step in reductions:
-                attempts.take(partial(step, attempts.smallest.test), seeds)
+                attempts.run_reduction(partial(step, attempts.smallest.test), seeds)
 
     return run_pass
 
 
-def _repeated(once: Pass) -> Pass:
+def _until_stable(once: Pass) -> Pass:
     """Return a pass that repeats `once` until the test stops getting smaller."""
 
     def run_pass(attempts: ShrinkAttempts) -> None:

@@ -55,17 +55,17 @@ def shorter_waits(test: Test) -> Candidates:
     waits = sorted(((after - before, after) for before, after in pairwise(times)), reverse=True)
     for length, end in waits:
         for eighths in (8, 6, 4):
-            if length > SHORT and (yield _sooner(test, end, length * eighths // 8)):
+            if length > MIN_GAP_NS and (yield _shifted_earlier(test, end, length * eighths // 8)):
                 return
 
 
 def fewer_requests(test: Test) -> Candidates:
-    yield from fewer(test.requests, partial(_with_requests, test))
+    yield from remove_chunks(test.requests, partial(_with_requests, test))
 
 
 def fewer_faults(test: Test) -> Candidates:
     """Remove faults, together with the faults that depend on them."""
-    yield from fewer(test.schedule, partial(_with_schedule, test))
+    yield from remove_chunks(test.schedule, partial(_with_schedule, test))
 
 
 def fewer_clients(test: Test) -> Candidates:
@@ -92,7 +92,7 @@ def fewer_servers(test: Test) -> Candidates:
             continue  # The system cannot have this number of servers.
         removed = [name for name in named if name not in remaining]
         free = [name for name in remaining if name not in named]
-        for chosen in islice(permutations(free, len(removed)), RENAMINGS):
+        for chosen in islice(permutations(free, len(removed)), MAX_RENAMINGS):
             names: dict[Value, Value] = dict(zip(removed, chosen, strict=True))
             requests = tuple(
                 changed(request, input=names.get(request.input, request.input)) for request in test.requests
@@ -120,7 +120,7 @@ def simpler_values(test: Test) -> Candidates:
     numbers = sorted({number for request in test.requests for number in _numbers(request.input) if number > 0})
     small = dict(zip(numbers, count(1), strict=False))
     yield replace(
-        test, requests=tuple(changed(request, input=_with(request.input, small)) for request in test.requests)
+        test, requests=tuple(changed(request, input=_with_numbers(request.input, small)) for request in test.requests)
     )
 
 
@@ -174,7 +174,7 @@ def rounder_times(test: Test) -> Candidates:
         request if request.at is None else changed(request, at=_round(request.at)) for request in test.requests
     )
     schedule = tuple(map(_rounded, test.schedule))
-    proposal = _with_room(replace(test, schedule=schedule), rounded)
+    proposal = _with_fitting_time(replace(test, schedule=schedule), rounded)
     if (yield proposal):
         return
     for index, fault in enumerate(test.schedule):
@@ -182,7 +182,7 @@ def rounder_times(test: Test) -> Candidates:
         if (yield proposal):
             test = proposal
     for index, request in enumerate(rounded):
-        proposal = _with_room(test, (*test.requests[:index], request, *test.requests[index + 1 :]))
+        proposal = _with_fitting_time(test, (*test.requests[:index], request, *test.requests[index + 1 :]))
         if (yield proposal):
             test = proposal
 
@@ -210,11 +210,11 @@ def numbered_faults(test: Test) -> Candidates:
         yield replace(test, schedule=schedule)
 
 
-SHORT: Final = 50 * MILLISECOND
+MIN_GAP_NS: Final = 50 * MILLISECOND
 """Gaps up to this length are not worth shortening."""
-RENAMINGS: Final = 4
+MAX_RENAMINGS: Final = 4
 """How many choices of other servers are tried for the requests that name removed ones."""
-SMALL: Final[Sequence[Reduction]] = (
+SIZE_REDUCTIONS: Final[Sequence[Reduction]] = (
     earlier_end,
     fewer_servers,
     fewer_faults,
@@ -223,13 +223,13 @@ SMALL: Final[Sequence[Reduction]] = (
     shorter_waits,
 )
 """The reductions that make a test smaller."""
-FINE: Final[Sequence[Reduction]] = (
+READABILITY_REDUCTIONS: Final[Sequence[Reduction]] = (
     fewer_keys, shorter_faults, fewer_old_messages, simpler_faults, simpler_values, shorter_texts, rounder_times
 )  # fmt: skip
 """The reductions that make it easier to read."""
 
 
-def fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) -> Candidates:
+def remove_chunks(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) -> Candidates:
     """Try removing all items, then halves, quarters and so on down to single items, working from the end."""
     size = len(items)
     while size:
@@ -243,7 +243,7 @@ def fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) ->
         size = min(size, len(items) + 1) // 2
 
 
-def fewer_by_chance(probabilities: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
+def remove_by_probability(probabilities: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
     """Remove items, given the probability that the failure requires each. This is cheaper than `remove_chunks`.
 
     Each candidate omits the least likely items, as many as maximize the expected gain. If it passes, one of them is
@@ -265,18 +265,18 @@ def fewer_by_chance(probabilities: Mapping[T, float], make: Callable[[set[T]], T
                 probabilities[item] = 1 if count == 1 else probabilities[item] / (1 - none_needed[count - 1])
 
 
-def whole(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
+def without_orphans(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
     """Remove the faults that depend, directly or indirectly, on a fault that is not in the schedule."""
     units = {fault.unit for fault in schedule}
     remaining = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
-    return schedule if len(remaining) == len(schedule) else whole(remaining)
+    return schedule if len(remaining) == len(schedule) else without_orphans(remaining)
 
 
 def _until(time: int, test: Test) -> Test:
     """The test without the faults and requests that are planned for that time or later."""
     requests = tuple(request for request in test.requests if request.at is None or request.at < time)
     schedule = tuple(fault for fault in test.schedule if fault.begins < time)
-    return replace(test, time=min(time, test.time), requests=requests, schedule=whole(schedule))
+    return replace(test, time=min(time, test.time), requests=requests, schedule=without_orphans(schedule))
 
 
 def _with_requests(test: Test, requests: tuple[Request, ...]) -> Test | None:
@@ -284,10 +284,10 @@ def _with_requests(test: Test, requests: tuple[Request, ...]) -> Test | None:
 
 
 def _with_schedule(test: Test, schedule: tuple[Fault, ...]) -> Test:
-    return replace(test, schedule=whole(schedule))
+    return replace(test, schedule=without_orphans(schedule))
 
 
-def _sooner(test: Test, since: int, by: int) -> Test:
+def _shifted_earlier(test: Test, since: int, by: int) -> Test:
     """Move everything scheduled at or after `since` earlier by `by` nanoseconds."""
 
     def moved(fault: Fault) -> Fault:
@@ -326,7 +326,7 @@ def _with_renamed_targets(fault: Fault, names: Mapping[str, str]) -> Fault:
     return replace(fault, on=re.sub(r"[^\s,>]+", lambda match: names.get(match[0], match[0]), fault.on))
 
 
-def _with_room(test: Test, requests: Sequence[Request]) -> Test:
+def _with_fitting_time(test: Test, requests: Sequence[Request]) -> Test:
     """Set the test's requests, and round its duration, extending it if the last request needs that."""
     last = max((request.at for request in requests if request.at is not None), default=0)
     time = _round(test.time)
@@ -341,9 +341,9 @@ def _numbers(value: Value) -> Iterator[int]:
         yield value
 
 
-def _with(value: Value, numbers: Mapping[int, int]) -> Value:
+def _with_numbers(value: Value, numbers: Mapping[int, int]) -> Value:
     if isinstance(value, tuple):
-        return tuple(_with(element, numbers) for element in value)
+        return tuple(_with_numbers(element, numbers) for element in value)
     return numbers.get(value, value) if isinstance(value, int) and not isinstance(value, bool) else value
 
 

@@ -18,7 +18,7 @@ from ..run import RunResult
 from ..runner.preparation import resolve
 
 
-def chosen(result: RunResult) -> Iterator[Test]:
+def pinned_tests(result: RunResult) -> Iterator[Test]:
     """Yield pinned tests that may reproduce the run's failure, starting with the fewest requests.
 
     Final requests stay at the end, after the system has had time to settle. If they came earlier, a correct system
@@ -33,18 +33,22 @@ def chosen(result: RunResult) -> Iterator[Test]:
     # The operations have three parts: the fault phase, the recovery probes and the final requests.
     before_heal = [op for op in operations if op.invoked < healed_at]
     after_heal = [op for op in operations if op.invoked >= healed_at]
-    probe_count = max(0, len(after_heal) - _last(result))
+    probe_count = max(0, len(after_heal) - _final_count(result))
     probes = after_heal[:probe_count]
     final_operations = after_heal[probe_count:]
-    under_faults = _timed_requests(result, before_heal, _of_new_clients(before_heal, test.clients))
+    under_faults = _timed_requests(result, before_heal, _operations_on_new_clients(before_heal, test.clients))
     final_requests = [_request(test, op) for op in final_operations]
 
     # The faults that started belong to the fault phase, or are *absences* during the recovery.
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
     started = [fault for fault in result.timing.chosen or result.plan.faults if fault.unit in effects]
     absences = [_unconditional(fault) for fault in started if fault.after_heal]
-    timeline = [_as_it_came(fault, effects[fault.unit], result, healed_at) for fault in started if not fault.after_heal]
-    faults = tuple(_begun(timeline, effects, started_at))
+    timeline = [
+        _with_recorded_timing(fault, effects[fault.unit], result, healed_at)
+        for fault in started
+        if not fault.after_heal
+    ]
+    faults = tuple(_self_contained(timeline, effects, started_at))
 
     # 1. Only the fault phase.
     yield from _pinned(result, under_faults, faults, healed_at)
@@ -103,7 +107,7 @@ def _timed_requests(
     return requests
 
 
-def _as_it_came(fault: Fault, effect: Effect, result: RunResult, healed_at: int) -> Fault:
+def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, healed_at: int) -> Fault:
     """Delay the fault as the warm-up or an outage did in the run. An outage becomes a timed fault."""
     started_at = result.record.started_at
     if fault.family in REQUESTS:  # With other requests, it would choose another kind.
@@ -120,7 +124,7 @@ def _as_it_came(fault: Fault, effect: Effect, result: RunResult, healed_at: int)
     return replace(fault, at=at, by=fault.by and fault.by + due - fault.begins)
 
 
-def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], started_at: int) -> Iterator[Fault]:
+def _self_contained(plan: Sequence[Fault], effects: Mapping[int, Effect], started_at: int) -> Iterator[Fault]:
     """Yield the started faults with durations capped by their deadlines, and without waits for unstarted faults.
 
     `started_at` is the run's start time on the mode's clock.
@@ -154,7 +158,7 @@ def _in_fault_phase(absence: Fault, effect: Effect, started_at: int) -> Fault:
     return replace(absence, at=(effect.started or 0) - started_at, on=",".join(effect.targets), until=None)
 
 
-def _last(result: RunResult) -> int:
+def _final_count(result: RunResult) -> int:
     """Count the final operations that are pinned without a time, including retried reads."""
     test, first = result.test, result.timing.first_final
     _, workload = resolve(test)
@@ -166,7 +170,7 @@ def _last(result: RunResult) -> int:
     return len(result.history) - first if is_fixed else 0
 
 
-def _of_new_clients(operations: Sequence[Operation], clients: int) -> set[int]:
+def _operations_on_new_clients(operations: Sequence[Operation], clients: int) -> set[int]:
     """The operations whose thread has got a new client, although the outcome of its last operation was known.
 
     That happens at a failover. A test with fixed faults waits for no failovers, so its requests must ask for it.

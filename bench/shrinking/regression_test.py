@@ -18,24 +18,24 @@ from splitbrain.nemesis.scene import Scene
 from splitbrain.reports.counterexample.explain import explain
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.model.failure import failure_of
-from splitbrain.reports.terminal.event_table import story_text
-from splitbrain.support.units import SHORTEST, UNITS
+from splitbrain.reports.terminal.event_table import summary_text
+from splitbrain.support.units import MIN_DURATION_NS, UNITS
 from splitbrain.systems.running.names import is_compose_file
 
 from ..definition.catalogue import canonical, is_solution, system_names
 from ..definition.generators import Request
 from ..definition.keywords import as_keyword
-from ..definition.test import Test, unusual
+from ..definition.test import Test, nondefault_fields
 from ..definition.user_files import named_paths
 from ..run import RunResult
 from ..runner.replay_command import command
 from ..runtimes.registry import runtime_kind_for
 from .code_format import Bracketed, Code, folded, joined
 
-LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")
+SEPARATE_FIELDS: Final = ("system", "workload", "seed", "schedule", "requests")
 """The `Test` fields that `_arguments` writes separately."""
-TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
-LINE: Final = 88
+DURATION_FIELDS: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
+MAX_LINE_LENGTH: Final = 88
 """The maximum line length, which is the default of common formatters."""
 WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is created in the directory of its run."
 WHY_ORIGINAL: Final = (
@@ -55,22 +55,22 @@ GLOSSARY: Final = {
 Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim | Scene | Stalls
 
 
-def emitted(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
+def regression_test_source(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
     """Return the source of a pytest file that fails as the run did, and passes once the bug is fixed.
 
     The file belongs in `folder`. Its paths are relative to the current working directory, wherever pytest starts.
     `original` is the test before shrinking. For external programs, it becomes a second test in the file.
     """
     test = result.test
-    name = f"test_{subject(result)}"
+    name = f"test_{failure_identifier(result)}"
     failure = failure_of(result)
     assert failure is not None
     tests = {"TEST": test}
     functions = [_function(name, "TEST", test, failure.key, folder)]
-    if original is not None and not original.requests and original != test and runtime_kind_for(test).costly:
+    if original is not None and not original.requests and original != test and runtime_kind_for(test).is_expensive:
         tests["ORIGINAL"] = original
         search = command(replace(original, plan=None, heal_on_violation=False))
-        comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {search} --until-failure")
+        comment = (*wrap(WHY_ORIGINAL, MAX_LINE_LENGTH - 6), f"  {search} --until-failure")
         functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
     # The tests are defined outside the functions, because pytest prints the source of a failing function.
     needs_chdir = _has_paths(test)
@@ -78,12 +78,12 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
     constants = "\n\n".join(_constant(constant, definition, indent) for constant, definition in tests.items())
     glossary = "".join(f"{line}\n" for line in _glossary(constants))
     if needs_chdir:
-        constants = f"# {WHY_FOLDER}\nwith chdir({_way_back(folder)}):\n{constants}"
+        constants = f"# {WHY_FOLDER}\nwith chdir({_working_directory_expression(folder)}):\n{constants}"
     head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), glossary + constants))
     return "\n\n\n".join((head, *functions)) + "\n"
 
 
-def subject(result: RunResult) -> str:
+def failure_identifier(result: RunResult) -> str:
     """The kind of the failure, as a part of a name: `stale_read`."""
     failure = failure_of(result)
     assert failure is not None
@@ -99,7 +99,7 @@ def _imports(tests: Sequence[Test]) -> list[str]:
     renamed = "" if attribute == "system" else " as system"
     used = {type(part).__name__ for definition in tests for part in _parts(definition)}
     names = ", ".join([*sorted({*used, "Test"}), "verify"])
-    system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
+    system = [] if _needs_system_name(test) else [f"from {module} import {attribute}{renamed}"]
     standard = ["from contextlib import chdir", "from pathlib import Path", ""] if _has_paths(test) else []
     return [*standard, *sorted([f"from splitbrain import {names}", *system])]
 
@@ -107,18 +107,18 @@ def _imports(tests: Sequence[Test]) -> list[str]:
 def _glossary(code: str) -> Iterator[str]:
     for argument, meaning in GLOSSARY.items():
         if re.search(rf"\b{argument}=", code):
-            yield from wrap(f"{argument}: {meaning}", LINE, initial_indent="# ", subsequent_indent="#   ")
+            yield from wrap(f"{argument}: {meaning}", MAX_LINE_LENGTH, initial_indent="# ", subsequent_indent="#   ")
 
 
 def _constant(name: str, test: Test, indent: int) -> str:
     code = Bracketed(f"{name} = Test(", tuple(_arguments(test)), ")")
-    return "\n".join(folded(code, LINE, indent)).removesuffix(",")
+    return "\n".join(folded(code, MAX_LINE_LENGTH, indent)).removesuffix(",")
 
 
 def _function(name: str, constant: str, test: Test, key: str, folder: Path, comment: Sequence[str] = ()) -> str:
-    call = Bracketed("verify(", (constant, _named("kept_for", key)), ")")
-    inside = [f"with chdir({_way_back(folder)}):"] if _has_paths(test) else []
-    *first, last = folded(call, LINE - 4, 4 * len(inside))
+    call = Bracketed("verify(", (constant, _keyword_argument("kept_for", key)), ")")
+    inside = [f"with chdir({_working_directory_expression(folder)}):"] if _has_paths(test) else []
+    *first, last = folded(call, MAX_LINE_LENGTH - 4, 4 * len(inside))
     body = [*inside, *first, last.removesuffix(",")]
     return "\n    ".join((f"def {name}() -> None:", *(f"# {printable(line)}" for line in comment), *body))
 
@@ -128,13 +128,13 @@ def _has_paths(test: Test) -> bool:
     return bool(names_files and named_paths(test))
 
 
-def _way_back(folder: Path) -> str:
+def _working_directory_expression(folder: Path) -> str:
     """Return an expression that evaluates to the current working directory in a file in `folder`."""
     relative = os.path.relpath(Path.cwd(), folder.resolve())
     return "Path(__file__).resolve().parent" + ("" if relative == "." else f" / {joined(_quoted(relative))}")
 
 
-def _by_name(test: Test) -> bool:
+def _needs_system_name(test: Test) -> bool:
     """Whether the test has to name its system, because no import finds it."""
     return is_solution(test.system) or is_compose_file(test.system) or ".py:" in canonical(test.system)
 
@@ -148,7 +148,9 @@ def _docstring(result: RunResult) -> str:
         line for verdict in result.verdicts for line in explain(verdict, result.history, record.started_at)
     ]
     key_events = (
-        story_text(record.story, record.started_at, LINE) if record.story is not None and record.story.sentences else ()
+        summary_text(record.story, record.started_at, MAX_LINE_LENGTH)
+        if record.story is not None and record.story.sentences
+        else ()
     )
     parts = ([first], [rest] if rest else [], counterexample, ["Key events:", *key_events] if key_events else [])
     text = "\n\n".join(_paragraph(lines) for lines in parts if lines)
@@ -157,11 +159,11 @@ def _docstring(result: RunResult) -> str:
 
 def _summary(sentence: str) -> tuple[str, str]:
     """Split a sentence into a one-line summary and the rest."""
-    if len(sentence) <= LINE - 6:
+    if len(sentence) <= MAX_LINE_LENGTH - 6:
         return sentence, ""
     for separator in ("; ", ": "):
         parts = re.fullmatch(rf"((?:\S+: )?.+?){separator}(.+)", sentence, re.DOTALL)  # a name alone says too little
-        if parts is not None and len(parts[1]) <= LINE - 6:
+        if parts is not None and len(parts[1]) <= MAX_LINE_LENGTH - 6:
             return f"{parts[1]}.", parts[2]
     return "This fails.", sentence
 
@@ -172,7 +174,7 @@ def _paragraph(lines: Sequence[str]) -> str:
 
 def _wrapped(line: str) -> list[str]:
     indent = " " * (len(line) - len(line.lstrip()) + 2)
-    return wrap(line, LINE, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+    return wrap(line, MAX_LINE_LENGTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
 
 
 def _parts(test: Test) -> Iterator[Part]:
@@ -186,28 +188,28 @@ def _parts(test: Test) -> Iterator[Part]:
 
 def _arguments(test: Test) -> Iterator[Code]:
     """Yield the arguments of `Test`, omitting defaults."""
-    yield _named("system", test.system) if _by_name(test) else "system=system"
-    yield _named("workload", test.workload)
-    yield _named("seed", test.seed)
-    nondefault = unusual(test)
+    yield _keyword_argument("system", test.system) if _needs_system_name(test) else "system=system"
+    yield _keyword_argument("workload", test.workload)
+    yield _keyword_argument("seed", test.seed)
+    nondefault = nondefault_fields(test)
     if not test.requests and not test.schedule:
         nondefault["planner"] = test.planner  # so that the seed draws the same faults in later releases
     for name, value in nondefault.items():
         is_implied = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
-        if name not in LEFT_OUT and not is_implied:
-            yield _named(*as_keyword(name, value))
-    is_numbered = all(fault.unit == index and _is_long(fault) for index, fault in enumerate(test.schedule))
+        if name not in SEPARATE_FIELDS and not is_implied:
+            yield _keyword_argument(*as_keyword(name, value))
+    is_numbered = all(fault.unit == index and _has_no_tiny_times(fault) for index, fault in enumerate(test.schedule))
     implied_field = "unit" if is_numbered else ""
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):
         if parts:
             yield Bracketed(f"{name}=[", tuple(_call(part, without=implied_field) for part in parts), "]")
 
 
-def _is_long(fault: Fault) -> bool:
+def _has_no_tiny_times(fault: Fault) -> bool:
     """Whether all its times are long enough to omit its id. A fault without an id is validated as handwritten."""
     parts = (fault, fault.at, fault.until)
-    times = (getattr(part, name, None) for part in parts for name in TIMES)
-    return not any(isinstance(time, int) and 0 < time < SHORTEST for time in times)
+    times = (getattr(part, name, None) for part in parts for name in DURATION_FIELDS)
+    return not any(isinstance(time, int) and 0 < time < MIN_DURATION_NS for time in times)
 
 
 def _call(part: Part, prefix: str = "", without: str = "") -> Code:
@@ -224,10 +226,10 @@ def _call(part: Part, prefix: str = "", without: str = "") -> Code:
         defaults = part.__struct_defaults__
         default_values = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
         positional = 0
-    if isinstance(part, Fault) and not _is_long(part):
+    if isinstance(part, Fault) and not _has_no_tiny_times(part):
         return Bracketed(f"{prefix}Fault(", tuple(_in_nanoseconds(values, default_values)), ")")
     written = [
-        _value(name, value) if index < positional else _named(name, value)
+        _value(name, value) if index < positional else _keyword_argument(name, value)
         for index, (name, value) in enumerate(values.items())
         if name != without and (index < positional or name not in default_values or value != default_values[name])
     ]
@@ -241,7 +243,7 @@ def _in_nanoseconds(values: Mapping[str, object], usual: Mapping[str, object]) -
             yield _quoted(value, f"{name}=")
 
 
-def _named(name: str, value: object) -> Code:
+def _keyword_argument(name: str, value: object) -> Code:
     return _value(name, value, f"{name}=")
 
 
@@ -250,8 +252,8 @@ def _value(name: str, value: Any, prefix: str = "") -> Code:
         return _call(value, prefix)
     if isinstance(value, tuple) and value and isinstance(value[0], Fault | Scene):
         return Bracketed(f"{prefix}[", tuple(map(_call, value)), "]")
-    if name in TIMES and isinstance(value, int) and value:
-        return prefix + (_time(value) if value >= SHORTEST else f"{value:_}")
+    if name in DURATION_FIELDS and isinstance(value, int) and value:
+        return prefix + (_time(value) if value >= MIN_DURATION_NS else f"{value:_}")
     return _quoted(value, prefix)
 
 

@@ -5,7 +5,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from ..definition.catalogue import reading_once
+from ..definition.catalogue import caching_compose_files
 from ..investigation import Investigation
 from ..run import RunResult
 from ..runner.preparation import resolve
@@ -15,13 +15,13 @@ from ..runtimes.simulated.programs import Programs
 from ..time_budget import OutOfTime
 from .attempts import ShrinkAttempts
 from .checkpoint import Checkpoint
-from .pass_order import POLISH, finish, schedule
+from .pass_order import POLISH_BUDGET, ordered_passes, run_final_passes
 from .passes import numbered_faults
 from .workers import Workers
 
-RUNS: Final = 65
+INITIAL_BUDGET: Final = 65
 """The initial event budget for all attempts, in reruns of the failed run."""
-HURRY: Final = 0.8
+MAIN_PASSES_TIME_SHARE: Final = 0.8
 """After this share of the time, the search only removes faults that are not needed."""
 SEEDS_OF_NODES, SEEDS_OF_SERVICES = 16, 2
 """The maximum number of extra seeds per candidate. A service's events take ten times as long as a node's."""
@@ -46,15 +46,15 @@ class ShrinkResult:
     finished: bool = False
 
 
-@reading_once()
+@caching_compose_files()
 def shrink(
     result: RunResult,
     investigation: Investigation | None = None,
     *,
     checkpoint: Checkpoint | None = None,
-    tell: Callable[[RunResult], None] = lambda _: None,
+    on_result: Callable[[RunResult], None] = lambda _: None,
     processes: int = 1,
-    after_trial: Callable[[], None] = lambda: None,
+    after_attempt: Callable[[], None] = lambda: None,
 ) -> ShrinkResult:
     """Search for the smallest test that has the same failure as the run.
 
@@ -67,14 +67,14 @@ def shrink(
         return ShrinkResult(None, 0, finished=True)  # A trace was shortened by its search, and a script has no parts.
     deployment = deploy(system, result.test)
     is_service = isinstance(deployment.platform, Programs)
-    is_costly = runtime_kind_for(result.test).costly
+    is_costly = runtime_kind_for(result.test).is_expensive
     if is_service and any(crash.node not in ("", *deployment.servers) for crash in result.record.crashes):
         return ShrinkResult(None, 0, finished=True)  # The session is wrong, and its traceback says where.
 
     def show(attempt: RunResult) -> None:
         if attempt is attempts.result:
-            tell(attempt)
-        after_trial()
+            on_result(attempt)
+        after_attempt()
 
     extra_seeds = SEEDS_OF_SERVICES if is_service else SEEDS_OF_NODES
     investigation = investigation or Investigation()
@@ -82,8 +82,8 @@ def shrink(
     with closing(Workers(processes if is_costly else 1)) as workers:
         attempts = ShrinkAttempts(investigation, workers, checkpoint or Checkpoint(), show)
         try:
-            is_complete = _follow_schedule(attempts, 0 if is_costly else extra_seeds)
-            finish(attempts)
+            is_complete = _run_passes(attempts, 0 if is_costly else extra_seeds)
+            run_final_passes(attempts)
         except (KeyboardInterrupt, OutOfTime) as ending:
             return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), isinstance(ending, KeyboardInterrupt))
     is_minimal = attempts.result is not None and bool(attempts.result.test.requests) and attempts.events_left > 0
@@ -97,24 +97,26 @@ def renumbered(result: RunResult, investigation: Investigation) -> RunResult:
     """
     investigation.subject = result
     attempts = ShrinkAttempts(investigation, Workers(), Checkpoint())
-    attempts.allow(POLISH)
+    attempts.set_budget(POLISH_BUDGET)
     try:
-        attempts.first(numbered_faults(result.test), 0 if runtime_kind_for(result.test).costly else SEEDS_OF_NODES)
+        attempts.try_in_order(
+            numbered_faults(result.test), 0 if runtime_kind_for(result.test).is_expensive else SEEDS_OF_NODES
+        )
     except KeyboardInterrupt:  # Ctrl-C must not lose the run.
         return replace(result, interrupted=True)
     return attempts.smallest
 
 
-def _follow_schedule(attempts: ShrinkAttempts, seeds: int) -> bool:
+def _run_passes(attempts: ShrinkAttempts, seeds: int) -> bool:
     """Run the remaining passes, and return whether there was time for all."""
-    attempts.allow(RUNS)
+    attempts.set_budget(INITIAL_BUDGET)
     attempts.resume()
-    passes = schedule(seeds)
+    passes = ordered_passes(seeds)
     checkpoint = attempts.checkpoint
-    attempts.share = HURRY
+    attempts.max_time_share = MAIN_PASSES_TIME_SHARE
     with suppress(OutOfTime):
         for run_pass in passes[checkpoint.passes :]:
             run_pass(attempts)
             checkpoint.passes += 1
-    attempts.share = 1
+    attempts.max_time_share = 1
     return checkpoint.passes >= len(passes)

@@ -24,16 +24,16 @@ from ..runner.prepared_run import deploy
 from ..runtimes.nodes.host import messages_of
 from ..runtimes.nodes.links import NetworkProfile
 from .failure_hints import FailureHints
-from .passes import whole
+from .passes import without_orphans
 
 FAMILIES: Final = ("messages.loss", "messages.delay", "messages.duplicate")
 MARGIN_NS: Final = 2 * NetworkProfile.slowest
 """Without the other requests, a message may be sent about one round trip earlier or later."""
 CONCENTRATED_RATE: Final = 0.6
 """At this rate, a broadcast often reaches only a minority."""
-MOST_OPERATIONS: Final = 8
+MAX_OPERATIONS: Final = 8
 """The number of operations whose messages are also tried alone."""
-MOST_FAULTS: Final = 64
+MAX_FAULTS: Final = 64
 """A test with more specific faults would be harder to read and to shrink than the original."""
 
 
@@ -43,7 +43,7 @@ def with_specific_messages(hints: FailureHints, test: Test, operations: Sequence
     Each retry adds to the timing that must recur. So after the test with all those messages come tests with the
     messages of only one operation.
     """
-    for chosen in (operations, *([op] for op in operations[-MOST_OPERATIONS:])):
+    for chosen in (operations, *([op] for op in operations[-MAX_OPERATIONS:])):
         proposal = _limited_to(chosen, hints, test)
         if proposal is not None:
             yield proposal
@@ -74,12 +74,12 @@ def _limited_to(operations: Sequence[Operation], hints: FailureHints, test: Test
     random_faults = _random_faults(test)
     messages = [message for message in hints.run.timing.affected_messages if _may_belong_to(message, operations, hints)]
     specific = [narrowed for fault in random_faults for narrowed in _specific_faults(fault, messages, hints)]
-    if not 0 < len(specific) <= MOST_FAULTS:
+    if not 0 < len(specific) <= MAX_FAULTS:
         return None
     units = count(1 + max(fault.unit for fault in test.schedule))
     numbered = [replace(fault, unit=next(units)) for fault in specific]
     others = [fault for fault in test.schedule if fault not in random_faults]
-    return replace(test, schedule=whole((*others, *numbered)))
+    return replace(test, schedule=without_orphans((*others, *numbered)))
 
 
 def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], hints: FailureHints) -> bool:

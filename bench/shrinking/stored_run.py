@@ -12,7 +12,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import anomaly_of
 from splitbrain.reports.model.record import Size
-from splitbrain.reports.trace.from_history import story_of_history
+from splitbrain.reports.trace.from_history import summary_of_history
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support import output_file
 
@@ -27,15 +27,15 @@ from ..runtimes.registry import runtime_kind_for
 from ..storage.file_names import REPORT, SHRUNK_DIR
 from ..storage.run_directory import read_servers, wrap_os_errors
 from .checkpoint import checkpoint_of
-from .client_impact import carry_on
-from .shrinker import HURRY, ShrinkResult, shrink
+from .client_impact import find_client_impact
+from .shrinker import MAIN_PASSES_TIME_SHARE, ShrinkResult, shrink
 
 EVENTS_PER_SECOND: Final = 10_000
 """A run with more events per second of the time limit is not shrunk, because even tracing it would take too long."""
-KEEPS: Final = "Ctrl-C keeps the progress so far"
+INTERRUPT_HINT: Final = "Ctrl-C keeps the progress so far"
 
 
-class Shrinking:
+class StoredRunShrinker:
     """Shrinks the `recorded` run, from the checkpoint in its `directory`."""
 
     def __init__(self, recorded: RunResult, directory: Path, investigation: Investigation) -> None:
@@ -43,8 +43,8 @@ class Shrinking:
         self.smallest = self._recorded = recorded
         self._directory = directory
         self._investigation = investigation
-        self._is_costly = runtime_kind_for(recorded.test).costly
-        self._carried_on = ""
+        self._is_costly = runtime_kind_for(recorded.test).is_expensive
+        self._client_impact = ""
 
     def search(self, processes: int, on_result: Callable[[RunResult], None] = lambda _: None) -> ShrinkResult:
         """Try to make an invariant violation client-visible, then shrink. `on_result` gets each smaller run."""
@@ -53,16 +53,16 @@ class Shrinking:
             self.smallest = smaller
             on_result(smaller)
 
-        self._report()
+        self._report_progress()
         try:
-            self.smallest, self._carried_on = carry_on(self._recorded, self._investigation)
+            self.smallest, self._client_impact = find_client_impact(self._recorded, self._investigation)
             return shrink(
                 self.smallest,
                 self._investigation,
                 checkpoint=self.checkpoint,
-                tell=take,
+                on_result=take,
                 processes=processes,
-                after_trial=self._after_trial,
+                after_attempt=self._after_attempt,
             )
         finally:
             self.checkpoint.save(self._directory)
@@ -75,7 +75,7 @@ class Shrinking:
             required_fault_count=len(plan.blamed),
             anomaly=anomaly_of(self._recorded),
             location=f"in the original run, {location}" if plan.walk and location else "",
-            client_impact=self._carried_on,
+            client_impact=self._client_impact,
         )
         return Recording(
             self.smallest.plan,
@@ -87,24 +87,24 @@ class Shrinking:
     def store(self, destination: Path) -> RunResult:
         """Save the smallest run without rerunning it, and therefore without logs or messages."""
         small = self.smallest
-        key_events = story_of_history(CheckedRun(small.record, small.history, small.verdicts))
-        record = msgspec.structs.replace(small.record, story=key_events, carried_on=self._carried_on)
+        key_events = summary_of_history(CheckedRun(small.record, small.history, small.verdicts))
+        record = msgspec.structs.replace(small.record, story=key_events, carried_on=self._client_impact)
         stored = store(replace(small, record=record), destination)
         if stored.directory is not None:  # Shrinking can resume from either run.
             msgspec.structs.replace(self.checkpoint, event_log=record.event_log).save(stored.directory)
         return stored
 
-    def _after_trial(self) -> None:
-        self._report()
+    def _after_attempt(self) -> None:
+        self._report_progress()
         if self._is_costly:
             self.checkpoint.save(self._directory)
 
-    def _report(self) -> None:
+    def _report_progress(self) -> None:
         size = size_of(self.smallest)
         left = f"{pluralize(size.operations, 'operation')} and {pluralize(size.faults, 'fault')} left"
-        spent = self._investigation.allowance.words
+        spent = self._investigation.time_budget.usage_text
         phase = f"shrinking, {left} after {spent}; attempt {len(self.checkpoint.tried) + 1}"
-        self._investigation.progress(Progress(phase, 0, 0, KEEPS))
+        self._investigation.progress(Progress(phase, 0, 0, INTERRUPT_HINT))
 
 
 def shrink_and_save(
@@ -115,14 +115,14 @@ def shrink_and_save(
     The run is saved in `smallest/`, and the report in `directory` is rewritten to show it. Raises RunDirectoryError if
     the report cannot be written.
     """
-    shrinker = Shrinking(result, directory, investigation)
-    time_budget = investigation.allowance
+    shrinker = StoredRunShrinker(result, directory, investigation)
+    time_budget = investigation.time_budget
     is_too_long = result.events > time_budget.seconds * EVENTS_PER_SECOND
     shrunk = ShrinkResult(None, 0) if is_too_long else shrinker.search(processes)
     small = None
     if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
-        investigation.progress(Progress("rerunning the shrunk run to record its logs and trace", 0, 0, KEEPS))
-        small = _kept(shrinker, shrunk, directory / SHRUNK_DIR, investigation)
+        investigation.progress(Progress("rerunning the shrunk run to record its logs and trace", 0, 0, INTERRUPT_HINT))
+        small = _save_smallest(shrinker, shrunk, directory / SHRUNK_DIR, investigation)
         if small is None:
             return None, False
         _show_in_report(small, result, directory)
@@ -137,15 +137,15 @@ def size_of(result: RunResult) -> Size:
     return result.record.size(len(result.history))
 
 
-def _kept(
-    shrinker: Shrinking, shrunk: ShrinkResult, destination: Path, investigation: Investigation
+def _save_smallest(
+    shrinker: StoredRunShrinker, shrunk: ShrinkResult, destination: Path, investigation: Investigation
 ) -> RunResult | None:
     """Save and return the smallest run. Return None if its rerun differed or it cannot be written."""
     shutil.rmtree(destination, ignore_errors=True)  # An earlier search has left its result there.
     if not shrunk.interrupted:
         small = shrinker.smallest
         recording = shrinker.recording(destination, minimal=shrunk.minimal)
-        has_time = shrunk.finished and investigation.allowance.share_after() < HURRY
+        has_time = shrunk.finished and investigation.time_budget.share_after() < MAIN_PASSES_TIME_SHARE
         saved = investigation.save(small, lambda: run(small.test, destination, recording=recording, trials=has_time))
         if not isinstance(saved, NotSaved):
             return saved

@@ -16,14 +16,14 @@ from splitbrain.errors import SplitbrainError
 from splitbrain.support.interrupts import INTERRUPTS, blocked, unblocked
 
 from ..definition.test import Test
-from ..investigation import Watcher
+from ..investigation import ProgressCallback
 from ..run import Progress, RunResult, run
 from ..runtimes.processes.workspace import die_with
-from ..time_budget import LOOK_EVERY
+from ..time_budget import CHECK_INTERVAL_SECONDS
 
-CONFIGURATIONS: Final = 100_000
+MAX_CHECKER_STATES: Final = 100_000
 """The checker's state limit for one attempt. A time limit would make shrinking nondeterministic."""
-AHEAD: Final = 2
+LOOKAHEAD: Final = 2
 """The lookahead in attempts per process, so that one long attempt leaves no core idle."""
 
 
@@ -35,14 +35,16 @@ class Workers:
         self._running: dict[Test, _Fork] = {}
         self._done: dict[Test, RunResult | None] = {}
 
-    def result(self, test: Test, later: Iterable[Test], on_progress: Watcher = lambda _: None) -> RunResult | None:
+    def result(
+        self, test: Test, later: Iterable[Test], on_progress: ProgressCallback = lambda _: None
+    ) -> RunResult | None:
         """Run the test, or return None if it cannot run. `later` has the tests that follow if this one does not fail.
 
         `on_progress` is called periodically, and may raise to abort.
         """
         if self._processes == 1:
-            return _trial(test, on_progress)
-        upcoming = list(islice(chain([test], later), AHEAD * self._processes))
+            return _run_attempt(test, on_progress)
+        upcoming = list(islice(chain([test], later), LOOKAHEAD * self._processes))
         self._keep_only(upcoming)
         while test not in self._done:
             for candidate in upcoming:
@@ -57,7 +59,7 @@ class Workers:
 
     def close(self) -> None:
         """Stop all running attempts."""
-        with INTERRUPTS.held():
+        with INTERRUPTS.deferred():
             self._keep_only([])
 
     def _keep_only(self, upcoming: list[Test]) -> None:
@@ -67,14 +69,14 @@ class Workers:
 
     def _collect(self) -> None:
         """Wait briefly for an attempt to finish, and store its result."""
-        ready = wait([fork.answer for fork in self._running.values()], LOOK_EVERY)
+        ready = wait([fork.receiver for fork in self._running.values()], CHECK_INTERVAL_SECONDS)
         if not ready:
             return
-        test = next(test for test, fork in self._running.items() if fork.answer in ready)
+        test = next(test for test, fork in self._running.items() if fork.receiver in ready)
         try:
-            self._done[test] = self._running[test].answer.recv()
+            self._done[test] = self._running[test].receiver.recv()
         except (EOFError, OSError):  # The child was killed, or raised an error that the user must see.
-            self._done[test] = _trial(test)
+            self._done[test] = _run_attempt(test)
         self._running.pop(test).end()
 
 
@@ -82,7 +84,7 @@ class _Fork:
     """A child process that runs one attempt, and sends the result through a pipe."""
 
     def __init__(self, test: Test) -> None:
-        self.answer, sender = Pipe(duplex=False)
+        self.receiver, sender = Pipe(duplex=False)
         parent = os.getpid()
         self._pid = os.fork()
         if not self._pid:
@@ -92,8 +94,8 @@ class _Fork:
     def end(self) -> None:
         """Interrupt the child, so that it removes its files and reaps its servers. Only then is CPU time counted."""
         os.kill(self._pid, signal.SIGINT)
-        with self.answer:
-            while os.read(self.answer.fileno(), 1 << 16):  # It may be sending a result that nobody needs.
+        with self.receiver:
+            while os.read(self.receiver.fileno(), 1 << 16):  # It may be sending a result that nobody needs.
                 pass
         os.waitpid(self._pid, 0)
 
@@ -104,14 +106,14 @@ def _serve(test: Test, sender: Connection, parent: int) -> NoReturn:
         die_with(parent)
         signal.signal(signal.SIGINT, signal.default_int_handler)
         with unblocked():
-            result = _trial(test)
+            result = _run_attempt(test)
         sender.send(result)
     finally:
         os._exit(0)
 
 
-def _trial(test: Test, on_progress: Watcher | None = None) -> RunResult | None:
+def _run_attempt(test: Test, on_progress: ProgressCallback | None = None) -> RunResult | None:
     try:
-        return run(test, progress=on_progress, budget=Budget(None, CONFIGURATIONS))
+        return run(test, progress=on_progress, budget=Budget(None, MAX_CHECKER_STATES))
     except SplitbrainError:  # such as for a number of servers that the system cannot have
         return None

@@ -112,7 +112,7 @@ class RunDirectory:
     def __init__(self, requested_path: Path, recorded: StoredTest, plan: Plan) -> None:
         self.recorded = recorded
         with wrap_os_errors(requested_path):
-            self.path, self._before = _take(requested_path, _stored(recorded))
+            self.path, self._previous_run = _claim_directory(requested_path, _encode_test(recorded))
         try:
             self.write_lines(PLAN, [{"format": PLAN_FORMAT, **msgspec.to_builtins(plan)}])
             self.journal = FileJournal(self.path / HISTORY)
@@ -122,7 +122,7 @@ class RunDirectory:
 
     def update_test(self, recorded: StoredTest) -> None:
         self.recorded = recorded
-        self.write(TEST, _stored(recorded))
+        self.write(TEST, _encode_test(recorded))
 
     def write(self, name: str, text: str) -> None:
         """Write a text file, escaping lone surrogates."""
@@ -175,7 +175,7 @@ class RunDirectory:
 
         In virtual time, they are then the same run. Files are only replaced by their counterparts.
         """
-        previous = self._before
+        previous = self._previous_run
         if previous is None:
             return
         results = _read(self.path / RESULTS)
@@ -203,7 +203,7 @@ def link_latest(runs: Path, directory: Path | None) -> None:
     fresh = runs / f".latest.{os.getpid()}"
     if directory is not None and not link.is_symlink() and (link / TEST).is_file():
         _move_aside(link)
-    if directory is None or (link.exists() and not link.is_symlink() and _pointed_at(link) is None):
+    if directory is None or (link.exists() and not link.is_symlink() and _pointer_target(link) is None):
         return
     with suppress(OSError, ValueError):
         target = Path(os.path.relpath(directory, runs)).as_posix()
@@ -236,7 +236,7 @@ def _move_aside(copy: Path) -> Path | None:
     return None
 
 
-def _pointed_at(file: Path) -> Path | None:
+def _pointer_target(file: Path) -> Path | None:
     """The run that a file `latest` names; None for any other path."""
     text = _read(file) if file.name == LATEST and os.path.isfile(file) else None
     if text is None or not text.startswith(_POINTER):
@@ -248,7 +248,7 @@ def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) ->
     """The test of a run directory. Raises RunDirectoryError if there is none, or it cannot be read."""
     path = directory / TEST
     try:
-        return _with_planner(rewrite(path.read_bytes()))
+        return _decode_test(rewrite(path.read_bytes()))
     except FileNotFoundError:
         raise RunDirectoryError(f"{directory}: not a run directory: it has no test.json") from None
     except OSError as error:
@@ -257,7 +257,7 @@ def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) ->
         raise RunDirectoryError(f"{path}: invalid test definition: {error}") from None
 
 
-def _with_planner(stored: bytes) -> StoredTest:
+def _decode_test(stored: bytes) -> StoredTest:
     """Decode `test.json`. In older files, a missing planner means version 1, and a missing date means a seeded date."""
     recorded = msgspec.json.decode(stored, type=StoredTest)
     named = msgspec.json.decode(stored)["test"]
@@ -373,12 +373,12 @@ def find_run(name: str, runs: Path) -> Path:
     name = without_page(name)
     if os.path.isfile(Path(name) / TEST):
         return Path(name)
-    pointed = _pointed_at(Path(name)) or _pointed_at(runs / name)
+    pointed = _pointer_target(Path(name)) or _pointer_target(runs / name)
     if pointed is not None and os.path.isfile(pointed / TEST):
         return pointed
     for folder in (runs, *sorted(runs.glob("*"))):
         if os.path.isfile(folder / name / TEST):
-            by_number = _runs(folder / name)
+            by_number = _numbered_runs(folder / name)
             return by_number[max(by_number)]
     prefix, _, subdirectory = name.partition("/")
     found = _run_with_prefix(prefix, runs)
@@ -412,12 +412,12 @@ def _run_with_prefix(prefix: str, runs: Path) -> Path | None:
     return find_run(ids[0], runs) if ids else None
 
 
-def _take(preferred: Path, test: str) -> tuple[Path, Path | None]:
+def _claim_directory(preferred: Path, test: str) -> tuple[Path, Path | None]:
     """Claim a run directory and write `test.json` in it. Return it with the previous run's directory, if any.
 
     The file is created exclusively, so only one process can claim a directory.
     """
-    runs = _runs(preferred) if preferred.exists() else {}
+    runs = _numbered_runs(preferred) if preferred.exists() else {}
     previous = runs[max(runs)] if runs else None
     for number in count(max(runs, default=0) + 1):
         path = _numbered(preferred, number)
@@ -440,7 +440,7 @@ def _take(preferred: Path, test: str) -> tuple[Path, Path | None]:
     raise AssertionError("there is always a next number")
 
 
-def _runs(first: Path) -> dict[int, Path]:
+def _numbered_runs(first: Path) -> dict[int, Path]:
     """Return the runs `<name>`, `<name>-2`, … by their numbers, starting at 1."""
     runs = {1: first} if (first / TEST).is_file() else {}
     for path in first.parent.glob(f"{escape(first.name)}-*"):
@@ -454,7 +454,7 @@ def _numbered(first: Path, number: int) -> Path:
     return first if number == 1 else first.with_name(f"{first.name}-{number}")
 
 
-def _stored(recorded: StoredTest) -> str:
+def _encode_test(recorded: StoredTest) -> str:
     """The text of `test.json`."""
     data = msgspec.to_builtins(recorded, order="deterministic") | {"test": as_data(recorded.test)}
     return _indented(msgspec.json.encode(data))

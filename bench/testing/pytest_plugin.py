@@ -10,10 +10,10 @@ from typing import Final
 
 import pytest
 
-from .seeds import CAVEAT, NOTE, SEEDS, InterruptedFailureError, all_skipped, proved_nothing
+from .seeds import CAVEAT, NOTE, SEEDS, InterruptedFailureError, all_skipped, is_inconclusive_skip
 
-OVER: Final = "--splitbrain-time limit reached"
-UNITS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
+TIME_LIMIT_REASON: Final = "--splitbrain-time limit reached"
+SECONDS_PER_UNIT: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 SKIPPED: Final = "splitbrain_skipped"
 """The report attribute that marks a seed as inconclusive or skipped for lack of time."""
 
@@ -73,9 +73,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
                 terminalreporter.write_line(f"{report.head_line}: {line.removeprefix(NOTE)}", yellow=True)
     for line in _caveat_lines(terminalreporter.stats.get("passed", ())):
         terminalreporter.write_line(line, yellow=True)
-    skipped = sum(OVER in str(report.longrepr) for report in terminalreporter.stats.get("skipped", ()))
+    skipped = sum(TIME_LIMIT_REASON in str(report.longrepr) for report in terminalreporter.stats.get("skipped", ()))
     if skipped:
-        terminalreporter.write_line(f"splitbrain: {skipped} seeds were not tried: {OVER}", yellow=True)
+        terminalreporter.write_line(f"splitbrain: {skipped} seeds were not tried: {TIME_LIMIT_REASON}", yellow=True)
 
 
 class TimeShares:
@@ -86,7 +86,7 @@ class TimeShares:
     """
 
     def __init__(self, seconds: float) -> None:
-        self._left = seconds
+        self._seconds_left = seconds
         self._test_of: dict[str, str] = {}
         self._shares: dict[str, float] = {}
         """The remaining seconds of each test that has begun."""
@@ -96,8 +96,8 @@ class TimeShares:
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         test = self._test_of.get(item.nodeid)
-        if test in self._shares and min(self._shares[test], self._left) <= 0:
-            pytest.skip(OVER)
+        if test in self._shares and min(self._shares[test], self._seconds_left) <= 0:
+            pytest.skip(TIME_LIMIT_REASON)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         test = self._test_of.get(report.nodeid)
@@ -105,9 +105,9 @@ class TimeShares:
             return
         if test not in self._shares:
             waiting = len(set(self._test_of.values())) - len(self._shares)
-            self._shares[test] = self._left / waiting
+            self._shares[test] = self._seconds_left / waiting
         self._shares[test] -= report.duration
-        self._left -= report.duration
+        self._seconds_left -= report.duration
 
 
 class SkippedSeeds:
@@ -132,8 +132,13 @@ class SkippedSeeds:
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         error = call.excinfo.value if call.excinfo else None
         report = yield
-        if error and report.skipped and item.nodeid in self._tests and (proved_nothing(error) or str(error) == OVER):
-            reason = str(error) if proved_nothing(error) else ""
+        if (
+            error
+            and report.skipped
+            and item.nodeid in self._tests
+            and (is_inconclusive_skip(error) or str(error) == TIME_LIMIT_REASON)
+        ):
+            reason = str(error) if is_inconclusive_skip(error) else ""
             vars(report)[SKIPPED] = (*self._tests[item.nodeid], reason)
         return report
 
@@ -174,7 +179,7 @@ def _seeds_by_test(session: pytest.Session) -> list[list[str]]:
 def _seconds(text: str) -> float:
     number = text.rstrip("hms")
     try:
-        return float(number) * UNITS[text[len(number) :] or "s"]
+        return float(number) * SECONDS_PER_UNIT[text[len(number) :] or "s"]
     except (KeyError, ValueError):
         hint = "expected a number with ms, s, m or h, as in 10m"
         raise argparse.ArgumentTypeError(f"{text!r} is not a duration: {hint}") from None

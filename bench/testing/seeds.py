@@ -12,7 +12,7 @@ F = TypeVar("F", bound=Callable[..., object])
 
 SEEDS: Final = "_splitbrain_seeds"
 """The function attribute that holds a test's seeds."""
-EMPTY: Final = ("vacuous", "inert")
+UNTESTED_GRADES: Final = ("vacuous", "inert")
 """The verdicts of runs that tested too little."""
 NOTE: Final = "Splitbrain note: "
 """The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
@@ -60,7 +60,7 @@ def inconclusive(reason: str) -> Exception:
     return error
 
 
-def proved_nothing(error: BaseException) -> bool:
+def is_inconclusive_skip(error: BaseException) -> bool:
     """Return whether `error` is the skip for an inconclusive run, as opposed to, say, a missing program."""
     return getattr(error, "is_inconclusive", False)
 
@@ -86,7 +86,7 @@ class _Subtests:
             try:
                 yield
             except Exception as error:
-                if not proved_nothing(error):
+                if not is_inconclusive_skip(error):
                     raise
                 self._skipped.append((seed, error))
 

@@ -20,7 +20,7 @@ from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.injection.point_kinds import kind_of
 from splitbrain.nemesis.injection.suspension_points import STALL
 from splitbrain.nemesis.planning.planner import stalls_for
-from splitbrain.nemesis.search_tuning import MOST
+from splitbrain.nemesis.search_tuning import MAX_CRASH_POINT_FAULTS
 
 from ..definition.test import Test
 from ..run import RunResult
@@ -32,10 +32,10 @@ STRETCHES: Final = (1, 2, 4)
 """Time scale factors for a shrunk test. Each uses a different seed."""
 NEAREST_SITES: Final = 12
 """How many crash points a shrunk test tries instead of a missing one, most similar names first."""
-AIMED_RUNS: Final = 4
+MAX_RETARGETED_RUNS: Final = 4
 """The limit on runs that retry all crash or suspension points. For crash points, a run without a new one is the last.
 """
-ALL_ORDERS: Final = 3
+MAX_PERMUTED_SERVERS: Final = 3
 """Up to this many servers are fully permuted. More are only rotated, which still lets each be the leader."""
 
 
@@ -46,11 +46,11 @@ def lost_sites(result: RunResult) -> list[str]:
     return list(Counter(targeted) - Counter(_sites_hit(result)))
 
 
-def at_present_sites(result: RunResult, run: Run) -> Iterator[RunResult]:
+def retargeted_runs(result: RunResult, run: Run) -> Iterator[RunResult]:
     """Yield runs that target the server's current crash or suspension points instead of the missing ones."""
     test = result.test
     if result.plan.aim is not None:
-        yield from _aimed_anew(test, run)
+        yield from _at_all_crash_points(test, run)
         return
     lost = lost_sites(result)[0]
     if kind_of(lost) == STALL:  # A fix moves the locks, so suspend threads at all points.
@@ -60,7 +60,7 @@ def at_present_sites(result: RunResult, run: Run) -> Iterator[RunResult]:
             stalls = replace(stalls, endings=plan.stalls.endings, after_checkpoints=plan.stalls.after_checkpoints)
         yield from (
             run(replace(test, seed=test.seed + offset, plan=replace(plan, stalls=stalls)))
-            for offset in range(AIMED_RUNS)
+            for offset in range(MAX_RETARGETED_RUNS)
         )
         return
     present = sorted({each.type for each in result.moments if each.moment == "point"})
@@ -79,10 +79,12 @@ def variants(test: Test) -> Iterator[Test]:
         yield from (variant for variant in dict.fromkeys(others) if variant != test)
 
 
-def _aimed_anew(test: Test, run: Run) -> Iterator[RunResult]:
+def _at_all_crash_points(test: Test, run: Run) -> Iterator[RunResult]:
     tried: Counter[str] = Counter()
-    for offset in range(AIMED_RUNS):
-        retargeted = with_aim(test, only=(), blamed=(), spared=(), most=MOST, tried=tuple(sorted(tried.items())))
+    for offset in range(MAX_RETARGETED_RUNS):
+        retargeted = with_aim(
+            test, only=(), blamed=(), spared=(), most=MAX_CRASH_POINT_FAULTS, tried=tuple(sorted(tried.items()))
+        )
         result = run(replace(retargeted, seed=test.seed + offset))
         yield result
         if tried.keys() >= {*_sites_hit(result)}:
@@ -124,11 +126,11 @@ def _with_other_servers(test: Test) -> Iterator[Test]:
         return
     indexes = range(len(groups))
     rotations = ((*indexes[first:], *indexes[:first]) for first in indexes)
-    _, *orders = permutations(indexes) if len(indexes) <= ALL_ORDERS else rotations
-    yield from (_in_order(test, [*groups], order) for order in orders)
+    _, *orders = permutations(indexes) if len(indexes) <= MAX_PERMUTED_SERVERS else rotations
+    yield from (_permuted(test, [*groups], order) for order in orders)
 
 
-def _in_order(test: Test, servers: Sequence[str], order: Sequence[int]) -> Test:
+def _permuted(test: Test, servers: Sequence[str], order: Sequence[int]) -> Test:
     """Permute the servers and their round-robin clients: if n1 becomes n3 of three, c0 becomes c2 and c3 becomes c5."""
     count = len(servers)
     threads = [thread - thread % count + order[thread % count] for thread in range(test.clients)]

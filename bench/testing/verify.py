@@ -27,26 +27,26 @@ from ..definition.test import Arguments, Test
 from ..investigation import Investigation, NotSaved
 from ..run import Recording, RunResult, run, store
 from ..run_settings import Annotations
-from ..runner.main_loop import BY_USER
+from ..runner.main_loop import INTERRUPTED_BY_USER
 from ..runner.plan_kind import strategy_name
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
 from ..search.strategies import STRATEGIES
-from ..secondary_failures import may_lack_requests, second_failure_lines
-from ..shrinking.regression_test import subject
+from ..secondary_failures import may_lack_requests, secondary_failure_lines
+from ..shrinking.regression_test import failure_identifier
 from ..shrinking.shrinker import shrink
 from ..storage.run_directory import REPORT, run_path
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
-from .seeds import CAVEAT, EMPTY, NOTE, InterruptedFailureError, inconclusive
-from .variants import at_present_sites, lost_sites, variants
+from .seeds import CAVEAT, NOTE, UNTESTED_GRADES, InterruptedFailureError, inconclusive
+from .variants import lost_sites, retargeted_runs, variants
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
 
 CAMPAIGN: Final = "verify"
-SECONDS: Final = 10.0
+SHRINK_SECONDS: Final = 10.0
 """The time budget for shrinking."""
-ROWS: Final = 21
+MAX_FAILURE_LINES: Final = 21
 """Number of lines for a failure, so that it fits on a screen with its commands and the lines of pytest."""
 
 
@@ -82,18 +82,18 @@ def verify(
 
     record = result.record
     if record.grade == "interrupted":
-        if result.interrupted or record.sentence in (BY_USER, CHECK_INTERRUPTED):
+        if result.interrupted or record.sentence in (INTERRUPTED_BY_USER, CHECK_INTERRUPTED):
             raise KeyboardInterrupt(record.sentence)
         # A limit of the simulator fails this test, but must not end the session.
-        raise AssertionError(for_stdout("\n".join((printable(record.sentence), "", *_again(result)))))
+        raise AssertionError(for_stdout("\n".join((printable(record.sentence), "", *_reproduce_lines(result)))))
     if _passes(result):
-        _note_excuses(result)
+        _note_ignored(result)
         for caveat in record.caveats:
             sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
         if record.grade == "unknown":
             _note(f"the explicit requests were inconclusive: {record.sentence}")
         return _discarded(result)
-    if record.grade in EMPTY and record.tested and record.tested.succeeded:
+    if record.grade in UNTESTED_GRADES and record.tested and record.tested.succeeded:
         _discarded(result)
         raise inconclusive("; ".join((record.sentence, *record.ignored)))
 
@@ -101,9 +101,9 @@ def verify(
     with VerdictGuard("its explanation") as guard:
         if result.interrupted:
             raise KeyboardInterrupt
-        lines = list(_message(result, runs, is_kept_test=bool(kept_for)))
+        lines = list(_message(result, runs, is_regression_test=bool(kept_for)))
     error_type = InterruptedFailureError if guard.interrupted else AssertionError
-    message = "\n".join(lines or (*_shown(result), "", *guard.notes, *_again(result)))
+    message = "\n".join(lines or (*_failure_lines(result), "", *guard.notes, *_reproduce_lines(result)))
     raise error_type(for_stdout(message))
 
 
@@ -113,14 +113,14 @@ def _passes(result: RunResult) -> bool:
         return False
     if result.grade == "inert" and result.plan.stalls and lost_sites(result):
         return True  # Its variants decide.
-    return result.grade == "valid" or (bool(result.test.requests) and result.grade in (*EMPTY, "unknown"))
+    return result.grade == "valid" or (bool(result.test.requests) and result.grade in (*UNTESTED_GRADES, "unknown"))
 
 
 def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     """Return the first failing variant of a regression test, or else `passed`. May raise SkipTest."""
     lost = lost_sites(passed)
     results = [passed]
-    moved = at_present_sites(passed, _run_variant) if lost else ()
+    moved = retargeted_runs(passed, _run_variant) if lost else ()
     varied = map(_run_variant, variants(passed.test)) if kept_for else ()
     for result in chain(moved, varied):
         failure = failure_of(result)
@@ -133,7 +133,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
                 f"{IGNORED_PREFIX}a variant omits some of the workload's requests, which may explain this: "
                 f"{failure.cause}"
             )
-        _note_excuses(result)
+        _note_ignored(result)
         results.append(result)
     _report_passed_variants(results, lost)
     return passed
@@ -146,7 +146,7 @@ def _report_passed_variants(results: list[RunResult], lost: list[str]) -> None:
     if lost and not any(effect.place for each in results for effect in each.record.effects):
         raise inconclusive(f"this test no longer tests anything, because {gone}: {advice}")
     has_success = any(each.record.tested and each.record.tested.succeeded for each in results)
-    if not has_success and runtime_kind_for(results[0].test).costly:
+    if not has_success and runtime_kind_for(results[0].test).is_expensive:
         raise inconclusive(f"this test no longer tests anything, because no request succeeds: {advice}")
     tried = pluralize(len(results) - 1, "variant")
     if lost:
@@ -165,11 +165,11 @@ def _run_variant(test: Test) -> RunResult:
         return run(test)
     results: list[RunResult] = []
     with VerdictGuard("its rerun", lambda: results and results[-1].found_by) as guard:
-        strategy.search_run(run, Investigation(), results.append).judge(test)
+        strategy.search_run(run, Investigation(), results.append).execute(test)
     return replace(results[-1], interrupted=results[-1].interrupted or guard.interrupted)
 
 
-def _note_excuses(result: RunResult) -> None:
+def _note_ignored(result: RunResult) -> None:
     for text in result.record.ignored:
         _note(text)
 
@@ -188,7 +188,7 @@ def _test_of(system: str | System | Test, options: Arguments) -> Test:
 
 def _run(test: Test, runs: Path) -> RunResult:
     """Run the test. A nondeterministic run cannot be rerun, so it is recorded as it happens if `runs` is writable."""
-    if runtime_kind_for(test).repeatable:
+    if runtime_kind_for(test).is_deterministic:
         return run(test)
     where = run_path(runs, CAMPAIGN, test)
     try:
@@ -206,33 +206,33 @@ def _discarded(result: RunResult) -> RunResult:
     return replace(result, directory=None)
 
 
-def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[str]:
+def _message(result: RunResult, runs: Path, *, is_regression_test: bool) -> Iterator[str]:
     """Yield the failure message: the smallest available counterexample, and follow-up commands."""
-    if _hypothesis() and not sys.modules["hypothesis"].control.current_build_context().is_final:
-        yield from _shown(_discarded(result))
+    if _is_under_hypothesis() and not sys.modules["hypothesis"].control.current_build_context().is_final:
+        yield from _failure_lines(_discarded(result))
         return
-    is_reproducible = runtime_kind_for(result.test).repeatable and bool(result.found_by)
-    investigation = Investigation(TimeBudget(wall_seconds=SECONDS))
+    is_reproducible = runtime_kind_for(result.test).is_deterministic and bool(result.found_by)
+    investigation = Investigation(TimeBudget(wall_seconds=SHRINK_SECONDS))
     try:
-        smallest = _smaller(result, investigation) if is_reproducible and not _hypothesis() else result
-        saved = _kept(smallest, runs, investigation)
+        smallest = _shrink(result, investigation) if is_reproducible and not _is_under_hypothesis() else result
+        saved = _save(smallest, runs, investigation)
     except RunDirectoryError as error:
-        yield from (*_shown(result), "", f"The run could not be saved: {error}", *_again(result))
+        yield from (*_failure_lines(result), "", f"The run could not be saved: {error}", *_reproduce_lines(result))
         return
     if saved.interrupted:
         raise KeyboardInterrupt
-    yield from (*_shown(saved), "")
+    yield from (*_failure_lines(saved), "")
     for other in investigation.other_failures(result, saved.directory):
-        lines = second_failure_lines(other.record.sentence, other.record.command, other.record.doubts)
+        lines = secondary_failure_lines(other.record.sentence, other.record.command, other.record.doubts)
         yield from (line.text for line in lines)
     if not is_reproducible:
-        yield from ("Report:", f"  {saved.directory}{os.sep}{REPORT}", *_again(saved))
+        yield from ("Report:", f"  {saved.directory}{os.sep}{REPORT}", *_reproduce_lines(saved))
         return
     assert saved.directory is not None
     yield from ("Reproduce, with a report:", f"  {replay_command(saved.directory)}")
-    if not (is_kept_test or result.test.requests):
+    if not (is_regression_test or result.test.requests):
         shrinking = replay_command(saved.directory, "shrink")
-        yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{subject(saved)}.py")
+        yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{failure_identifier(saved)}.py")
     if saved.test != result.test:
         shrunk = f"Shrunk from {len(result.history)} to {pluralize(len(saved.history), 'operation')}."
         if result.test.plan is None:
@@ -241,23 +241,23 @@ def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[s
             yield shrunk
 
 
-def _again(result: RunResult) -> tuple[str, str]:
+def _reproduce_lines(result: RunResult) -> tuple[str, str]:
     return f"{result.record.command_label}:", f"  {result.record.command}"
 
 
-def _hypothesis() -> bool:
+def _is_under_hypothesis() -> bool:
     """Return whether Hypothesis is the caller. Its shrinking causes hundreds of failures; only the last is saved."""
     hypothesis = sys.modules.get("hypothesis")
     return hypothesis is not None and bool(hypothesis.currently_in_test_context())
 
 
-def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunResult:
+def _save(result: RunResult, runs: Path, investigation: Investigation) -> RunResult:
     """Save the run unless it is already saved. Raises RunDirectoryError if it cannot be written."""
     if result.directory is not None:
         return result
     test = result.test
     where = run_path(runs, CAMPAIGN, test)
-    if runtime_kind_for(test).repeatable and result.grade != "unknown":
+    if runtime_kind_for(test).is_deterministic and result.grade != "unknown":
         recording = Recording(result.plan, replay_command(where), annotations=Annotations(anomaly=anomaly_of(result)))
         saved = investigation.save(result, lambda: run(test, where, recording=recording))
         if not isinstance(saved, NotSaved):
@@ -269,11 +269,11 @@ def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunRes
     return stored
 
 
-def _shown(result: RunResult) -> Iterator[str]:
+def _failure_lines(result: RunResult) -> Iterator[str]:
     """The failure, shortened if it has more than ROWS lines. The report has what is left out."""
     record = result.record
     lines = list(run_lines(record, result.verdicts, result.history))
-    violation = violation_of(result) if len(lines) > ROWS else None
+    violation = violation_of(result) if len(lines) > MAX_FAILURE_LINES else None
     if violation is not None:
         brief = (
             next(violation_lines(violation)),
@@ -284,7 +284,7 @@ def _shown(result: RunResult) -> Iterator[str]:
     yield from lines
 
 
-def _smaller(result: RunResult, investigation: Investigation) -> RunResult:
+def _shrink(result: RunResult, investigation: Investigation) -> RunResult:
     """Shrink the run within the time budget. Return it unchanged if that fails or it has explicit requests."""
     if result.test.requests:
         return result

@@ -26,26 +26,26 @@ from splitbrain.reports.model.origin import Origin
 from ..campaign.execution.row import INCONCLUSIVE, ResultRow
 from ..campaign.execution.store import PAGE, ROWS, Labels, read_labels
 from ..campaign.grouping.signature import FailureSignature, is_known
-from ..campaign.grouping.tally import shown_name
-from ..campaign.output.stored_groups import remembered_group, saved_example
+from ..campaign.grouping.tally import system_display_name
+from ..campaign.output.stored_groups import saved_example, tracked_group_row
 from ..campaign.tracking.failure_db import (
-    CAUSES,
+    FAILURE_DB,
     FailureDatabase,
     Summary,
     TrackedFailure,
     headline,
     in_order,
-    read_memory,
+    read_failure_db,
 )
 from ..exit_codes import INVALID, VALID, exit_code_for
 from ..storage.file_names import CAMPAIGN, REPORT, RESULTS, SHRUNK_DIR, TEST
 from ..storage.saved_runs import SavedRun, load_saved_run
 
-MOST: Final = 50
+MAX_LISTED: Final = 50
 """The limit on listed runs per failure group, and on groups per section."""
 
 
-class Kind(NamedTuple):
+class GroupKey(NamedTuple):
     """The tests of a system with the same options that ended in the same way.
 
     `cause` is the name of their failure, and "" if they passed.
@@ -62,7 +62,7 @@ class Kind(NamedTuple):
 class Entry:
     """A listed run. `path` and `report` are relative to the directory, or "" if the run was not saved."""
 
-    kind: Kind
+    kind: GroupKey
     name: str
     seed: int
     sentence: str
@@ -81,7 +81,7 @@ class Entry:
 class Group:
     """The count and a sample of the runs of one kind. For failures, the shortest run with a report comes first."""
 
-    kind: Kind
+    kind: GroupKey
     count: int
     runs: Sequence[Entry]
     known: bool = False
@@ -111,7 +111,7 @@ class Section:
     failures: Sequence[FailureGroupRow] = ()
 
     def name_of(self, system: str) -> str:
-        return shown_name(system, self.labels.names)
+        return system_display_name(system, self.labels.names)
 
     @property
     def known(self) -> int:
@@ -140,7 +140,7 @@ class Section:
     def runs(self) -> list[Entry]:
         return [run for group in self.groups for run in group.runs]
 
-    def runs_like(self, kind: Kind) -> int:
+    def runs_like(self, kind: GroupKey) -> int:
         """The number of runs with the system and options of this kind, whatever their verdict."""
         same_system = (group for group in self.groups if group.kind.system == kind.system)
         return sum(group.count for group in same_system if group.kind.options == kind.options)
@@ -164,11 +164,11 @@ class Campaign:
     created: float
     labels: Labels
     page: str = ""
-    memory: FailureDatabase | None = None
+    failure_db: FailureDatabase | None = None
     offset: int = 0
-    counts: Counter[Kind] = field(default_factory=Counter)
+    counts: Counter[GroupKey] = field(default_factory=Counter)
     entries: list[Entry] = field(default_factory=list)
-    known: set[Kind] = field(default_factory=set)
+    known: set[GroupKey] = field(default_factory=set)
 
     def section(self, saved: Sequence[Entry]) -> Section:
         """Combine the results so far with the saved runs, listing each run once."""
@@ -201,13 +201,13 @@ class Campaign:
                     self._add(msgspec.json.decode(line, type=ResultRow))
 
     def _add(self, row: ResultRow) -> None:
-        kind = Kind(row.system, variant(row.bug, row.options), row.name, row.grade, row.origin)
+        kind = GroupKey(row.system, variant(row.bug, row.options), row.name, row.grade, row.origin)
         self.counts[kind] += 1
         if row.passed:
             return
         if self.counts[kind] == 1 and self._is_known(row):
             self.known.add(kind)
-        if self.counts[kind] <= MOST:
+        if self.counts[kind] <= MAX_LISTED:
             ended = (row.started or self.created) + row.seconds
             self.entries.append(Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.command))
 
@@ -225,8 +225,8 @@ class RunIndex:
         self._lock = threading.Lock()
         self._campaigns: dict[Path, Campaign] = {}
         # Each cached value is stored with the modification time of its file.
-        self._memories: dict[Path, tuple[int, FailureDatabase | None]] = {}
-        self._kept: dict[Path, tuple[int, SavedRun | None]] = {}
+        self._database_cache: dict[Path, tuple[int, FailureDatabase | None]] = {}
+        self._run_cache: dict[Path, tuple[int, SavedRun | None]] = {}
 
     def find(self, name: str | Path) -> Path | None:
         """Resolve a name, following links. Return None if it is missing, hidden or outside the root."""
@@ -240,11 +240,11 @@ class RunIndex:
         """Return the template variables for the run list, filtered by system and failure group. "" matches all."""
         is_filtered = bool(system or cause)
 
-        def is_chosen(kind: Kind) -> bool:
+        def is_chosen(kind: GroupKey) -> bool:
             return system in ("", kind.system) and cause in ("", kind.cause)
 
         def has_chosen(tracked: TrackedFailure) -> bool:
-            return any(is_chosen(Kind(tracked.system, "", example.name, "")) for example in tracked.examples)
+            return any(is_chosen(GroupKey(tracked.system, "", example.name, "")) for example in tracked.examples)
 
         all_sections, databases = self._scan()
         listed = (run for section in all_sections for run in section.runs if system in ("", run.kind.system))
@@ -263,7 +263,7 @@ class RunIndex:
 
         histories = []
         for folder, database in databases.items():
-            chosen = [*filter(has_chosen, database.causes)]
+            chosen = [*filter(has_chosen, database.failure_groups)]
             if chosen or not is_filtered:
                 histories.append(self._history(folder, database, chosen))
 
@@ -281,7 +281,7 @@ class RunIndex:
             "cause": cause,
             "total": sum(section.total for section in others),
             "failed": sum(section.failed for section in others),
-            "most": MOST,
+            "most": MAX_LISTED,
         }
 
     def _scan(self) -> tuple[list[Section], dict[Path, FailureDatabase]]:
@@ -291,17 +291,17 @@ class RunIndex:
             for folder, entry in self._read_runs():
                 saved[folder.parent].append(entry)
             campaigns = dict(self._read_campaigns())
-            databases = _newest_memories(campaigns)
+            databases = _newest_databases(campaigns)
             outcomes = {
                 folder.with_name(summary.directory): summary.outcome
                 for folder, database in databases.items()
-                for summary in database.nights
+                for summary in database.campaign_runs
             }
             sections = []
             for folder, campaign in campaigns.items():
                 outcome = outcomes.get(folder, "") if campaign.page else ""
                 sections.append(replace(campaign.section(saved.pop(folder, [])), outcome=outcome))
-            names = {run.system: run.name for _, run in self._kept.values() if run is not None}
+            names = {run.system: run.name for _, run in self._run_cache.values() if run is not None}
 
         standalone = [entry for entries in saved.values() for entry in entries]
         if standalone:
@@ -337,23 +337,23 @@ class RunIndex:
         for cause in in_order(each for each in causes if each.failed):
             saved = cause.examples[0].directory
             report = self.find(folder.parent / saved / REPORT) if saved else None
-            groups.append(remembered_group(cause, failure_db, saved_example(report), self._url(report)))
-        name = failure_db.name or failure_db.nights[0].directory
-        return History(name, failure_db.nights[-1], self._relative(folder / PAGE), groups)
+            groups.append(tracked_group_row(cause, failure_db, saved_example(report), self._url(report)))
+        name = failure_db.name or failure_db.campaign_runs[0].directory
+        return History(name, failure_db.campaign_runs[-1], self._relative(folder / PAGE), groups)
 
     def _url(self, path: Path | None) -> str:
         return f"/files/{quote(self._relative(path))}" if path else ""
 
-    def _read_memory(self, folder: Path) -> FailureDatabase | None:
+    def _read_failure_db(self, folder: Path) -> FailureDatabase | None:
         """Return the failure database, or None if the campaign is unfinished or the file is unreadable."""
-        if (path := self.find(folder / CAUSES)) is None:
+        if (path := self.find(folder / FAILURE_DB)) is None:
             return None
         changed = path.stat().st_mtime_ns
-        if folder not in self._memories or self._memories[folder][0] != changed:
-            self._memories[folder] = changed, None
+        if folder not in self._database_cache or self._database_cache[folder][0] != changed:
+            self._database_cache[folder] = changed, None
             with suppress(RunDirectoryError):
-                self._memories[folder] = changed, read_memory(folder)
-        return self._memories[folder][1]
+                self._database_cache[folder] = changed, read_failure_db(folder)
+        return self._database_cache[folder][1]
 
     def _read_campaigns(self) -> Iterator[tuple[Path, Campaign]]:
         for folder in self._folders(CAMPAIGN, ("", "*/")):
@@ -365,7 +365,7 @@ class RunIndex:
                 if rows := self.find(folder / ROWS):
                     campaign.read(rows)
                 campaign.page = self._relative(folder / PAGE)
-                campaign.memory = self._read_memory(folder)
+                campaign.failure_db = self._read_failure_db(folder)
                 yield folder, campaign
 
     def _read_runs(self) -> Iterator[tuple[Path, Entry]]:
@@ -375,12 +375,12 @@ class RunIndex:
                 continue
             with suppress(OSError):
                 changed = (results or folder / TEST).stat().st_mtime_ns
-                if folder not in self._kept or self._kept[folder][0] != changed:
-                    self._kept[folder] = changed, load_saved_run(folder)
-                if (run := self._kept[folder][1]) is not None:
+                if folder not in self._run_cache or self._run_cache[folder][0] != changed:
+                    self._run_cache[folder] = changed, load_saved_run(folder)
+                if (run := self._run_cache[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else normalize_message(run.sentence))
                     name = run.failure or stored_text.name_of(cause, ())
-                    kind = Kind(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
+                    kind = GroupKey(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
                     entry = Entry(kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended)
                     yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
 
@@ -407,11 +407,11 @@ def _standalone_section(runs: Sequence[Entry], names: Mapping[str, str], campaig
     return Section("", "", max(run.ended for run in runs), groups, labels)
 
 
-def _newest_memories(campaigns: Mapping[Path, Campaign]) -> dict[Path, FailureDatabase]:
+def _newest_databases(campaigns: Mapping[Path, Campaign]) -> dict[Path, FailureDatabase]:
     """Return the failure database of the latest finished campaign of each name, by folder, failing ones first."""
     newest = {}
     for folder in sorted(campaigns, key=lambda each: (len(each.name), each.name)):
-        if failure_db := campaigns[folder].memory:
+        if failure_db := campaigns[folder].failure_db:
             newest[folder.parent, failure_db.name] = folder, failure_db
     return dict(sorted(newest.values(), key=lambda each: not each[1].is_failing))
 
@@ -421,10 +421,10 @@ def _entry_rank(entry: Entry) -> tuple[bool, int, float]:
     return not entry.report, entry.operations if entry.kind.cause else 0, -entry.ended
 
 
-def _groups(counts: Counter[Kind], entries: Iterable[Entry], known: Container[Kind] = ()) -> list[Group]:
+def _groups(counts: Counter[GroupKey], entries: Iterable[Entry], known: Container[GroupKey] = ()) -> list[Group]:
     """A group for each kind: failures first, known and valid runs last, and the frequent before the rare."""
-    runs: defaultdict[Kind, list[Entry]] = defaultdict(list)
+    runs: defaultdict[GroupKey, list[Entry]] = defaultdict(list)
     for entry in sorted(entries, key=_entry_rank):
         runs[entry.kind].append(entry)
-    groups = (Group(kind, count, runs[kind][:MOST], kind in known) for kind, count in counts.items())
+    groups = (Group(kind, count, runs[kind][:MAX_LISTED], kind in known) for kind, count in counts.items())
     return sorted(groups, key=lambda each: (each.passed, each.known, not each.failed, -each.count, each.kind[:-1]))

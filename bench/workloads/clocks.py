@@ -12,7 +12,7 @@ from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
-SETTLE = 3 * SECOND
+SETTLE_NS = 3 * SECOND
 """The time allowed for convergence after fault injection ends."""
 
 
@@ -30,7 +30,7 @@ def broadcasts(test: Test, random: random.Random) -> Calls:
         faults=Mix(random, (1, Repeat(add)), (1, Repeat(read))),
         probes=(add, read),
         final=tuple(Request("read", input=f"s{number}") for number in range(1, test.servers + 1)),
-        settle=SETTLE,
+        settle=SETTLE_NS,
     )
 
 

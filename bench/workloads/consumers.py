@@ -16,11 +16,11 @@ from splitbrain.support.units import SECOND
 
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait
 
-START, ASK = 0.1, 0.1
+REWIND_SHARE, FETCH_OFFSETS_SHARE = 0.1, 0.1
 """Among read requests, the fractions that rewind to the start and that fetch the committed offsets."""
-PATIENCE: Final = 10 * SECOND
+CATCH_UP_TIMEOUT_NS: Final = 10 * SECOND
 """The time limit of the final reads, which continue while acknowledged messages remain unseen."""
-PAUSE: Final = SECOND
+RETRY_PAUSE_NS: Final = SECOND
 
 
 class Consumers:
@@ -33,15 +33,15 @@ class Consumers:
         self.keys = keys
         self._random = random
         self._numbers = count(1)
-        self._next: dict[tuple[int, Value], int] = defaultdict(int)
+        self._next_offsets: dict[tuple[int, Value], int] = defaultdict(int)
         """The next offset for each (client, log)."""
         self._uncommitted: dict[int, tuple[tuple[Value, int], ...]] = {}
         self._sent: dict[Value, Value] = {}
-        self._shown: set[Value] = set()
+        self._received: set[Value] = set()
 
     @property
     def missing(self) -> set[Value]:
-        return {key for message, key in self._sent.items() if message not in self._shown}
+        return {key for message, key in self._sent.items() if message not in self._received}
 
     def next(self, context: Context) -> Step:
         thread = self._random.choice(context.free)
@@ -51,19 +51,19 @@ class Consumers:
         if chance < 0.5:
             return Request("send", self._random.choice(self.keys), next(self._numbers), thread)
         logs = self._random.sample(self.keys, self._random.randint(1, len(self.keys)))
-        if chance < 0.5 + ASK / 2:
+        if chance < 0.5 + FETCH_OFFSETS_SHARE / 2:
             return Request("committed", input=tuple(logs), thread=thread)
-        if chance < 0.5 + (ASK + START) / 2:
+        if chance < 0.5 + (FETCH_OFFSETS_SHARE + REWIND_SHARE) / 2:
             self.rewind(thread)
         return self.poll(thread, logs)
 
     def poll(self, thread: int, logs: Sequence[Value]) -> Request:
         """The client's next read of some logs."""
-        return Request("poll", input=tuple((log, self._next[thread, log]) for log in logs), thread=thread)
+        return Request("poll", input=tuple((log, self._next_offsets[thread, log]) for log in logs), thread=thread)
 
     def rewind(self, thread: int) -> None:
         """Have the client read all logs from the beginning."""
-        self._next.update({(thread, key): 0 for key in self.keys})
+        self._next_offsets.update({(thread, key): 0 for key in self.keys})
 
     def update(self, update: Update) -> None:
         op = update.op
@@ -80,47 +80,47 @@ class Consumers:
             self._sent[op.input] = op.key
         elif op.f == "committed":
             # Clamp the response (-1 is common) to offsets that are known to exist.
-            for log, offset in answers(completion):
-                self._next[thread, log] = min(max(offset, 0), self._next[thread, log])
+            for log, offset in results_by_log(completion):
+                self._next_offsets[thread, log] = min(max(offset, 0), self._next_offsets[thread, log])
         elif op.f == "poll":
-            last = {log: max(offset for offset, _ in records) for log, records in answers(completion) if records}
-            self._shown |= {message for _, records in answers(completion) for _, message in records}
-            self._next.update({(thread, log): offset + 1 for log, offset in last.items()})
+            last = {log: max(offset for offset, _ in records) for log, records in results_by_log(completion) if records}
+            self._received |= {message for _, records in results_by_log(completion) for _, message in records}
+            self._next_offsets.update({(thread, log): offset + 1 for log, offset in last.items()})
             self._uncommitted[thread] = tuple(last.items())
 
 
-def answers(completion: Completion) -> Sequence[tuple[Value, Any]]:
+def results_by_log(completion: Completion) -> Sequence[tuple[Value, Any]]:
     """Return the (log, result) pairs of a response."""
     return cast("Sequence[tuple[Value, Any]]", completion.output)
 
 
-class CaughtUp:
+class CatchUp:
     """Has each client read all logs to the end, then retries logs with missing messages until the time limit."""
 
     def __init__(self, consumers: Consumers) -> None:
         self._consumers = consumers
-        self._left: dict[int, Sequence[Value]] = {}
-        self._until: int | None = None
-        self._again = 0
+        self._unread_logs: dict[int, Sequence[Value]] = {}
+        self._deadline: int | None = None
+        self._retry_at = 0
 
     def next(self, context: Context) -> Step:
-        if self._until is None:
-            self._until = context.now + PATIENCE
+        if self._deadline is None:
+            self._deadline = context.now + CATCH_UP_TIMEOUT_NS
             for thread in context.threads:
                 self._begin(thread, self._consumers.keys)
-        if context.now >= self._until:
+        if context.now >= self._deadline:
             return DONE
         for thread in context.free:
-            if self._left[thread]:
-                return self._consumers.poll(thread, self._left[thread])
+            if self._unread_logs[thread]:
+                return self._consumers.poll(thread, self._unread_logs[thread])
         missing = self._consumers.missing
         if len(context.free) < len(context.threads):
             return Wait()
         if not missing:
             return DONE
-        if context.now < self._again:
-            return Wait(self._again)
-        self._again = context.now + PAUSE
+        if context.now < self._retry_at:
+            return Wait(self._retry_at)
+        self._retry_at = context.now + RETRY_PAUSE_NS
         for thread in context.threads:
             self._begin(thread, sorted(missing, key=str))
         return self.next(context)
@@ -129,10 +129,10 @@ class CaughtUp:
         self._consumers.update(update)
         completion, thread = update.completion, update.thread
         if completion is not None and completion.outcome == "ok":
-            self._left[thread] = [log for log, records in answers(completion) if records]
+            self._unread_logs[thread] = [log for log, records in results_by_log(completion) if records]
         elif completion is not None:
-            self._left[thread] = self._left[thread][1:]
+            self._unread_logs[thread] = self._unread_logs[thread][1:]
 
     def _begin(self, thread: int, keys: Sequence[Value]) -> None:
         self._consumers.rewind(thread)
-        self._left[thread] = keys
+        self._unread_logs[thread] = keys

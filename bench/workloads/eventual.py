@@ -14,7 +14,7 @@ from ..definition.generators import Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 
-SETTLE = 4 * SECOND
+SETTLE_NS = 4 * SECOND
 """The time allowed for convergence after fault injection ends."""
 
 
@@ -36,11 +36,11 @@ def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
         # Probes use a separate key, so that they cannot hide earlier violations.
         probes=(lambda: Request("write", "probe", next(values)), lambda: Request("read", "probe")),
         final=tuple(Request("read", key, server) for key in key_names(test) for server in servers),
-        settle=SETTLE,
+        settle=SETTLE_NS,
     )
 
 
-ABORTED = 0.15
+ABORT_SHARE = 0.15
 """The fraction of transactions that abort."""
 
 
@@ -55,7 +55,7 @@ def transactions(test: Test, random: random.Random) -> Calls:
 
     def transaction() -> Request:
         steps = [step() for _ in range(random.randint(2, 5))]
-        return Request("txn", input=(*steps, ("abort", None, None)) if random.random() < ABORTED else tuple(steps))
+        return Request("txn", input=(*steps, ("abort", None, None)) if random.random() < ABORT_SHARE else tuple(steps))
 
     return Calls(
         faults=Repeat(transaction),
@@ -64,7 +64,7 @@ def transactions(test: Test, random: random.Random) -> Calls:
             Request("txn", input=tuple(("read", key, f"s{number}") for key in keys))
             for number in range(1, test.servers + 1)
         ),
-        settle=SETTLE,
+        settle=SETTLE_NS,
     )
 
 

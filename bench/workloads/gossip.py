@@ -9,27 +9,27 @@ from splitbrain.checkers.data_types.convergence import converged_counter, conver
 from splitbrain.checkers.data_types.unique_ids import unique_ids
 from splitbrain.checkers.streams.logs import log
 from splitbrain.support.units import MILLISECOND, SECOND
-from splitbrain.systems.maelstrom import names_of, settle, speaks
+from splitbrain.systems.maelstrom import is_maelstrom, node_names, settle_time_ns
 
 from ..definition import catalogue
-from ..definition.generators import Anybody, Mix, PerKey, Repeat, Request
+from ..definition.generators import Mix, PerKey, RandomThread, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 
-SETTLE = 3 * SECOND
+SETTLE_NS = 3 * SECOND
 """The time allowed for convergence after fault injection ends."""
 
 
 def servers(test: Test) -> tuple[str, ...]:
     """The names of the servers."""
-    if speaks(test.system):
-        return names_of(test.servers)
+    if is_maelstrom(test.system):
+        return node_names(test.servers)
     return tuple(f"s{number}" for number in range(1, test.servers + 1))
 
 
 def broadcasts(test: Test, random: random.Random) -> Calls:
     """Broadcast unique values, which start at 0 for Maelstrom programs. See `spread`."""
-    values = count(0 if speaks(test.system) else 1)
+    values = count(0 if is_maelstrom(test.system) else 1)
 
     def add() -> Request:
         return Request("add", input=next(values))
@@ -60,12 +60,12 @@ def spread(test: Test, random: random.Random, add: Callable[[], Request], parts:
         faults=Mix(random, (parts[0], Repeat(add)), (parts[1], Repeat(read))),
         probes=(add, read),
         final=tuple(Request("read", input=name) for name in servers(test)),
-        settle=SETTLE,
+        settle=SETTLE_NS,
     )
-    if not speaks(test.system):
+    if not is_maelstrom(test.system):
         return _for_database(test, calls) or calls
-    mixed = Anybody(random, Mix(random, (1, Repeat(add)), (1, Repeat(read))))
-    return replace(calls, faults=mixed, probes=(), settle=settle(test.options))
+    mixed = RandomThread(random, Mix(random, (1, Repeat(add)), (1, Repeat(read))))
+    return replace(calls, faults=mixed, probes=(), settle=settle_time_ns(test.options))
 
 
 def _for_database(test: Test, calls: Calls) -> Calls | None:
@@ -84,7 +84,7 @@ def _for_database(test: Test, calls: Calls) -> Calls | None:
         own = tuple(Request("read", input=name, thread=index) for index, name in enumerate(targets[: test.clients]))
         return replace(calls, final=own) if test.rules.reads_each_server else None
     final = tuple(Request("read", input=name) for name in targets)
-    return replace(calls, final=final, settle=max(SETTLE, system.fault_model.liveness or 0))
+    return replace(calls, final=final, settle=max(SETTLE_NS, system.fault_model.liveness or 0))
 
 
 def ids(test: Test, random: random.Random) -> Calls:

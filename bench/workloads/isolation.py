@@ -17,13 +17,13 @@ from ..definition.generators import Each, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
-STEPS: Final = 4
+MAX_STEPS: Final = 4
 """The maximum number of steps in a random transaction."""
-WRITES: Final = 16
+MAX_WRITES_PER_KEY: Final = 16
 """After this number of writes a new key replaces the old one, so that lists stay short."""
 FINAL_KEYS: Final = 8
 """The number of keys in each final read."""
-RANGE: Final = 8
+RANGE_SIZE: Final = 8
 """The number of keys in a range. A final scan covers as many ranges."""
 
 Steps: TypeAlias = tuple[tuple[str, int | tuple[int, int], int | None], ...]
@@ -41,14 +41,14 @@ def random_steps(write: str, keys: int, random: Random) -> Iterator[Steps]:
         slot = random.randrange(keys)
         if random.random() < 0.5:
             return "r", active[slot], None
-        if written[slot] == WRITES:
+        if written[slot] == MAX_WRITES_PER_KEY:
             active[slot] = next(fresh)
             written[slot] = 0
         written[slot] += 1
         return write, active[slot], written[slot]
 
     while True:
-        yield tuple(step() for _ in range(random.randint(1, STEPS)))
+        yield tuple(step() for _ in range(random.randint(1, MAX_STEPS)))
 
 
 def write_skews(keys: int, random: Random) -> Iterator[Steps]:
@@ -75,10 +75,10 @@ def range_steps(random: Random) -> Iterator[Steps]:
     Each key is inserted only once, because a database treats a reinserted row as a new row that conflicts with no
     earlier one. Only inserts depend on scans, so every write skew involves a range.
     """
-    for low in count(0, RANGE):
-        scan = "scan", (low, low + RANGE), None
-        before = "scan", (max(0, low - RANGE), low + RANGE), None
-        free = random.sample(range(low, low + RANGE), RANGE)
+    for low in count(0, RANGE_SIZE):
+        scan = "scan", (low, low + RANGE_SIZE), None
+        before = "scan", (max(0, low - RANGE_SIZE), low + RANGE_SIZE), None
+        free = random.sample(range(low, low + RANGE_SIZE), RANGE_SIZE)
         for _ in range(2):
             first, second, third, fourth = (free.pop() for _ in range(4))
             yield scan, ("w-if-empty", first, 1)
@@ -102,8 +102,8 @@ def range_calls(test: Test, random: Random) -> Calls:
         return Request("txn", input=steps)
 
     def final() -> Iterator[Request]:
-        for low in range(0, end, RANGE * RANGE):
-            yield Request("txn", input=(("scan", (low, low + RANGE * RANGE), None),))
+        for low in range(0, end, RANGE_SIZE * RANGE_SIZE):
+            yield Request("txn", input=(("scan", (low, low + RANGE_SIZE * RANGE_SIZE), None),))
 
     return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()))
 

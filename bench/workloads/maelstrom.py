@@ -6,13 +6,13 @@ from itertools import count, cycle
 
 from splitbrain.checkers.data_types.convergence import converged_counter
 from splitbrain.checkers.streams.logs_in_parts import log_in_parts
-from splitbrain.systems.maelstrom import settle
+from splitbrain.systems.maelstrom import settle_time_ns
 
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 from . import gossip, ping
-from .consumers import CaughtUp, Consumers
+from .consumers import CatchUp, Consumers
 from .isolation import APPEND, RW
 from .register import WORKLOAD as REGISTER
 from .register import CompareAndSet
@@ -71,7 +71,7 @@ def echoes(test: Test, random: random.Random) -> Calls:
 def consumers(test: Test, random: random.Random) -> Calls:
     """Send and consume messages. Finally every client reads all logs."""
     read = Consumers(key_names(test), random)
-    return Calls(faults=read, probes=(), final=CaughtUp(read), settle=settle(test.options))
+    return Calls(faults=read, probes=(), final=CatchUp(read), settle=settle_time_ns(test.options))
 
 
 ECHO = replace(

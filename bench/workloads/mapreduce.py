@@ -4,7 +4,7 @@ import random
 from collections import Counter
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.findings import about
+from splitbrain.checkers.findings import anomaly_details
 from splitbrain.checkers.signatures import Shape, Signature, Signatures
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
@@ -23,7 +23,7 @@ SENTENCES = (
 VOCABULARY = tuple(word for sentence in SENTENCES for word in sentence.split())
 """The words of generated texts. Duplicates make some words more frequent."""
 
-DOCUMENTS, LENGTH = 5, 30
+MAX_TEXTS, MAX_WORDS = 5, 30
 """The maximum number of texts per job, and of words per text."""
 
 TEXTS = Shape("a list of [name, text]", tuple[tuple[str, str], ...])
@@ -44,21 +44,21 @@ class Sequential:
             wrong = difference(operation)
             if wrong:
                 reason = f"the result of operation {operation.index} ({operation.f}) is wrong: {wrong}"
-                return Verdict(self.name, Validity.INVALID, reason, details=about("wrong result", operation))
+                return Verdict(self.name, Validity.INVALID, reason, details=anomaly_details("wrong result", operation))
         return Verdict(self.name, Validity.VALID, f"all {len(succeeded)} results match a sequential run")
 
 
 def difference(operation: Operation) -> str:
     """Describe the first word whose result differs from a sequential run, or return ""."""
-    expected = expected_of(operation)
-    actual = found_of(operation)
+    expected = expected_results(operation)
+    actual = actual_results(operation)
     for word in sorted(expected.keys() | actual.keys()):
         if expected.get(word) != actual.get(word):
             return f"{word!r} has {actual.get(word, 'nothing')}, expected {expected.get(word, 'nothing')}"
     return ""
 
 
-def expected_of(operation: Operation) -> dict[str, str]:
+def expected_results(operation: Operation) -> dict[str, str]:
     """Compute the expected result for each word."""
     texts = [(str(name), str(text).split()) for name, text in _pairs(operation.input)]
     if operation.f == "count":
@@ -67,7 +67,7 @@ def expected_of(operation: Operation) -> dict[str, str]:
     return {word: " ".join(sorted(name for name, words in texts if word in words)) for word in every}
 
 
-def found_of(operation: Operation) -> dict[str, str]:
+def actual_results(operation: Operation) -> dict[str, str]:
     """Return the reported result for each word. Duplicate entries are joined with "and", so that they mismatch."""
     results: dict[str, str] = {}
     for word, value in _pairs(operation.output):
@@ -84,8 +84,8 @@ def calls(test: Test, random: random.Random) -> Calls:
 
     def job(kind: str) -> Request:
         texts = tuple(
-            (f"text{number}", " ".join(random.choices(VOCABULARY, k=random.randint(1, LENGTH))))
-            for number in range(random.randint(1, DOCUMENTS))
+            (f"text{number}", " ".join(random.choices(VOCABULARY, k=random.randint(1, MAX_WORDS))))
+            for number in range(random.randint(1, MAX_TEXTS))
         )
         return Request(kind, input=texts)
 

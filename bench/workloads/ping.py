@@ -4,7 +4,7 @@ import random
 from itertools import count
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.findings import about
+from splitbrain.checkers.findings import anomaly_details
 from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.models.values import same
 from splitbrain.checkers.signatures import SOMETHING, Signature, Signatures
@@ -31,7 +31,7 @@ class Echo:
         for operation in succeeded:
             if not same(operation.output, operation.input):
                 reason = f"operation {operation.index} sent {operation.input} but received {operation.output}"
-                return Verdict(self.name, Validity.INVALID, reason, details=about("wrong answer", operation))
+                return Verdict(self.name, Validity.INVALID, reason, details=anomaly_details("wrong answer", operation))
         return Verdict(self.name, Validity.VALID, f"all {len(succeeded)} responses match their requests")
 
 

@@ -10,7 +10,7 @@ from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
-SETTLE = 10 * SECOND
+SETTLE_NS = 10 * SECOND
 """The time allowed for redelivery of elements that unresponsive clients took."""
 
 
@@ -28,7 +28,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         faults=Mix(random, (1, Repeat(enqueue)), (1, Repeat(dequeue))),
         probes=(enqueue, dequeue),
         final=tuple(Request("drain", thread=thread) for thread in range(test.clients)),
-        settle=SETTLE,
+        settle=SETTLE_NS,
     )
 
 

@@ -10,7 +10,7 @@ from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
-SETTLE = 2 * SECOND
+SETTLE_NS = 2 * SECOND
 
 
 def calls(test: Test, random: random.Random) -> Calls:
@@ -24,7 +24,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         ),
         probes=(lambda: Request("add", input=next(elements)), lambda: Request("read")),
         final=tuple(Request("read", thread=thread) for thread in range(test.clients)),
-        settle=SETTLE,
+        settle=SETTLE_NS,
     )
 
 

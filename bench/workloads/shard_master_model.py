@@ -15,12 +15,12 @@ from splitbrain.histories.operation import Operation, Value
 
 SHARDS: Final = 6
 GROUPS: Final = ("g1", "g2", "g3")
-NOBODY: Final = ""
+NO_OWNER: Final = ""
 """The owner of every shard before the first group joins."""
 NEWEST: Final = -1
 """The input of a query for the newest configuration."""
 
-AsData: TypeAlias = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
+QueryOutput: TypeAlias = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
 """The output of a query: the configuration's number, the owner of each shard, and the servers of each group."""
 
 
@@ -90,7 +90,7 @@ def balanced_assignments(members: tuple[str, ...]) -> list[tuple[str, ...]]:
 def _agrees(output: Value, allowed: Hashable) -> bool:
     if not isinstance(allowed, Assignment) or output is None:
         return same(output, allowed)
-    number, owners, groups = cast("AsData", output)
+    number, owners, groups = cast("QueryOutput", output)
     return (number, owners, tuple(sorted(name for name, _ in groups))) == allowed
 
 

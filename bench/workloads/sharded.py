@@ -26,13 +26,13 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 from .kv import string_requests, unique_pieces
 from .shard_master_check import check_master
-from .shard_master_model import GROUPS, NEWEST, NOBODY, SHARDS, AsData
+from .shard_master_model import GROUPS, NEWEST, NO_OWNER, SHARDS, QueryOutput
 
 CONFIGURATION = "configuration"
 """The key of shard master operations."""
-ORDERS = {
+MASTER_SIGNATURES = {
     **dict.fromkeys(("join", "leave", "move"), Signature(output=Shape("true or false", bool))),
-    "query": Signature(output=Shape("[number, owners, groups] or nil", AsData, None)),
+    "query": Signature(output=Shape("[number, owners, groups] or nil", QueryOutput, None)),
 }
 
 
@@ -42,7 +42,7 @@ def calls(test: Test, random: random.Random) -> Calls:
     keys = cycle(key_names(test))
     strings: dict[Value, Generator] = {key: string_requests(random, pieces) for key in key_names(test)}
     return Calls(
-        faults=PerKey(random, {**strings, CONFIGURATION: orders(random)}),
+        faults=PerKey(random, {**strings, CONFIGURATION: master_requests(random)}),
         probes=(
             lambda: Request("get", next(keys)),
             lambda: Request("append", next(keys), next(pieces)),
@@ -57,7 +57,7 @@ def move(random: random.Random) -> Request:
     return Request("move", CONFIGURATION, (random.randrange(SHARDS), random.choice(GROUPS)))
 
 
-def orders(random: random.Random) -> Generator:
+def master_requests(random: random.Random) -> Generator:
     """Mix moves, joins, leaves and queries 4:2:2:1."""
 
     def group() -> str:
@@ -74,21 +74,21 @@ def orders(random: random.Random) -> Generator:
 
 def invented_configurations(history: History) -> list[findings.ValueAnomaly]:
     """Find impossible `query` responses, such as too high a number, or an unknown group or server."""
-    newest = len(GROUPS) + sum(op.f in ORDERS and op.f != "query" for op in history)
+    newest = len(GROUPS) + sum(op.f in MASTER_SIGNATURES and op.f != "query" for op in history)
     anomalies = []
     for op in history:
         if op.f == "query" and op.outcome == "ok" and op.output is not None:
-            number, owners, groups = cast("AsData", op.output)
+            number, owners, groups = cast("QueryOutput", op.output)
             known = all(
                 name in GROUPS and all(server.startswith(name) for server in servers) for name, servers in groups
             )
-            if not (known and 0 <= number <= newest and len(owners) == SHARDS and {*owners} <= {NOBODY, *GROUPS}):
+            if not (known and 0 <= number <= newest and len(owners) == SHARDS and {*owners} <= {NO_OWNER, *GROUPS}):
                 anomalies.append(findings.ValueAnomaly("configuration nobody made", number, (op,)))
     return anomalies
 
 
 @dataclass(frozen=True)
-class OfModel:
+class ShardedChecker:
     """Checks the model's operations with `checker`, and the shard master's against its own model."""
 
     model: Model
@@ -99,7 +99,7 @@ class OfModel:
         return self.checker.name
 
     def signatures(self, history: History) -> Signatures:
-        return ORDERS | dict.fromkeys(self.model.functions, Signature())
+        return MASTER_SIGNATURES | dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
         *_, verdict = self.stages(history, budget)
@@ -109,9 +109,11 @@ class OfModel:
         if wrong := invented_configurations(history):
             yield findings.verdict("configurations", wrong, "")
             return
-        data_stages = stages(self.checker, self._known(history), budget)
+        data_stages = stages(self.checker, self._data_operations(history), budget)
         data = next(data_stages)
-        if data.validity is Validity.INVALID or not any(op.f in ORDERS and op.outcome == "ok" for op in history):
+        if data.validity is Validity.INVALID or not any(
+            op.f in MASTER_SIGNATURES and op.outcome == "ok" for op in history
+        ):
             yield data
             yield from data_stages
             return
@@ -119,18 +121,18 @@ class OfModel:
             if master.validity is not Validity.VALID:
                 yield master
             elif data.validity is Validity.VALID:
-                master_count = sum(op.f in ORDERS for op in history)
+                master_count = sum(op.f in MASTER_SIGNATURES for op in history)
                 yield replace(
                     data, reason=f"{data.reason}; {pluralize(master_count, 'shard master operation')} linearizable"
                 )
             else:
                 yield data
 
-    def _known(self, history: History) -> History:
+    def _data_operations(self, history: History) -> History:
         return history.with_operations(op for op in history if op.f in self.model.functions)
 
 
-STRINGS: Checker = OfModel(kv(), linearizable(kv()))
+STRINGS: Checker = ShardedChecker(kv(), linearizable(kv()))
 
 WORKLOAD = Workload(
     name="sharded",

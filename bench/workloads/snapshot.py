@@ -4,7 +4,7 @@ import random
 from typing import TypeAlias
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.findings import about
+from splitbrain.checkers.findings import anomaly_details
 from splitbrain.checkers.signatures import Shape, Signature, Signatures
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
@@ -14,7 +14,7 @@ from ..definition.generators import Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
-FIRST_TOKENS = 10
+INITIAL_TOKENS = 10
 """The number of tokens with which each server starts."""
 
 Counts: TypeAlias = tuple[tuple[str, int], ...]
@@ -35,14 +35,14 @@ class ConsistentCut:
     def check(self, history: History, budget: Budget) -> Verdict:
         taken = [operation for operation in history.operations if operation.outcome == "ok"]
         for operation in taken:
-            anomaly, wrong = mistake(operation)
+            anomaly, wrong = find_inconsistency(operation)
             if wrong:
                 reason = f"the snapshot of operation {operation.index} {wrong}"
-                return Verdict(self.name, Validity.INVALID, reason, details=about(anomaly, operation))
+                return Verdict(self.name, Validity.INVALID, reason, details=anomaly_details(anomaly, operation))
         return Verdict(self.name, Validity.VALID, f"all {len(taken)} snapshots are consistent")
 
 
-def mistake(operation: Operation) -> tuple[str, str]:
+def find_inconsistency(operation: Operation) -> tuple[str, str]:
     """Return a snapshot's anomaly name and description, or ("", "") if it is consistent."""
     parts = _rows(operation.output)
     tokens = 0
@@ -63,7 +63,7 @@ def mistake(operation: Operation) -> tuple[str, str]:
             known = f"{count} messages from {source} to {target} received or in flight"
             lost = isinstance(sent_count, int) and count < sent_count
             return "message lost" if lost else "message never sent", f"has {known}, but {sent_count} sent"
-    expected = FIRST_TOKENS * len(parts)
+    expected = INITIAL_TOKENS * len(parts)
     if tokens == expected:
         return "", ""
     return "tokens lost" if tokens < expected else "too many tokens", f"has {tokens} tokens, expected {expected}"

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from splitbrain.checkers.data_types.durability import SETTLE, durable_writes
+from splitbrain.checkers.data_types.durability import SETTLE_NS, durable_writes
 from splitbrain.histories.operation import Value
 from splitbrain.support.units import SECOND
 
@@ -18,9 +18,9 @@ from ..definition.generators import DONE, Context, Request, Step, Update, Wait
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
-RECENT: Final = 10
+RECENT_KEYS: Final = 10
 """During fault injection, reads choose among this many recent keys."""
-TRIES: Final = 5
+MAX_FAILURES: Final = 5
 """A client abandons its final reads after this many consecutive failures, one second apart."""
 
 
@@ -31,13 +31,13 @@ def calls(test: Test, random: random.Random) -> Calls:
     servers = sum(
         not declared or declared[group].clients for group in system.deploy(test.servers, None).groups.values()
     )
-    served = catalogue.served(system)
+    served = catalogue.supported_workloads(system)
     requests = _NewKeys(random, has_strings="kv" in served and "read_write" not in served)
     return Calls(
         faults=requests,
         probes=(requests.probe, lambda: replace(requests.read, key="unwritten")),
         final=_FinalReads(requests.read, requests.keys, readers=min(servers or 1, test.clients)),
-        settle=max(SETTLE, system.fault_model.liveness or 0),
+        settle=max(SETTLE_NS, system.fault_model.liveness or 0),
     )
 
 
@@ -59,7 +59,7 @@ class _NewKeys:
 
     def next(self, context: Context) -> Step:
         if self.keys and self._random.random() < 0.5:
-            return replace(self.read, key=self._random.choice(self.keys[-RECENT:]))
+            return replace(self.read, key=self._random.choice(self.keys[-RECENT_KEYS:]))
         return self._write()
 
     def update(self, update: Update) -> None:
@@ -84,7 +84,7 @@ class _FinalReads:
 
     def next(self, context: Context) -> Step:
         unfinished = [thread for thread in self._next_try if self._done[thread] < len(self._keys)]
-        readers = [thread for thread in unfinished if self._failures[thread] < TRIES]
+        readers = [thread for thread in unfinished if self._failures[thread] < MAX_FAILURES]
         free = [thread for thread in readers if thread in context.free]
         if not free:
             return Wait() if readers else DONE

@@ -10,9 +10,9 @@ from splitbrain.checkers.models.transactions import transactions
 from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
-from .sharded import OfModel, orders
+from .sharded import ShardedChecker, master_requests
 
-STRICTLY_SERIALIZABLE: Checker = OfModel(transactions(), linearizable(transactions()))
+STRICTLY_SERIALIZABLE: Checker = ShardedChecker(transactions(), linearizable(transactions()))
 """The checker for the transactions. Nothing else depends on this choice."""
 
 
@@ -40,7 +40,7 @@ def calls(test: Test, random: random.Random) -> Calls:
             (8, Repeat(get)),
             (5, Repeat(put)),
             (5 if len(names) > 1 else 0, Repeat(swap)),
-            (2, orders(random)),
+            (2, master_requests(random)),
         ),
         probes=(get, put, lambda: everything),
         final=(everything, everything),

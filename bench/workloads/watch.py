@@ -13,11 +13,11 @@ from ..definition.generators import DONE, Context, Request, Reserve, Step, Updat
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 
-RECENT: Final = 30
+RECENT_REVISIONS: Final = 30
 """Compactions aim at one of this many latest revisions. Watchers go back twice as far, so they meet compactions."""
-CATCH_UP: Final = 60 * SECOND
+CATCH_UP_NS: Final = 60 * SECOND
 """The time allowed for streams to catch up at the end: as long as any database may take to recover."""
-POLL: Final = 10 * MILLISECOND
+POLL_INTERVAL_NS: Final = 10 * MILLISECOND
 
 
 class Writers:
@@ -36,7 +36,7 @@ class Writers:
     def next(self, context: Context) -> Step:
         draw = self._random.random()
         if draw < 0.04 and (
-            retained := [revision for revision in self.revisions[-RECENT:] if revision > self._compacted]
+            retained := [revision for revision in self.revisions[-RECENT_REVISIONS:] if revision > self._compacted]
         ):
             self._compacted = self._random.choice(retained)
             return Request("compact", input=self._compacted)
@@ -59,7 +59,7 @@ class Watchers:
         thread = context.free[0]
         draw = self._random.random()
         if draw < 0.07:
-            earlier = self._random.choice(self._writers.revisions[-2 * RECENT :] or [1])
+            earlier = self._random.choice(self._writers.revisions[-2 * RECENT_REVISIONS :] or [1])
             self.positions[thread] = min(self.positions[thread], earlier)
         return Request("watch" if draw < 0.1 else "follow", input=self.positions[thread], thread=thread)
 
@@ -84,15 +84,15 @@ class CatchUp:
 
     def next(self, context: Context) -> Step:
         if self._end is None:
-            self._end = context.now + CATCH_UP
-        if self._drained.issuperset(context.threads) or context.now > self._end + CATCH_UP // 2:
+            self._end = context.now + CATCH_UP_NS
+        if self._drained.issuperset(context.threads) or context.now > self._end + CATCH_UP_NS // 2:
             return DONE
         thread = next((candidate for candidate in context.free if candidate not in self._drained), None)
         if thread is None or (not self._written and len(context.free) < len(context.threads)):
             return Wait()
         if context.now < self._due:
             return Wait(self._due)
-        self._due = context.now + POLL
+        self._due = context.now + POLL_INTERVAL_NS
         if not self._written:
             return self._writers.put()
         position = self._watchers.positions[thread]

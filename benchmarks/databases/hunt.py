@@ -23,7 +23,7 @@ from msgspec.structs import replace
 
 from splitbrain import Test
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
@@ -39,7 +39,7 @@ def search(test: Test, limit: float, runs: Path) -> Iterator[ResultRow]:
         for number in count():
             job = jobs.planned(plan.job(number))
             row = in_a_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
-            jobs.tell(row)
+            jobs.on_result(row)
             yield row
             if row.grade in (NOT_STARTED, "interrupted") or cpu_seconds() >= end:
                 return
@@ -49,7 +49,7 @@ def in_a_worker(job: Job) -> ResultRow:
     """As in a campaign, a run that does not end is `timed out`. The worker's CPU time counts once it has ended."""
     rows: list[ResultRow] = []
     with Pool(1, forking=nullcontext) as pool:
-        work_off([job], pool, rows.append, more=lambda: True)
+        run_jobs([job], pool, rows.append, may_start=lambda: True)
     return rows[0]
 
 
@@ -73,7 +73,7 @@ def main(system: str, limit: float, runs_dir: Path, **given: Any) -> None:
         grades[row.grade] += 1
         if row.sites:
             sites.add(row.sites)
-        failure = "" if row.passed else f": {row.sentence} ({row.place or 'no place'}; {row.directory})"
+        failure = "" if row.passed else f": {row.sentence} ({row.crash_points or 'no place'}; {row.directory})"
         click.echo(f"seed {row.seed}, after {cpu_seconds() - before:.0f} CPU s, {row.grade}{failure}", err=True)
     runs = ", ".join(f"{number} {grade}" for grade, number in grades.items())
     click.echo(f"| {system} | {cpu_seconds() - before:.0f} | {runs} | {len(sites.tried)} of {len(sites.seen)} |")

@@ -30,7 +30,7 @@ import symptoms
 from msgspec.structs import replace
 
 from splitbrain import RunResult, Test, run
-from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
@@ -38,7 +38,7 @@ from splitbrain.bench.definition import catalogue
 from splitbrain.bench.runtimes.adapters.programs import versions
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.errors import ContractError, SplitbrainError, UsageError
-from splitbrain.nemesis.search_tuning import ORDER
+from splitbrain.nemesis.search_tuning import MOVE_ORDER
 from splitbrain.reports.metrics.search_cost import RunKind
 from splitbrain.reports.model.failure import cause
 from splitbrain.support.processor_time import processor_time
@@ -170,10 +170,10 @@ def aimed_search(bug: KnownBug, test: Test, limit: float, without: Sequence[str]
         jobs = SearchJobs(plan.tests, Path(runs), only={*get_args(RunKind)} - {*without})
         while outcome(made, limit) == NOT_FINISHED:
             job = without_moves(jobs.planned(plan.job(len(made))), without)
-            row, tried = carried_out(bug, replace(job, blames=False))
-            if job.blames and not row.passed and not tried.shows_bug:
+            row, tried = carried_out(bug, replace(job, localizes=False))
+            if job.localizes and not row.passed and not tried.shows_bug:
                 row, tried = carried_out(bug, job)
-            jobs.tell(row)
+            jobs.on_result(row)
             made.append(tried)
     return made
 
@@ -187,7 +187,7 @@ def without_moves(job: Job, moves: Sequence[str]) -> Job:
 
 def carried_out(bug: KnownBug, job: Job) -> tuple[ResultRow, Attempt]:
     before, results = cpu_seconds(), list[RunResult]()
-    row = carry_out(job, tell=results.append)
+    row = run_job(job, on_result=results.append)
     if not results:
         raise ContractError(row.sentence)
     made = attempt_of(bug, "aimed", results[0], cpu_seconds() - before)
@@ -279,7 +279,7 @@ def table(bugs: Sequence[KnownBug], folder: Path, limit: float) -> Iterator[str]
 @click.option("--limit", default=100.0, help="CPU seconds for each bug in each world.")
 @click.option("--world", "only", type=click.Choice(list(WORLDS)), help="Run only in this world.")
 @click.option("--seed", default=1, help="The first seed. A search with other seeds needs another FOLDER.")
-@click.option("--without", multiple=True, type=click.Choice([*get_args(RunKind), *ORDER]), help="Leave this out.")
+@click.option("--without", multiple=True, type=click.Choice([*get_args(RunKind), *MOVE_ORDER]), help="Leave this out.")
 @click.argument("folder", type=click.Path(file_okay=False, resolve_path=True, path_type=Path))
 @click.argument("names", nargs=-1)
 def main(

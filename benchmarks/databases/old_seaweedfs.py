@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from splitbrain import Site
 from splitbrain.systems.external import s3
-from splitbrain.systems.external.s3.server import FILER, SeaweedFS
+from splitbrain.systems.external.s3.server import FILER_PORT, SeaweedFS
 
 
 class SeparateFiler(SeaweedFS):
@@ -15,7 +15,7 @@ class SeparateFiler(SeaweedFS):
             return [command]
         filer = [word for word in command if not word.startswith("-s3")]
         flags = [f"-{word.removeprefix('-s3.')}" for word in command if word.startswith("-s3.")]
-        return [filer, [site.binary("weed"), "-logtostderr=true", "s3", f"-filer={site.address}:{FILER}", *flags]]
+        return [filer, [site.binary("weed"), "-logtostderr=true", "s3", f"-filer={site.address}:{FILER_PORT}", *flags]]
 
 
 system = replace(s3.system, database=SeparateFiler())

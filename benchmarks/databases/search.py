@@ -23,7 +23,7 @@ from known_bugs import adopt_orphans, cpu_seconds
 from msgspec.structs import replace
 
 from splitbrain import RunResult, Test
-from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
@@ -55,14 +55,14 @@ def search(test: Test, limit: float) -> Iterator[Run]:
             row, result, decided = timed(jobs.planned(plan.job(number)))
             if decided - began > limit:
                 return
-            jobs.tell(row)
+            jobs.on_result(row)
             yield Run(result, row.effort.kind if row.effort else "drawn", decided - began)
 
 
 def timed(job: Job) -> tuple[ResultRow, RunResult, float]:
     """Run a job. The time is that of its verdict, before the reruns that localize a failure."""
     results, failed_at = list[RunResult](), list[float]()
-    row = carry_out(job, tell=results.append, early=lambda _: failed_at.append(cpu_seconds()))
+    row = run_job(job, on_result=results.append, early=lambda _: failed_at.append(cpu_seconds()))
     if not results or results[0].was_stopped:
         raise click.ClickException(row.sentence)
     return row, results[0], failed_at[0] if row.found_by and failed_at else cpu_seconds()

@@ -20,7 +20,7 @@ import click
 from msgspec.structs import replace
 
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import Executor, until, work_off
+from splitbrain.bench.campaign.execution.loop import Executor, run_jobs, run_until
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
 from splitbrain.bench.definition import catalogue
@@ -56,7 +56,7 @@ def hunt(pool: Executor, system: str, bug: str, first: int, limit: float) -> Cam
         for runs, workload in enumerate(cycle(tested.workloads), start=1)
     )
     jobs = (Job(number=number, test=test) for number, test in enumerate(tests))
-    rows, found = until(jobs, pool, lambda row: bool(found_by(row)), limit)
+    rows, found = run_until(jobs, pool, lambda row: bool(found_by(row)), limit)
     cpu = sum(row.cpu for row in rows)
     if not found:
         return Campaign(len(rows), cpu)
@@ -76,7 +76,7 @@ def needed(pool: Executor, test: Test) -> tuple[str, ...]:
     families = sorted({fault.family for fault in faults})
     rows: list[ResultRow] = []
     jobs = (Job(number=place, test=without(test, family, faults)) for place, family in enumerate(families))
-    work_off(jobs, pool, rows.append, lambda: True)
+    run_jobs(jobs, pool, rows.append, lambda: True)
     return tuple(families[each.number] for each in sorted(rows, key=lambda each: each.number) if not found_by(each))
 
 

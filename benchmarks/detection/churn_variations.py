@@ -14,12 +14,12 @@ from unittest.mock import patch
 import click
 
 from splitbrain import Test, run
-from splitbrain.bench.search.churn.planning import walking
+from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.nemesis import search_tuning
 
 PROBABILITIES = ("SPLITS", "QUORUM_LOSSES", "INTERRUPTED_WRITES", "MESSAGE_FAULT_SHARES")
 VARIATIONS = (*PROBABILITIES, "kv")
-STEPS = 3 * search_tuning.NODE_STYLE + 1
+STEPS = 3 * search_tuning.NODE_STEPS_PER_STYLE + 1
 
 
 class Run(NamedTuple):
@@ -40,7 +40,7 @@ def measure(system: str, bug: str, seed: int, servers: int, variations: Collecti
         goal="linearizable",
     )
     with patch.dict(vars(search_tuning), {name: (0,) for name in PROBABILITIES if name not in variations}):
-        test = walking(test, STEPS)
+        test = with_churn_plan(test, STEPS)
     result = run(test)
     return Run(variations, bool(result.found_by), result.cpu_seconds)
 

@@ -17,7 +17,7 @@ import click
 
 from splitbrain import Test
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.support.cores import cores
@@ -33,7 +33,7 @@ def default_test(service: str, seed: int) -> Test:
 
 def runs_of(service: str, seeds: Iterable[int], pool: Pool) -> list[ResultRow]:
     rows: list[ResultRow] = []
-    work_off((Job(number=seed, test=default_test(service, seed)) for seed in seeds), pool, rows.append, lambda: True)
+    run_jobs((Job(number=seed, test=default_test(service, seed)) for seed in seeds), pool, rows.append, lambda: True)
     return sorted(rows, key=lambda row: row.seed)
 
 

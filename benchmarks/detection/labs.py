@@ -16,7 +16,7 @@ from mutants import HANGS, draw, hunt, warm_up, with_mutant
 
 from splitbrain import ContractError, run
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.labs.grading import failure
+from splitbrain.bench.labs.grading import failure_reason
 from splitbrain.bench.labs.lab import LABS, PUBLIC_SEEDS, Case, cases_of
 
 TESTS = Path(__file__).resolve().parents[2] / "tests"
@@ -25,7 +25,7 @@ CAUGHT = TESTS / "systems" / "caught_by_cases.json"
 
 def reason(case: Case, seed: int, bug: str | None = None) -> str:
     """The reason for which the reference fails the case, or ""."""
-    return failure(run(case.test(f"lab_references:{case.part.name}", seed, bug)))
+    return failure_reason(run(case.test(f"lab_references:{case.part.name}", seed, bug)))
 
 
 @click.group(help=__doc__)

@@ -50,7 +50,7 @@ def bugs(names: tuple[str, ...], seconds: float, goals: tuple[str, ...]) -> None
             test = Test(system=name, bug=bug, seed=0, clients=3, keys=1)
             larger = Problem(test, goals) if test.servers > 3 else None
             problem = Problem(replace(test, servers=min(test.servers, 3)), goals)
-            explored = explore(problem, Strategy(seconds=seconds, larger=larger, polish=0))
+            explored = explore(problem, Strategy(seconds=seconds, larger=larger, shrink_seconds=0))
             outcome: str = explored.verdict
             if failed := explored.failed:
                 how = "walk" if explored.walks else "breadth"

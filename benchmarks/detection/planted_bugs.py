@@ -16,7 +16,7 @@ import click
 
 from splitbrain import Test
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import until
+from splitbrain.bench.campaign.execution.loop import run_until
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.nemesis.selection import PLANNER
@@ -74,7 +74,7 @@ def main(
             system = str(bug.plant(Path(folder)))
             tests = (Test(system, seed=seed, planner=planner, operations=operations) for seed in count(first))
             jobs = (Job(number=number, test=test) for number, test in enumerate(tests))
-            rows, failed = until(jobs, pool, fails, limit)
+            rows, failed = run_until(jobs, pool, fails, limit)
             cpu = sum(row.cpu for row in rows)
             is_found = failed and cpu <= limit
             found += is_found

@@ -20,7 +20,7 @@ from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.errors import SplitbrainError, UsageError
-from splitbrain.reports.metrics.fault_phase import PARTS, in_force, over, served
+from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice, fault_activity, fault_phase_end
 from splitbrain.reports.model.record import Grade
 from splitbrain.support.units import SECOND
 
@@ -44,11 +44,11 @@ def measured(test: Test) -> Measured:
     result = run(test)
     record = result.record
     healed = record.healed_at or record.ended_at or 1
-    end = over(result.history, healed)
-    active, longest = in_force(record.effects, end, record.started_at)
+    end = fault_phase_end(result.history, healed)
+    active, longest = fault_activity(record.effects, end, record.started_at)
     length = end - record.started_at
-    found = served(result.history, record.effects, healed)
-    answered = found.parts / PARTS if found else 1.0
+    found = count_by_slice(result.history, record.effects, healed)
+    answered = found.served_slices / SLICE_COUNT if found else 1.0
     return Measured(record.grade, record.sentence, active / length, longest / length, answered)
 
 

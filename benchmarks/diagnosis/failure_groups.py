@@ -17,7 +17,7 @@ from itertools import combinations, cycle, islice
 import click
 
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
@@ -46,7 +46,7 @@ def failures(system: str, seeds: int, most: int, processes: int) -> list[ResultR
             found[row.bug].append(row)
 
     with Pool(processes) as pool:
-        work_off(jobs(system, seeds), pool, tell, lambda: True)
+        run_jobs(jobs(system, seeds), pool, tell, lambda: True)
     return [row for rows in found.values() for row in sorted(rows, key=lambda row: row.seed)[:most]]
 
 

@@ -21,7 +21,7 @@ from statistics import median
 
 from splitbrain import Test, run
 from splitbrain.bench.run import RunResult
-from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 
 BUGS = (
@@ -83,7 +83,7 @@ def row(name: str, test: Test) -> Row | None:
         (faults(before), faults(small)),
         (len(before.history), len(small.history)),
         (ran - begun, searched - ran),
-        "nothing smaller was found" if after is None else wrong_with(emitted(after)),
+        "nothing smaller was found" if after is None else wrong_with(regression_test_source(after)),
     )
 
 

@@ -23,7 +23,7 @@ from splitbrain.bench.runner.main_loop import Progress
 from splitbrain.bench.shrinking import workers
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.storage.run_directory import read_plan, read_recorded
-from splitbrain.bench.time_budget import TimeBudget, living_time
+from splitbrain.bench.time_budget import TimeBudget, process_tree_cpu_seconds
 from splitbrain.reports.model.failure import cause
 from splitbrain.support.processor_time import processor_time
 
@@ -48,15 +48,15 @@ class Meter:
         if len(smaller.history) < 10:
             self.under_ten = min(self.under_ten, self.spent())
 
-    def trial(self, test: Test, progress: workers.Watcher, budget: Budget) -> RunResult:
-        begun, differs = living_time(), first_difference(self._smallest, test)
+    def trial(self, test: Test, progress: workers.ProgressCallback, budget: Budget) -> RunResult:
+        begun, differs = process_tree_cpu_seconds(), first_difference(self._smallest, test)
         marks: dict[str, float] = {}
 
         def mark(at: Progress) -> None:
             progress(at)
             for name, is_over in (("start", True), ("prefix", at.now >= differs or at.phase == "judging")):
                 if at.phase != "starting" and is_over and name not in marks:
-                    marks[name] = living_time() - begun
+                    marks[name] = process_tree_cpu_seconds() - begun
 
         result = run(test, budget=budget, progress=mark)
         self.start += marks["start"]
@@ -71,7 +71,7 @@ def row(directory: Path, seconds: float) -> str:
     meter = Meter()
 
     with patch.object(workers, "run", meter.trial):
-        shrunk = shrink(recorded, Investigation(TimeBudget(seconds)), tell=meter.tell)
+        shrunk = shrink(recorded, Investigation(TimeBudget(seconds)), on_result=meter.tell)
     spent, small = meter.spent(), recorded if shrunk.result is None else shrunk.result
     repeats = [run(small.test, recording=Recording(small.plan, "")) for _ in range(REPEATS)]
     equal = sum((each.record.event_log, cause(each)) == (small.record.event_log, cause(recorded)) for each in repeats)

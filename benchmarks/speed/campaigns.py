@@ -22,16 +22,16 @@ from tempfile import TemporaryDirectory
 import click
 
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.bench.campaign.execution.store import Store, read_rows
+from splitbrain.bench.campaign.execution.store import RowWriter, read_rows
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.runtimes.processes.throttling import tree
-from splitbrain.bench.runtimes.processes.workspace import cpu_of
+from splitbrain.bench.runtimes.processes.throttling import process_tree
+from splitbrain.bench.runtimes.processes.workspace import cpu_seconds_of
 
 TURNS = 4
 SHORT = ("ping_pong", "--operations", "10", "--faults", "none")
@@ -57,7 +57,7 @@ def measured(system: str, seeds: int) -> tuple[float, float, float]:
         tests=(Job(test=Test(system=system, seed=0, servers=catalogue.system(system).servers)),), seeds=seeds
     )
     tally, everything = Tally(), 0.0
-    with TemporaryDirectory() as directory, Store(Path(directory)) as store, Pool(1) as one, Pool(2) as two:
+    with TemporaryDirectory() as directory, RowWriter(Path(directory)) as store, Pool(1) as one, Pool(2) as two:
 
         def tell(sums: Sums, row: ResultRow) -> None:
             sums.tests += row.seconds
@@ -67,11 +67,11 @@ def measured(system: str, seeds: int) -> tuple[float, float, float]:
 
         pools = [(one, Sums()), (two, Sums())]
         for pool, _ in pools:
-            work_off([plan.job(0)] * 4, pool, lambda _: None, lambda: True)  # its processes start
+            run_jobs([plan.job(0)] * 4, pool, lambda _: None, lambda: True)  # its processes start
         for turn in range(TURNS):
             for pool, sums in pools:
                 begun, before = time.monotonic(), cpu()
-                work_off(map(plan.job, range(turn, seeds, TURNS)), pool, partial(tell, sums), lambda: True)
+                run_jobs(map(plan.job, range(turn, seeds, TURNS)), pool, partial(tell, sums), lambda: True)
                 sums.clock += time.monotonic() - begun
                 everything += cpu() - before
     (_, alone), (_, both) = pools
@@ -81,7 +81,7 @@ def measured(system: str, seeds: int) -> tuple[float, float, float]:
 
 def cpu() -> float:
     """The seconds of the processor that this process and those that it has started took."""
-    return time.process_time() + sum(cpu_of(process.pid) for process in tree(os.getpid())[1:])
+    return time.process_time() + sum(cpu_seconds_of(process.pid) for process in process_tree(os.getpid())[1:])
 
 
 def many(tests: int) -> str:

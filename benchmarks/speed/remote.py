@@ -17,7 +17,7 @@ import click
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.runtimes.local.remote_machines import Hosts
+from splitbrain.bench.runtimes.local.remote_machines import RemoteMachines
 from splitbrain.support.units import SECOND
 
 sys.path.append(str(Path(__file__).parents[2] / "tests" / "helpers"))
@@ -31,14 +31,16 @@ def agents(made: sshd.Hosts) -> None:
     """Start and end five agents, and command one."""
     servers = [f"s{number}" for number in range(1, 6)]
     begin = time.perf_counter()
-    machines = Hosts(Test("raft", remote=sshd.reached(made), network="nftables"), system("raft"), servers, None)
+    machines = RemoteMachines(
+        Test("raft", remote=sshd.reached(made), network="nftables"), system("raft"), servers, None
+    )
     click.echo(f"{'five agents, started':28}{(time.perf_counter() - begin) * 1e3:8.0f} ms")
     agent = machines.agents[0]
     for verb, more in (("clock", {}), ("cut", {"cuts": [["0", "10.255.255.1"]]})):
         times = []
         for _ in range(COMMANDS):
             begin = time.perf_counter()
-            agent.ask(verb, **more)
+            agent.request(verb, **more)
             times.append(time.perf_counter() - begin)
         click.echo(f"{f'a command ({verb})':28}{statistics.median(times) * 1e6:8.0f} us")
     begin = time.perf_counter()

@@ -31,7 +31,7 @@ from itertools import product
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from splitbrain.bench.runtimes.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.throttling import process_tree
 
 WORLDS = ("simulated", "local")
 SOURCES = Path(__file__).resolve().parents[2] / "src"
@@ -62,7 +62,7 @@ class Outcome(NamedTuple):
 def megabytes(pid: int) -> float:
     """The memory of a process and its descendants. A page that several of them share counts once."""
     kilobytes = 0
-    for process in tree(pid):
+    for process in process_tree(pid):
         with suppress(OSError, IndexError):  # it has ended
             kilobytes += int(Path(f"/proc/{process.pid}/smaps_rollup").read_text().split("Pss:")[1].split()[0])
     return kilobytes / 1000

@@ -16,31 +16,31 @@ from splitbrain.histories.selection import on_keys
 from splitbrain.histories.value import to_value
 
 from ..checker import Budget, stages
-from ..data_types.counters import CHANGES
+from ..data_types.counters import UPDATE_FUNCTIONS
 from ..linearizability import linearizable
 from ..linearizability.engines.choose import decide
 from ..models import MODELS, Model, by_name
-from ..models.initial_values import OF_VALUES, with_missing_keys
+from ..models.initial_values import SINGLE_VALUE_MODELS, with_missing_keys
 from ..models.model import ANY
 from ..models.operation_names import functions
 from ..models.values import canonical, is_default
 from ..verdict import Evidence, Validity, Verdict
 
-SECONDS: Final = 10.0
-MOST: Final = 4
+CHECK_TIMEOUT_SECONDS: Final = 10.0
+MAX_INITIAL_VALUES: Final = 4
 """The time limit for checking one alternative model, and the maximum number of initial values to try."""
 
-LOOK: Final = 0.1
+RECHECK_TIMEOUT_SECONDS: Final = 0.1
 """The time limit, in seconds, for rechecking a counterexample under another model."""
 
-NEIGHBOURS: Final = {
+WEAKER_MODELS: Final = {
     "mutex": ("mutex:anybody", "reentrant-mutex"),
     "queue": ("unordered-queue",),
 }
 """More permissive models that cannot be distinguished by their operation names."""
 
 
-def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budget) -> str | None:
+def find_accepting_model(history: History, model: Model, verdict: Verdict, budget: Budget) -> str | None:
     """Return the name of a model with different assumptions under which the history is linearizable.
 
     For example, `register:0` may accept a history that `register` rejects. `verdict` is the result under `model`, and
@@ -50,11 +50,11 @@ def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budg
         return None
     if model.name.partition(":")[0] == "kv" and _is_after_a_write(history, verdict.evidence[0]):
         return None
-    seconds = SECONDS if budget.seconds is None else min(SECONDS, budget.seconds)
+    seconds = CHECK_TIMEOUT_SECONDS if budget.seconds is None else min(CHECK_TIMEOUT_SECONDS, budget.seconds)
     same_hints = model.access is not None or model.name.partition(":")[0] == "bank"
-    for name in _others(model, verdict.evidence):
+    for name in _alternative_names(model, verdict.evidence):
         other = by_name(name)
-        if same_hints and any(each.is_proof and _proves(each, other) for each in verdict.evidence):
+        if same_hints and any(each.is_proof and _is_invalid_under(each, other) for each in verdict.evidence):
             continue
         models = (other, *_with_true_deletes(other, history))
         if all(_accepts(each, history, replace(budget, seconds=seconds)) for each in models):
@@ -74,7 +74,7 @@ def _with_true_deletes(model: Model, history: History) -> Iterator[Model]:
     In `kv:5` a delete restores the 5, which would hide a lost delete. Only defaults such as 0 can mean "missing".
     """
     kind, _, text = model.name.partition(":")
-    if kind in OF_VALUES and "delete" in functions(history):
+    if kind in SINGLE_VALUE_MODELS and "delete" in functions(history):
         first = to_value(msgspec.json.decode(text))
         if first is not None and not is_default(first):
             yield with_missing_keys(model, first)
@@ -89,30 +89,32 @@ def _is_after_a_write(history: History, evidence: Evidence) -> bool:
     return any(each.f in ("put", "write") and each.outcome == "ok" and each.precedes(first) for each in earlier)
 
 
-def _proves(evidence: Evidence, other: Model) -> bool:
+def _is_invalid_under(evidence: Evidence, other: Model) -> bool:
     """Return whether the counterexample is also invalid under `other`, a model with the same hints."""
-    return decide(other, evidence.constraints, Budget(seconds=LOOK)).validity is Validity.INVALID
+    return decide(other, evidence.constraints, Budget(seconds=RECHECK_TIMEOUT_SECONDS)).validity is Validity.INVALID
 
 
-def _others(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
+def _alternative_names(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
     """Return the names of the alternative models to try."""
     kind = model.name.partition(":")[0]
-    if kind in NEIGHBOURS:
-        return [name for name in NEIGHBOURS[kind] if name != model.name]
+    if kind in WEAKER_MODELS:
+        return [name for name in WEAKER_MODELS[kind] if name != model.name]
     if kind == "bank":
         separator = "," if ":" in model.name else ":"
         return [] if "overdraft" in model.name else [f"{model.name}{separator}overdraft"]
     if kind not in MODELS or MODELS[kind].told is None:
         return ()
-    values: dict[object, Value] = {canonical(value): value for value in _found(kind, model, evidence[0])}
-    return [f"{kind}:{msgspec.json.encode(value).decode()}" for value in [*values.values()][:MOST]]
+    values: dict[object, Value] = {
+        canonical(value): value for value in _initial_value_candidates(kind, model, evidence[0])
+    }
+    return [f"{kind}:{msgspec.json.encode(value).decode()}" for value in [*values.values()][:MAX_INITIAL_VALUES]]
 
 
-def _found(kind: str, model: Model, evidence: Evidence) -> Iterator[Value]:
+def _initial_value_candidates(kind: str, model: Model, evidence: Evidence) -> Iterator[Value]:
     """Yield candidate initial values: the values that the counterexample's operations observed."""
     completed = [operation for operation in evidence.operations if operation.outcome == "ok"]
     if kind == "counter":
-        yield from _sums(evidence.operations)
+        yield from _initial_sums(evidence.operations)
     elif kind == "versioned":
         yield from (each.output[0] for each in completed if isinstance(each.output, tuple) and each.output[1:] == (0,))
     elif model.access is None:
@@ -124,9 +126,9 @@ def _found(kind: str, model: Model, evidence: Evidence) -> Iterator[Value]:
                 yield operation.output if operation.f == "read" else operation.input[0]  # type: ignore[index]  # a pair
 
 
-def _sums(operations: Sequence[Operation]) -> Iterator[int]:
+def _initial_sums(operations: Sequence[Operation]) -> Iterator[int]:
     """Yield the sums read before any update. Later reads are ignored, because some initial sum explains any of them."""
-    changes = [operation for operation in operations if operation.f in CHANGES and operation.outcome != "fail"]
+    changes = [operation for operation in operations if operation.f in UPDATE_FUNCTIONS and operation.outcome != "fail"]
     for each in operations:
         if each.f == "read" and type(each.output) is int and all(each.precedes(change) for change in changes):
             yield each.output

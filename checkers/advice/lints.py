@@ -6,20 +6,27 @@ from collections.abc import Callable, Hashable, Iterator
 from itertools import islice, pairwise
 from typing import Final
 
-from splitbrain.histories.column_functions import distinct, first_overlap, kinds, rows_with, take_rows, times_rise
+from splitbrain.histories.column_functions import (
+    distinct,
+    first_overlap,
+    group_equal_rows,
+    rows_with,
+    take_rows,
+    times_rise,
+)
 from splitbrain.histories.columns import NEVER, NO_TIME, OUTCOMES, Columns
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Value, is_of_lock
+from splitbrain.histories.operation import Value, is_lock_operation
 
 from ..models.model import ANY, Anything
 from ..models.values import all_canonical, canonical, format_model_value
 
-DOUBTFUL: Final = (
+INDETERMINATE_ERROR_PATTERN: Final = (
     r"(?i)time[d -]*out|deadline|reset by peer|broken pipe|unexpected eof|connection (was )?(closed|lost|aborted)"
 )
 """Matches errors that leave it unknown whether the operation took effect."""
 
-NOTHING_SENT: Final = ("no connection: ", "no connection to ")
+UNSENT_ERROR_PREFIXES: Final = ("no connection: ", "no connection to ")
 """Prefixes of errors that occur before a request is sent. They take precedence over `INDETERMINATE_ERROR_PATTERN`."""
 
 READS: Final = ("read", "get")
@@ -27,26 +34,26 @@ READS: Final = ("read", "get")
 
 OK, FAIL = OUTCOMES.index("ok"), OUTCOMES.index("fail")
 
-REUSED: Final = 0.1
+MAX_REUSED_FRACTION: Final = 0.1
 """The fraction of writes that may repeat an earlier value without a warning."""
 
-LOOKED_AT: Final = 100_000
+MAX_SAMPLED_OPERATIONS: Final = 100_000
 """The number of leading operations that are checked for repeated values and decreasing timestamps."""
 
-MANY: Final = 3
-ALIKE: Final = 0.98
-LONG: Final = 10
+MIN_TIMEOUTS: Final = 3
+MIN_RATIO_TO_SLOWEST: Final = 0.98
+MIN_RATIO_TO_MEDIAN: Final = 10
 """A timeout is suspected if this many failures took nearly as long as the slowest failure, and that one took much
 longer than the median successful operation.
 """
 
 
-def lints(history: History, *, understood: bool = False) -> tuple[str, ...]:
+def lints(history: History, *, trust_outcomes: bool = False) -> tuple[str, ...]:
     """Return a warning for each sign of a faulty recording.
 
     If `trust_outcomes`, the recorder classifies errors reliably, so failures that look like timeouts are not reported.
     """
-    skipped_lints = [*_OF_ERRORS] if understood else []
+    skipped_lints = [*_ERROR_LINTS] if trust_outcomes else []
     if history.reading is not None and history.reading.is_for_own_model:  # Its clients may reuse process numbers.
         skipped_lints.append(overlapping_processes)
     return tuple(text for lint in _LINTS if lint not in skipped_lints for text in lint(history.outline))
@@ -54,30 +61,34 @@ def lints(history: History, *, understood: bool = False) -> tuple[str, ...]:
 
 def timeouts_that_failed(columns: Columns) -> Iterator[str]:
     """Warn about timeouts recorded as `fail`, which means "had no effect". Reads are exempt."""
-    doubtful = _doubtful(columns)
+    doubtful = _indeterminate_error_ids(columns)
     if not doubtful:
         return
-    reads = _reads(columns)
+    reads = _read_function_ids(columns)
     ends = zip(columns.outcome, columns.error, columns.f, strict=True)
     suspect_rows = [
         row for row, (outcome, error, f) in enumerate(ends) if outcome == FAIL and error in doubtful and f not in reads
     ]
     if suspect_rows:
         yield (
-            f"{_counted(len(suspect_rows), 'operation')} failed with an indeterminate error (first: operation "
+            f"{_format_count(len(suspect_rows), 'operation')} failed with an indeterminate error (first: operation "
             f"{suspect_rows[0]}, {format_model_value(columns.values[columns.error[suspect_rows[0]]])}); "
             "record such operations as info, unless "
             "the system guarantees that they had no effect"
         )
 
 
-def _reads(columns: Columns) -> set[int]:
+def _read_function_ids(columns: Columns) -> set[int]:
     return {each for each in distinct(columns.f) if columns.values[each] in READS}
 
 
-def _doubtful(columns: Columns) -> set[int]:
+def _indeterminate_error_ids(columns: Columns) -> set[int]:
     messages = {each: str(columns.values[each] or "") for each in distinct(columns.error)}
-    return {each for each, text in messages.items() if re.search(DOUBTFUL, text) and not text.startswith(NOTHING_SENT)}
+    return {
+        each
+        for each, text in messages.items()
+        if re.search(INDETERMINATE_ERROR_PATTERN, text) and not text.startswith(UNSENT_ERROR_PREFIXES)
+    }
 
 
 def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
@@ -87,20 +98,20 @@ def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
     """
     if FAIL not in columns.outcomes:
         return
-    doubtful, reads = _doubtful(columns), _reads(columns)
+    doubtful, reads = _indeterminate_error_ids(columns), _read_function_ids(columns)
     rows = zip(columns.f, columns.outcome, columns.error, columns.invoked, columns.completed, strict=True)
     durations: dict[int, list[int]] = {OK: [], FAIL: []}
     for f, outcome, error, invoked, completed in rows:
-        is_harmless = outcome == FAIL and (f in reads or str(columns.values[error]).startswith(NOTHING_SENT))
+        is_harmless = outcome == FAIL and (f in reads or str(columns.values[error]).startswith(UNSENT_ERROR_PREFIXES))
         if outcome in durations and error not in doubtful and completed != NO_TIME and not is_harmless:
             durations[outcome].append(completed - invoked)
     longest = max(durations[FAIL], default=0)
-    timeout_count = sum(duration >= ALIKE * longest for duration in durations[FAIL])
-    if timeout_count < MANY:
+    timeout_count = sum(duration >= MIN_RATIO_TO_SLOWEST * longest for duration in durations[FAIL])
+    if timeout_count < MIN_TIMEOUTS:
         return
     from statistics import median  # Slow to import, and rarely needed.
 
-    if longest and longest >= LONG * median(durations[OK] or [0]):
+    if longest and longest >= MIN_RATIO_TO_MEDIAN * median(durations[OK] or [0]):
         yield (
             f"{timeout_count} operations failed after {longest / 1000000000.0:.3g} s, probably by timeout; operations "
             "that time out may have taken effect, so record them as info"
@@ -121,7 +132,7 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
     for row, (f, outcome, key, input_id, output) in enumerate(rows):
         if names[f] == "read" and outcome == OK:
             observed.add((canonical_ids[key], canonical_ids[output]))
-        value = _written(names[f], columns.values[input_id])
+        value = _written_value(names[f], columns.values[input_id])
         if value is ANY:
             continue
         key_and_value = canonical_ids[key], numbers.setdefault(canonical(value), len(numbers))
@@ -134,13 +145,13 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
     ]
     if visible:
         yield (
-            f"{_counted(len(visible), 'operation')} failed, but {'their' if len(visible) > 1 else 'its'} effect was "
+            f"{_format_count(len(visible), 'operation')} failed, but {'their' if len(visible) > 1 else 'its'} effect was "
             f"observed (first: operation {min(visible)}): either the system applies operations that it "
             "rejects, or an unknown outcome was recorded as fail; check how the client records errors"
         )
 
 
-def _written(f: Value, argument: Value) -> "Value | Anything":
+def _written_value(f: Value, argument: Value) -> "Value | Anything":
     """Return the value that a `write` or `cas` would write, or ANY for other operations."""
     if f == "write":
         return argument
@@ -160,19 +171,19 @@ def values_reused(columns: Columns) -> Iterator[str]:
     """Warn about repeated values, because unique values make checks faster and counterexamples shorter."""
     names = {"write", "put", "enqueue", "append", *(["add"] if _adds_elements(columns) else [])}
     mutators = {f for f in distinct(columns.f) if columns.values[f] in names}
-    rows = rows_with(columns.f[:LOOKED_AT], mutators)
+    rows = rows_with(columns.f[:MAX_SAMPLED_OPERATIONS], mutators)
     input_ids = take_rows(columns.input, rows)
-    group_of_row, first_rows = kinds(input_ids)
+    group_of_row, first_rows = group_equal_rows(input_ids)
     written = all_canonical([columns.values[number] for number in take_rows(input_ids, first_rows)])
     if len({*written}) < len(written):  # Equal values have different ids.
         numbers = {value: number for number, value in enumerate(written)}
         input_ids = take_rows(array("i", map(numbers.__getitem__, written)), group_of_row)
     elif len(written) == len(rows):
         return
-    _, distinct_writes = kinds(take_rows(columns.key, rows), input_ids)
+    _, distinct_writes = group_equal_rows(take_rows(columns.key, rows), input_ids)
     total = len(rows)
     repeat_count = total - len(distinct_writes)
-    if repeat_count > REUSED * total:
+    if repeat_count > MAX_REUSED_FRACTION * total:
         yield (
             f"{repeat_count} of {total} writes repeat an earlier value; unique values make checks "
             "faster and more likely to find violations"
@@ -190,7 +201,7 @@ def _adds_elements(columns: Columns) -> bool:
 
 def overlapping_processes(columns: Columns) -> Iterator[str]:
     """Warn if a process overlaps its own operations or continues after an unknown outcome. Locks are exempt."""
-    if all(map(is_of_lock, columns.functions)):
+    if all(map(is_lock_operation, columns.functions)):
         return
     row = first_overlap(columns.process, columns.call, columns.return_)
     if row is None:
@@ -207,11 +218,11 @@ def overlapping_processes(columns: Columns) -> Iterator[str]:
 def clock_backwards(columns: Columns) -> Iterator[str]:
     """Warn if timestamps contradict the event order, which may mean that logs were merged incorrectly."""
     events = columns.call, columns.invoked, columns.return_, columns.completed
-    times = [] if times_rise(*(column[:LOOKED_AT] for column in events)) else _times(columns)
+    times = [] if times_rise(*(column[:MAX_SAMPLED_OPERATIONS] for column in events)) else _times(columns)
     index = next((index for index, (time, next_time) in enumerate(pairwise(times), 1) if next_time < time), None)
     if index is None:
         return
-    intervals = list(islice(zip(columns.call, columns.return_, strict=True), LOOKED_AT))
+    intervals = list(islice(zip(columns.call, columns.return_, strict=True), MAX_SAMPLED_OPERATIONS))
     ranks = sorted({rank for each in intervals for rank in each} - {NEVER})
     row = next(row for row, (call, end) in enumerate(intervals) if ranks[index] in (call, end))
     yield (
@@ -222,7 +233,7 @@ def clock_backwards(columns: Columns) -> Iterator[str]:
 
 def _times(columns: Columns) -> list[int]:
     """Return the call and return timestamps of the first `MAX_SAMPLED_OPERATIONS` operations, in event order."""
-    rows = slice(LOOKED_AT)
+    rows = slice(MAX_SAMPLED_OPERATIONS)
     time_by_position = dict(zip(columns.call[rows], columns.invoked[rows], strict=True))
     time_by_position |= zip(columns.return_[rows], columns.completed[rows], strict=True)
     time_by_position.pop(NEVER, None)
@@ -239,8 +250,8 @@ _LINTS: Final[tuple[Callable[[Columns], Iterator[str]], ...]] = (
     clock_backwards,
 )
 
-_OF_ERRORS: Final = (timeouts_that_failed, failures_at_the_deadline)
+_ERROR_LINTS: Final = (timeouts_that_failed, failures_at_the_deadline)
 
 
-def _counted(number: int, what: str) -> str:
+def _format_count(number: int, what: str) -> str:
     return f"{number} {what}{'' if number == 1 else 's'}"

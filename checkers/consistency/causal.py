@@ -30,36 +30,36 @@ from ..verdict import Verdict
 @dataclass(frozen=True)
 class _Causal:
     name: str
-    together: bool
+    across_keys: bool
 
     def signatures(self, history: History) -> Signatures:
         return dict.fromkeys(("read", "write", "delete"), Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
         anomalies: list[ValueAnomaly] = []
-        parts = [history.operations] if self.together else list(history.by_key().values())
+        parts = [history.operations] if self.across_keys else list(history.by_key().values())
         for part in parts:
-            operations = relevant(part)
-            anomalies += from_nowhere(operations) or overwritten(operations)
+            operations = relevant_operations(part)
+            anomalies += unwritten_reads(operations) or causal_anomalies(operations)
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         unknown = "" if reads else "no read succeeded, so there is nothing to check"
-        repeated_write = repeated(history.operations)
+        repeated_write = first_repeated_write(history.operations)
         if repeated_write is not None:
             anomalies = []
             value = format_model_value(repeated_write.input)
             unknown = f"{value} was written twice, so reads cannot be matched to writes"
-        where = "across all keys" if self.together else "(checked per key)"
-        return verdict(self.name, anomalies, f"{reads} reads {where} are causally consistent", unknown=unknown)
+        where = "across all keys" if self.across_keys else "(checked per key)"
+        return verdict(self.name, anomalies, f"{reads} reads {where} are causally consistent", unknown_reason=unknown)
 
 
-causal: Checker = _Causal("causal", together=True)
+causal: Checker = _Causal("causal", across_keys=True)
 """Checks causal consistency across all keys."""
 
-causal_per_key: Checker = _Causal("causal-per-key", together=False)
+causal_per_key: Checker = _Causal("causal-per-key", across_keys=False)
 """Checks each key separately: the session guarantees hold, and no overwritten value reappears."""
 
 
-def repeated(operations: Sequence[Operation]) -> Operation | None:
+def first_repeated_write(operations: Sequence[Operation]) -> Operation | None:
     """Return the first write that repeats a value on its key or writes None, if any."""
     seen = set()
     for operation in operations:
@@ -71,19 +71,21 @@ def repeated(operations: Sequence[Operation]) -> Operation | None:
     return None
 
 
-def relevant(operations: Sequence[Operation]) -> list[Operation]:
+def relevant_operations(operations: Sequence[Operation]) -> list[Operation]:
     """Return the successful operations, and the deletes and observed writes whose outcome is unknown."""
-    observed = {(canonical(each.key), canonical(each.output)) for each in operations if each.f == "read" and _ok(each)}
+    observed = {
+        (canonical(each.key), canonical(each.output)) for each in operations if each.f == "read" and _is_ok(each)
+    }
     return [
         each
         for each in operations
-        if (each.f in ("read", "write", "delete") and _ok(each))
+        if (each.f in ("read", "write", "delete") and _is_ok(each))
         or (each.f == "write" and each.outcome == "info" and (canonical(each.key), canonical(each.input)) in observed)
         or (each.f == "delete" and each.outcome == "info")
     ]
 
 
-def from_nowhere(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def unwritten_reads(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find reads of values that were never written."""
     written = {(canonical(each.key), canonical(each.input)) for each in operations if each.f == "write"}
     return [
@@ -93,7 +95,7 @@ def from_nowhere(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     ]
 
 
-def overwritten(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def causal_anomalies(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find a cycle in the causal order or, if there is none, the reads of causally overwritten values."""
     past = CausalPast(operations)
     if past.unordered:
@@ -106,5 +108,5 @@ def overwritten(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     return anomalies
 
 
-def _ok(operation: Operation) -> bool:
+def _is_ok(operation: Operation) -> bool:
     return operation.outcome == "ok"

@@ -20,12 +20,12 @@ from splitbrain.histories.operation import Operation
 from ..models.model import ANY, Model
 from ..orders.causal_past import CausalPast
 from ..orders.graphs import components, shortest_path
-from ..orders.version_graph import ALL, Guarantee
+from ..orders.version_graph import ALL_GUARANTEES, Guarantee
 from ..orders.versions import Versions
 from ..verdict import Evidence, Validity
-from .unclear_reads import Finding, named
+from .ambiguous_reads import Finding, describe_operation
 
-CHAINS: Final = 100
+MAX_CHAINS: Final = 100
 """The maximum number of violations to search for one that breaks a single guarantee."""
 
 
@@ -43,25 +43,26 @@ class CausalChains:
         self._model = model
         self._recorded = {each.index: each for register in registers for each in register.operations}
         self._steps = sorted(
-            (step for register in registers for step in _traced(register)), key=lambda each: each.index
+            (step for register in registers for step in _traced_steps(register)), key=lambda each: each.index
         )
         self._past = CausalPast(self._steps)
 
-    def finding(self, wanted: Guarantee) -> Finding:
+    def finding(self, required: Guarantee) -> Finding:
         """Check whether a chain violates the `required` write guarantee. If that is 0 or ALL, any chain counts."""
         inconclusive_reason = ""
         for number, chain in enumerate(self._chains()):
-            if number == CHAINS:
+            if number == MAX_CHAINS:
                 return Finding(
-                    Validity.UNKNOWN, inconclusive_reason or f"causal consistency is violated more than {CHAINS} times"
+                    Validity.UNKNOWN,
+                    inconclusive_reason or f"causal consistency is violated more than {MAX_CHAINS} times",
                 )
-            if wanted in (0, ALL, chain.guarantees):
+            if required in (0, ALL_GUARANTEES, chain.guarantees):
                 return Finding(Validity.INVALID, evidence=chain.evidence)
-            if wanted in chain.guarantees:
+            if required in chain.guarantees:
                 inconclusive_reason = (
                     f"it cannot hold together with the other write guarantee: {chain.evidence.sentences[0]}"
                 )
-            elif self._past.unordered and self._is_relied_on(wanted):
+            elif self._past.unordered and self._is_relied_on(required):
                 inconclusive_reason = f"the check stopped at a cycle in the causal order: {chain.evidence.sentences[0]}"
         return Finding(Validity.UNKNOWN if inconclusive_reason else Validity.VALID, inconclusive_reason)
 
@@ -81,16 +82,16 @@ class CausalChains:
         if past.unordered:
             cycles = components(sorted(past.unordered), past.following.__getitem__)
             start = next(each for each in cycles if len(each) > 1)[0]
-            yield self._chain("cycle in the causal order", self._path(start, start), "causally precedes itself")
+            yield self._explain_chain("cycle in the causal order", self._path(start, start), "causally precedes itself")
             return
         for newer, read in past.missed():
             source = past.source(read)
             path_to_newer = [] if source is None else self._path(source, newer)[:-1]
             path = [*path_to_newer, *self._path(newer, read)]
-            what = f"causally follows {named(self._model, self._of(newer))}, which overwrote the value that it read"
-            yield self._chain("causally stale read", path, what)
+            what = f"causally follows {describe_operation(self._model, self._operation_at(newer))}, which overwrote the value that it read"
+            yield self._explain_chain("causally stale read", path, what)
 
-    def _of(self, position: int) -> Operation:
+    def _operation_at(self, position: int) -> Operation:
         return self._recorded[self._steps[position].index]
 
     def _path(self, start: int, end: int) -> list[int]:
@@ -106,8 +107,8 @@ class CausalChains:
         has_taken_effect = first.outcome == "ok" or first.index == second.index
         return one < other and first.process == second.process and has_taken_effect
 
-    def _chain(self, anomaly: str, path: Sequence[int], description: str) -> _Chain:
-        operations = [*dict.fromkeys(map(self._of, path))]
+    def _explain_chain(self, anomaly: str, path: Sequence[int], description: str) -> _Chain:
+        operations = [*dict.fromkeys(map(self._operation_at, path))]
         names = {each.index: f"T{number}" for number, each in enumerate(operations, 1)}
         links = []
         guarantees = Guarantee(0)
@@ -119,13 +120,13 @@ class CausalChains:
             if one.index != other.index:
                 why = "in process order" if is_in_session else "which read its value"
                 links.append(f"{names[one.index]} comes before {names[other.index]}, {why}.")
-        last = self._of(path[-1])
-        headline = f"{named(self._model, last)} {description}"
+        last = self._operation_at(path[-1])
+        headline = f"{describe_operation(self._model, last)} {description}"
         evidence = Evidence(last.key, tuple(operations), anomaly, last.index, sentences=(headline, *links))
         return _Chain(evidence, guarantees)
 
 
-def _traced(register: Versions) -> Iterator[Operation]:
+def _traced_steps(register: Versions) -> Iterator[Operation]:
     """Yield the reads and writes that certainly took effect, with each value replaced by the index of its write."""
     for operation in filter(register.happened, register.operations):
         access = register.access[operation.index]

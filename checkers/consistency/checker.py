@@ -20,24 +20,27 @@ from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget, Checker
 from ..models.model import Model
-from ..orders.version_graph import ALL, Guarantee, version_graph
+from ..orders.version_graph import ALL_GUARANTEES, Guarantee, version_graph
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
+from .ambiguous_reads import Finding, decide, violation
 from .causal_chains import CausalChains
-from .clients import rejoined
+from .clients import rejoin_sessions
 from .levels import SESSIONS
 from .sequential import sequential
-from .sessions import SessionViolation, as_violation, find_broken
-from .unclear_reads import Finding, decide, violation
+from .sessions import SessionViolation, find_violations, to_finding
 
-MOST: Final = 40
+MAX_COUNTEREXAMPLE_OPERATIONS: Final = 40
 """A sequential consistency violation with more operations than this is reported without a counterexample."""
 
-_OF_READS: Final = Guarantee.READ_YOUR_WRITES | Guarantee.MONOTONIC_READS
-_OF_WRITES: Final = Guarantee.MONOTONIC_WRITES | Guarantee.WRITES_FOLLOW_READS
-_GUARANTEES: Final = {each.title: each for each in Guarantee} | {SESSIONS: Guarantee(ALL), "causal": Guarantee(0)}
-_SAID: Final = {Validity.VALID: "holds", Validity.INVALID: "is violated", Validity.UNKNOWN: "is undecided"}
+_READ_GUARANTEES: Final = Guarantee.READ_YOUR_WRITES | Guarantee.MONOTONIC_READS
+_WRITE_GUARANTEES: Final = Guarantee.MONOTONIC_WRITES | Guarantee.WRITES_FOLLOW_READS
+_GUARANTEES_BY_LEVEL: Final = {each.title: each for each in Guarantee} | {
+    SESSIONS: Guarantee(ALL_GUARANTEES),
+    "causal": Guarantee(0),
+}
+_VERDICT_PHRASES: Final = {Validity.VALID: "holds", Validity.INVALID: "is violated", Validity.UNKNOWN: "is undecided"}
 _TITLES: Final = {
     "sequential": "sequential consistency",
     "causal": "causal consistency",
@@ -62,61 +65,63 @@ class _Consistency(Struct, frozen=True):
 
     def check(self, history: History, budget: Budget) -> Verdict:
         with without_collector():
-            finding = self._finding(history, budget)
-            if finding.validity is Validity.VALID and (reason := self._doubt_about_clients(history, budget)):
+            finding = self._check_level(history, budget)
+            if finding.validity is Validity.VALID and (reason := self._inconclusive_reason(history, budget)):
                 finding = Finding(Validity.UNKNOWN, reason)
 
-        reason = f"{_TITLES.get(self.name, self.name)} {_SAID[finding.validity]}"
-        if finding.why:
-            reason += f": {finding.why}"
+        reason = f"{_TITLES.get(self.name, self.name)} {_VERDICT_PHRASES[finding.validity]}"
+        if finding.reason:
+            reason += f": {finding.reason}"
         evidence = () if finding.evidence is None else (finding.evidence,)
         return Verdict(self.name, finding.validity, reason, evidence, {"model": self.model.name, "level": self.name})
 
-    def _doubt_about_clients(self, history: History, budget: Budget) -> str:
+    def _inconclusive_reason(self, history: History, budget: Budget) -> str:
         """Return why a pass is unreliable because processes may not match client sessions, or "" if it is reliable."""
         if count := history.labels.anonymous:
             return f"{count:,} operations have no client, so their sessions are unknown: pass --fields client=NAME"
-        joined = rejoined(history)
-        if joined is None or self._finding(joined, budget).validity is Validity.VALID:
+        joined = rejoin_sessions(history)
+        if joined is None or self._check_level(joined, budget).validity is Validity.VALID:
             return ""
         return (
             "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "
             "give each session its own name"
         )
 
-    def _finding(self, history: History, budget: Budget) -> Finding:
+    def _check_level(self, history: History, budget: Budget) -> Finding:
         if self.name == "sequential":
-            return self._sequential(history, budget)
+            return self._check_sequential(history, budget)
         registers = versions(self.model, history)
-        return decide(self.model, registers, self._weaker, budget, lambda: self._sequential(history, budget).holds)
+        return decide(
+            self.model, registers, self._check_guarantees, budget, lambda: self._check_sequential(history, budget).holds
+        )
 
-    def _sequential(self, history: History, budget: Budget) -> Finding:
+    def _check_sequential(self, history: History, budget: Budget) -> Finding:
         verdict = sequential(self.model).check(history, budget)
         indexes = {*cast("Sequence[int]", verdict.details["operations"])}
-        if verdict.validity is not Validity.INVALID or len(indexes) > MOST:
+        if verdict.validity is not Validity.INVALID or len(indexes) > MAX_COUNTEREXAMPLE_OPERATIONS:
             return Finding(verdict.validity, verdict.reason)
         return violation("no sequential order", [verdict.reason], (each for each in history if each.index in indexes))
 
-    def _weaker(self, registers: Sequence[Versions]) -> Finding:
+    def _check_guarantees(self, registers: Sequence[Versions]) -> Finding:
         """Check each key separately, and then the causal chains across keys if the level requires it."""
-        required = _GUARANTEES[self.name]
+        required = _GUARANTEES_BY_LEVEL[self.name]
         is_causal = self.name == "causal"
 
         violations: list[SessionViolation] = []
         if not is_causal:
             for register in registers:
-                violations += find_broken(register, version_graph(register))
+                violations += find_violations(register, version_graph(register))
         in_any_order = [broken for broken in violations if broken.order == "any"]
         for broken in in_any_order:
-            if _concerns(broken, required):
-                return as_violation(self.model, broken, f"{self.name} broken")
+            if _breaks(broken, required):
+                return to_finding(self.model, broken, f"{self.name} broken")
 
-        if is_causal or required & _OF_WRITES:
+        if is_causal or required & _WRITE_GUARANTEES:
             across_keys = CausalChains(self.model, registers).finding(required)
             if across_keys.validity is not Validity.VALID:
                 return across_keys
 
-        fails_in_real_time = any(_concerns(broken, required) for broken in violations)
+        fails_in_real_time = any(_breaks(broken, required) for broken in violations)
         return Finding(
             Validity.VALID,
             "but not if versions are in real-time order" if fails_in_real_time else "",
@@ -126,10 +131,10 @@ class _Consistency(Struct, frozen=True):
 
 def _premises(required: Guarantee) -> Guarantee:
     """Return the assumed guarantees: the write guarantees for a read guarantee, otherwise the read guarantees."""
-    return _OF_WRITES if required in _OF_READS else _OF_READS
+    return _WRITE_GUARANTEES if required in _READ_GUARANTEES else _READ_GUARANTEES
 
 
-def _concerns(broken: SessionViolation, required: Guarantee) -> bool:
+def _breaks(broken: SessionViolation, required: Guarantee) -> bool:
     """Return whether the violation breaks the required guarantee, assuming its premises."""
     in_force = required | _premises(required)
     return broken.guarantees in in_force and (not broken.guarantees or bool(broken.guarantees & required))

@@ -16,7 +16,7 @@ def is_split(history: History) -> bool:
     return has_renumbered_client or has_repeated_name
 
 
-def rejoined(history: History) -> History | None:
+def rejoin_sessions(history: History) -> History | None:
     """Return the history with each client's session restored, or None if no client was split.
 
     An operation keeps a separate process if it overlaps the client's previous one, or if its outcome is unknown,

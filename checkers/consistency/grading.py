@@ -22,26 +22,26 @@ from ..orders.version_graph import VersionGraph, version_graph
 from ..orders.versions import Versions, versions
 from ..verdict import Validity, Verdict
 from .clients import is_split
-from .sequential import Sequential, decide, ruled_out
-from .sessions import SINGLE, SessionViolation, find_broken, sentence, status
+from .sequential import Sequential, decide, find_single_key_violation
+from .sessions import GUARANTEES, SessionViolation, describe_violation, find_violations, status
 from .sessions import as_data as broken_as_data
 from .staleness import Staleness, measure_register
 from .staleness import as_data as staleness_as_data
-from .staleness import sentence as how_stale
+from .staleness import describe_staleness as how_stale
 
-OPERATIONS: Final = 20_000
+MAX_OPERATIONS: Final = 20_000
 """The maximum number of operations to check. Keys are included whole, in order of first use."""
 
-SEARCHED: Final = 3_000
+MAX_SEARCHED_OPERATIONS: Final = 3_000
 """The longest history for which a sequential order is searched if the linear-time guess fails."""
 
-CONFIGURATIONS: Final = 1_000
+MAX_CONFIGURATIONS: Final = 1_000
 """The maximum number of configurations that the search may visit."""
 
-CELLS: Final = 50_000
+MAX_PRECEDENCE_CELLS: Final = 50_000
 """The maximum size (operations times processes) of the precedence table in saturation.py."""
 
-SHOWN: Final = 2
+MAX_EXPLAINED_VIOLATIONS: Final = 2
 """The maximum number of session violations that `lines` explains."""
 
 
@@ -84,12 +84,12 @@ def grade(history: History, model: Model, budget: Budget, suspects: Collection[V
     `suspects` are the keys that may not be linearizable, or None for all keys.
     """
     with without_collector():
-        return _graded(history, model, budget, suspects)
+        return _check_weaker_levels(history, model, budget, suspects)
 
 
-def _graded(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None) -> Graded:
+def _check_weaker_levels(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None) -> Graded:
     deadline = None if budget.seconds is None else monotonic() + budget.seconds
-    by_key, left_out = _judged(model, history, suspects)
+    by_key, left_out = _select_keys(model, history, suspects)
     has_anonymous = history.labels.anonymous > 0
 
     registers: Sequence[Versions] = ()
@@ -100,16 +100,16 @@ def _graded(history: History, model: Model, budget: Budget, suspects: Collection
     violations: list[SessionViolation] = []
     for register, graph in graphs.values():
         known = [(violation.guarantees, violation.order) for violation in violations]
-        violations += find_broken(register, graph, known)
+        violations += find_violations(register, graph, known)
 
-    result = _sequential(model, history, graphs, deadline)
+    result = _check_sequential(model, history, graphs, deadline)
     if result.validity is Validity.VALID and has_anonymous:  # Such operations fit almost any order.
         result = Sequential(Validity.UNKNOWN, "some operations have no client")
 
     key_by_key = False
     lacks_order_across_keys = result.validity is not Validity.VALID and result.scope == "all keys"
     if lacks_order_across_keys and registers and not left_out and not has_anonymous:
-        key_by_key = all(_by_itself(model, register, graph) for register, graph in graphs.values())
+        key_by_key = all(_is_sequential_alone(model, register, graph) for register, graph in graphs.values())
 
     return Graded(
         model=model,
@@ -119,21 +119,21 @@ def _graded(history: History, model: Model, budget: Budget, suspects: Collection
         left_out=left_out,
         traced=sum(len(readers) for register in registers for readers in register.readers.values()),
         untraced=sum(len(register.unwritten) + len(register.ambiguous) for register in registers),
-        guarantees={guarantee.title: status(guarantee, violations) for guarantee in SINGLE} if registers else {},
+        guarantees={guarantee.title: status(guarantee, violations) for guarantee in GUARANTEES} if registers else {},
         broken=tuple(violations),
         staleness=tuple(map(measure_register, registers)),
-        repeated=sum(map(_repeated, registers)),
+        repeated=sum(map(_count_repeated_writes, registers)),
         split=is_split(history),
         anonymous=has_anonymous,
     )
 
 
-def _repeated(register: Versions) -> int:
+def _count_repeated_writes(register: Versions) -> int:
     writes = (each for each in register.operations if register.access[each.index].writes is not ANY)
-    return sum(each.outcome == "ok" and register.left(each) is ANY for each in writes)
+    return sum(each.outcome == "ok" and register.value_written(each) is ANY for each in writes)
 
 
-def _judged(
+def _select_keys(
     model: Model, history: History, suspects: Collection[Value] | None
 ) -> tuple[Mapping[Value, Sequence[Operation]], int]:
     """Return the operations of each key to check, and the number of suspect keys that exceed the limit."""
@@ -144,38 +144,40 @@ def _judged(
     counts = {key: len(operations) for key, operations in objects.items()} or sizes(history)
     counts = {key: size for key, size in counts.items() if suspects is None or key in suspects}
     selected_keys = [
-        key for key, so_far in zip(counts, accumulate(counts.values()), strict=True) if so_far <= OPERATIONS
+        key for key, so_far in zip(counts, accumulate(counts.values()), strict=True) if so_far <= MAX_OPERATIONS
     ]
     by_key = {key: objects[key] for key in selected_keys} if objects else on_keys(history, selected_keys)
     return by_key, len(counts) - len(selected_keys)
 
 
-def _sequential(
+def _check_sequential(
     model: Model,
     history: History,
     known: Mapping[Value, tuple[Versions, VersionGraph]],
     deadline: float | None,
 ) -> Sequential:
     for register, graph in known.values():
-        impossible = ruled_out(model, register, graph)
+        impossible = find_single_key_violation(model, register, graph)
         if impossible is not None:
             return impossible
-    if len(history) > OPERATIONS:
-        return Sequential(Validity.UNKNOWN, f"more than {OPERATIONS:,} operations")
+    if len(history) > MAX_OPERATIONS:
+        return Sequential(Validity.UNKNOWN, f"more than {MAX_OPERATIONS:,} operations")
     registers: Mapping[Value, tuple[Versions, VersionGraph]] = {}
     if model.access is not None:
         others = History(tuple(each for each in history.operations if model.partition(each) not in known))
         registers = {each.key: (each, version_graph(each)) for each in versions(model, others)} | dict(known)
-    limit = CONFIGURATIONS if len(history) <= SEARCHED else 0
-    return decide(model, history.operations, registers, deadline=deadline, configurations=limit, cells=CELLS)
+    limit = MAX_CONFIGURATIONS if len(history) <= MAX_SEARCHED_OPERATIONS else 0
+    return decide(
+        model, history.operations, registers, deadline=deadline, configurations=limit, cells=MAX_PRECEDENCE_CELLS
+    )
 
 
-def _by_itself(model: Model, register: Versions, graph: VersionGraph) -> bool:
+def _is_sequential_alone(model: Model, register: Versions, graph: VersionGraph) -> bool:
     order = guess([register], [graph])
     return order is not None and is_sequential(model, register.operations, order)
 
 
-def suspects(verdict: Verdict) -> Collection[Value] | None:
+def suspect_keys(verdict: Verdict) -> Collection[Value] | None:
     """Return the invalid and undecided keys of a linearizability verdict, or None if it does not list them all."""
     counts = cast("Mapping[str, int]", verdict.details["keys"])
     listed = cast("Sequence[Mapping[str, Value]]", verdict.details["by_key"])
@@ -190,9 +192,9 @@ def lines(graded: Graded) -> tuple[str, ...]:
     if result.validity is Validity.INVALID:
         report.append(f"no sequential order: {result.reason}")
     if graded.guarantees:
-        report.append(f"session guarantees: {_in_words(graded)}")
-    explanations = [sentence(graded.model, each) for each in graded.broken]
-    report += [each for each in explanations if each != result.reason][:SHOWN]
+        report.append(f"session guarantees: {_describe_guarantees(graded)}")
+    explanations = [describe_violation(graded.model, each) for each in graded.broken]
+    report += [each for each in explanations if each != result.reason][:MAX_EXPLAINED_VIOLATIONS]
     if graded.left_out and graded.keys:  # If no key was checked, the headline already reports the limit.
         keys = "suspect key was" if graded.left_out == 1 else "suspect keys were"
         report.append(f"{graded.left_out} more {keys} not checked: too many operations")
@@ -219,7 +221,7 @@ def headline(graded: Graded) -> str:
     return f"{text}; staleness is unknown because values were written more than once"
 
 
-def _in_words(graded: Graded) -> str:
+def _describe_guarantees(graded: Graded) -> str:
     is_held = set(graded.guarantees.values()) == {"held"}
     if is_held and not graded.traced:
         return "unknown, because no read can be matched to a single write"
@@ -228,7 +230,9 @@ def _in_words(graded: Graded) -> str:
         "broken": "violated",
         "broken-in-real-time": "violated if versions are in real-time order",
     }
-    statuses = [f"{title} {words.get(state) or _excluded(state)}" for title, state in graded.guarantees.items()]
+    statuses = [
+        f"{title} {words.get(state) or _describe_conflict(state)}" for title, state in graded.guarantees.items()
+    ]
     limits = {
         f"only {graded.traced} of {graded.traced + graded.untraced} reads match a single write": graded.untraced,
         "some values were written more than once": graded.repeated,
@@ -246,7 +250,7 @@ def _in_words(graded: Graded) -> str:
     return ", ".join([*broken, f"{others} violation found, but {caveats}"])
 
 
-def _excluded(state: str) -> str:
+def _describe_conflict(state: str) -> str:
     return state.replace("not-with:", "conflicts with ").replace(",", " and ")
 
 

@@ -24,15 +24,15 @@ from ..checker import Budget, Checker
 from ..models.model import ANY, Model
 from ..models.values import on_key
 from ..orders.interleaving import interleave
-from ..orders.saturation import CELLS, Link, Saturation, saturate
+from ..orders.saturation import MAX_CLOCK_CELLS, Link, Saturation, saturate
 from ..orders.sequential_orders import guess, is_sequential
-from ..orders.version_graph import ALL, ALWAYS, VersionGraph, version_graph
+from ..orders.version_graph import ALL_GUARANTEES, ALWAYS, VersionGraph, version_graph
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .sessions import find_broken, sentence
+from .sessions import describe_violation, find_violations
 
-CONFIGURATIONS: Final = 20_000
+DEFAULT_MAX_CONFIGURATIONS: Final = 20_000
 """The default limit on the configurations that the search visits."""
 
 Scope = Literal["all keys", "one key"]
@@ -57,7 +57,7 @@ class Sequential:
 
 def sequential(model: Model) -> Checker:
     """Return a checker for sequential consistency across all keys."""
-    return _Sequential(model)
+    return _SequentialChecker(model)
 
 
 def decide(
@@ -66,8 +66,8 @@ def decide(
     registers: Mapping[Value, tuple[Versions, VersionGraph]],
     *,
     deadline: float | None = None,
-    configurations: int = CONFIGURATIONS,
-    cells: int = CELLS,
+    configurations: int = DEFAULT_MAX_CONFIGURATIONS,
+    cells: int = MAX_CLOCK_CELLS,
 ) -> Sequential:
     """Decide whether the operations have a sequential order.
 
@@ -76,7 +76,7 @@ def decide(
     """
     pairs = list(registers.values())
     for register, graph in pairs:
-        impossible = ruled_out(model, register, graph)
+        impossible = find_single_key_violation(model, register, graph)
         if impossible is not None:
             return impossible
 
@@ -86,35 +86,35 @@ def decide(
         graphs = [graph for _, graph in pairs]
         order = guess(all_versions, graphs)
         if order is not None and is_sequential(model, operations, order):
-            return _found(operations, order)
+            return _valid_result(operations, order)
         saturated = saturate(all_versions, deadline, cells)
         if saturated.cycle:
-            return _cyclic(model, saturated)
+            return _cycle_result(model, saturated)
         links = saturated.links
         order = guess(all_versions, graphs, saturated.writes) if saturated.complete else None
         if order is not None and is_sequential(model, operations, order):
-            return _found(operations, order)
+            return _valid_result(operations, order)
     if not configurations:
         return Sequential(Validity.UNKNOWN, "no order was found in linear time")
-    return _searched(model, operations, links, deadline, configurations)
+    return _search(model, operations, links, deadline, configurations)
 
 
-def ruled_out(model: Model, register: Versions, graph: VersionGraph) -> Sequential | None:
+def find_single_key_violation(model: Model, register: Versions, graph: VersionGraph) -> Sequential | None:
     """Look for a violation on a single key, in nearly linear time. Return None if none is found."""
     key = on_key(register.key)
     for read in register.unwritten:
         reason = f"{model.describe(read)} by process {read.process}{key} observed a value with no possible writer"
         return Sequential(Validity.INVALID, reason, operations=(read.index,), scope="one key")
-    for one, two in _swapped_twice(register):
+    for one, two in _conflicting_swaps(register):
         both = " and ".join(f"{model.describe(each)} by process {each.process}" for each in (one, two))
         reason = f"{both}{key} both took effect, on a value that was written once"
         operations = _with_writers(register, (one, two))
         return Sequential(Validity.INVALID, reason, operations=operations, scope="one key")
-    if graph.cyclic and graph.cycles(ALWAYS | ALL):
-        broken = next(each for each in find_broken(register, graph) if each.order == "any")
+    if graph.cyclic and graph.cycles(ALWAYS | ALL_GUARANTEES):
+        broken = next(each for each in find_violations(register, graph) if each.order == "any")
         involved = [each for step in broken.cycle for each in (step.older, step.newer) if each is not None]
         operations = _with_writers(register, involved)
-        return Sequential(Validity.INVALID, sentence(model, broken), operations=operations, scope="one key")
+        return Sequential(Validity.INVALID, describe_violation(model, broken), operations=operations, scope="one key")
     return None
 
 
@@ -127,7 +127,7 @@ def _with_writers(register: Versions, operations: Iterable[Operation]) -> tuple[
     work = list(included.values())
     for operation in work:
         writer = register.writers.get(register.access[operation.index].reads)
-        readers = () if operation.outcome == "ok" else register.readers.get(register.left(operation), ())
+        readers = () if operation.outcome == "ok" else register.readers.get(register.value_written(operation), ())
         for other in (writer, *readers[:1]):
             if other is not None and other.index not in included:
                 included[other.index] = other
@@ -135,7 +135,7 @@ def _with_writers(register: Versions, operations: Iterable[Operation]) -> tuple[
     return tuple(sorted(included))
 
 
-def _swapped_twice(register: Versions) -> Iterator[tuple[Operation, Operation]]:
+def _conflicting_swaps(register: Versions) -> Iterator[tuple[Operation, Operation]]:
     """Yield pairs of compare-and-sets that both replaced the same unique value."""
     swaps: dict[Hashable, Operation] = {}
     for operation in register.operations:
@@ -146,37 +146,37 @@ def _swapped_twice(register: Versions) -> Iterator[tuple[Operation, Operation]]:
                 yield first, operation
 
 
-def _found(operations: Sequence[Operation], order: tuple[int, ...]) -> Sequential:
+def _valid_result(operations: Sequence[Operation], order: tuple[int, ...]) -> Sequential:
     return Sequential(Validity.VALID, f"an order of {len(order)} operations was found and verified", order)
 
 
-def _cyclic(model: Model, saturated: Saturation) -> Sequential:
+def _cycle_result(model: Model, saturated: Saturation) -> Sequential:
     keys = {model.partition(each) for each in saturated.involved}
-    explanation = "; ".join(_told(model, link) for link in saturated.cycle)
+    explanation = "; ".join(_describe_link(model, link) for link in saturated.cycle)
     scope: Scope = "one key" if len(keys) == 1 else "all keys"
     return Sequential(
         Validity.INVALID, f"dependency cycle: {explanation}", operations=_indexes(saturated.involved), scope=scope
     )
 
 
-def _told(model: Model, link: Link) -> str:
-    before, after = (_named(model, each) for each in (link.before, link.after))
+def _describe_link(model: Model, link: Link) -> str:
+    before, after = (_describe_operation(model, each) for each in (link.before, link.after))
     if link.because == "process":
         return f"{before}, then in the same process {after}"
     if link.because == "read":
         return f"{before}, which was observed by {after}"
     if link.because == "found-later":
-        return f"{before}, then {after}, because {_named(model, link.via)} follows the former and read the latter"
+        return f"{before}, then {after}, because {_describe_operation(model, link.via)} follows the former and read the latter"
     return f"{before}, then {after}, which overwrote the value that the former read"
 
 
-def _named(model: Model, operation: Operation | None) -> str:
+def _describe_operation(model: Model, operation: Operation | None) -> str:
     if operation is None:
         return "the initial value"
     return f"{model.describe(operation)} by process {operation.process}{on_key(model.partition(operation))}"
 
 
-def _searched(
+def _search(
     model: Model,
     operations: Sequence[Operation],
     links: Sequence[tuple[int, int]],
@@ -200,7 +200,7 @@ def _searched(
         return Sequential(Validity.INVALID, "all orders were tried", operations=_indexes(operations), scope=scope)
     if not is_sequential(model, operations, result.order):
         return Sequential(Validity.UNKNOWN, "the search returned an invalid order, which is a bug in the checker")
-    return _found(operations, result.order)
+    return _valid_result(operations, result.order)
 
 
 def _indexes(operations: Sequence[Operation]) -> tuple[int, ...]:
@@ -208,7 +208,7 @@ def _indexes(operations: Sequence[Operation]) -> tuple[int, ...]:
 
 
 @dataclass(frozen=True)
-class _Sequential:
+class _SequentialChecker:
     model: Model
     name: str = "sequential"
 
@@ -220,7 +220,7 @@ class _Sequential:
         if self.model.access is not None:
             registers = {each.key: (each, version_graph(each)) for each in versions(self.model, history)}
         deadline = None if budget.seconds is None else monotonic() + budget.seconds
-        configurations = CONFIGURATIONS if budget.configurations is None else budget.configurations
+        configurations = DEFAULT_MAX_CONFIGURATIONS if budget.configurations is None else budget.configurations
         result = decide(self.model, history.operations, registers, deadline=deadline, configurations=configurations)
         details = {"scope": result.scope, "operations": result.operations, "ordered": len(result.order)}
         return Verdict(self.name, result.validity, result.reason, details=details)

@@ -39,22 +39,32 @@ from ..checker import Budget, Checker
 from ..models.model import ANY, Model
 from ..models.values import on_key
 from ..orders.graphs import shortest_path
-from ..orders.version_graph import ALL, ALWAYS, INITIAL, REAL_TIME, SWAPPED, Guarantee, VersionGraph, version_graph
+from ..orders.version_graph import (
+    ALL_GUARANTEES,
+    ALWAYS,
+    INITIAL,
+    REAL_TIME,
+    SWAPPED,
+    Guarantee,
+    VersionGraph,
+    version_graph,
+)
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .unclear_reads import Finding, decide, violation
+from .ambiguous_reads import Finding, decide, violation
 
 Order = Literal["any", "real-time"]
 
-SINGLE: Final = tuple(Guarantee)
+GUARANTEES: Final = tuple(Guarantee)
 
 _SETS_BY_SIZE: Final = tuple(
-    tuple(sum(each.value for each in some) for some in combinations(SINGLE, size)) for size in range(len(SINGLE) + 1)
+    tuple(sum(each.value for each in some) for some in combinations(GUARANTEES, size))
+    for size in range(len(GUARANTEES) + 1)
 )
 """The bit masks of all sets of guarantees, grouped by increasing size."""
 
-_STARTS: Final = 4
+_MAX_CYCLE_STARTS: Final = 4
 """The number of start versions to try when looking for a short cycle."""
 
 
@@ -83,18 +93,18 @@ class SessionViolation(Struct, frozen=True):
 
 def sessions(model: Model) -> Checker:
     """Return a checker for the four session guarantees on a register model. It checks each key separately."""
-    return _Sessions(model)
+    return _SessionChecker(model)
 
 
-def broken(model: Model, history: History) -> tuple[SessionViolation, ...]:
+def session_violations(model: Model, history: History) -> tuple[SessionViolation, ...]:
     """Return the minimal sets of violated guarantees for each key. Raise UsageError unless the model is a register.
 
     A set that is violated in any order is not reported again for real-time order.
     """
-    return tuple(found for each in versions(model, history) for found in find_broken(each, version_graph(each)))
+    return tuple(found for each in versions(model, history) for found in find_violations(each, version_graph(each)))
 
 
-def find_broken(
+def find_violations(
     register: Versions, graph: VersionGraph, known: Iterable[tuple[Guarantee, Order]] = ()
 ) -> Iterator[SessionViolation]:
     """Yield the minimal sets of violated guarantees, unless a `known` violation already implies them."""
@@ -117,8 +127,8 @@ def find_broken(
         nodes = cyclic_nodes
         for sets in _SETS_BY_SIZE:
             # A guarantee that fails alone is in no larger minimal set, so its edges no longer matter.
-            violated_singly = sum(guarantee.value for guarantee in SINGLE if guarantee.value in reported)
-            nodes = _nodes(graph.cycles(base_mask | (ALL & ~violated_singly), nodes))
+            violated_singly = sum(guarantee.value for guarantee in GUARANTEES if guarantee.value in reported)
+            nodes = _nodes(graph.cycles(base_mask | (ALL_GUARANTEES & ~violated_singly), nodes))
             if not nodes:
                 break
             for guarantees in sets:
@@ -127,7 +137,9 @@ def find_broken(
                 mask = base_mask | guarantees
                 if components := graph.cycles(mask, nodes):
                     reported.append(guarantees)
-                    yield SessionViolation(register.key, Guarantee(guarantees), order, _cycle(graph, components, mask))
+                    yield SessionViolation(
+                        register.key, Guarantee(guarantees), order, _short_cycle(graph, components, mask)
+                    )
 
 
 def _has_subset(masks: Iterable[int], superset: int) -> bool:
@@ -150,7 +162,7 @@ def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
 
     missed: dict[Order, tuple[Step, ...]] = {}
     for write, read in _reads_after_own_writes(register):
-        if ANY not in (register.left(write), register.found(read)):
+        if ANY not in (register.value_written(write), register.value_read(read)):
             continue  # Both values are traceable, so the graph covers this pair.
         value = register.access[read.index].reads
         step = Step(Guarantee.READ_YOUR_WRITES.title, write, read)
@@ -191,14 +203,17 @@ def _nodes(cyclic: Iterable[Sequence[int]]) -> list[int]:
     return [node for component in cyclic for node in component]
 
 
-def _cycle(graph: VersionGraph, cyclic: Sequence[Sequence[int]], mask: int) -> tuple[Step, ...]:
+def _short_cycle(graph: VersionGraph, cyclic: Sequence[Sequence[int]], mask: int) -> tuple[Step, ...]:
     """Return the steps of a short cycle through at least two versions."""
     starts = [(node, component) for component in cyclic for node in component if node < graph.versions]
-    cycles = [_through(graph, start, frozenset(component), mask) for start, component in starts[:_STARTS]]
+    cycles = [
+        _shortest_cycle_through(graph, start, frozenset(component), mask)
+        for start, component in starts[:_MAX_CYCLE_STARTS]
+    ]
     return tuple(_steps(graph, min(cycles, key=len), mask))
 
 
-def _through(graph: VersionGraph, start: int, component: frozenset[int], mask: int) -> Sequence[int]:
+def _shortest_cycle_through(graph: VersionGraph, start: int, component: frozenset[int], mask: int) -> Sequence[int]:
     """Return the shortest cycle from `start` through another version in its component.
 
     A search state is `2 * node + flag`, where the flag records whether the path has visited another version.
@@ -229,15 +244,15 @@ def _steps(graph: VersionGraph, path: Sequence[int], mask: int) -> Iterator[Step
         assert operation is not None
         if label == SWAPPED:
             older = operation
-        yield Step(_because(label), None if label == INITIAL else older, operation)
+        yield Step(_edge_label(label), None if label == INITIAL else older, operation)
 
 
-def _because(why: int) -> str:
+def _edge_label(why: int) -> str:
     others = {REAL_TIME: "real-time", INITIAL: "initial", SWAPPED: "compare-and-set"}
     return others.get(why) or Guarantee(why).title
 
 
-class _Sessions(Struct, frozen=True):
+class _SessionChecker(Struct, frozen=True):
     model: Model
     name: str = "session-guarantees"
 
@@ -246,23 +261,25 @@ class _Sessions(Struct, frozen=True):
 
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = versions(self.model, history)
-        violations = [each for register in registers for each in find_broken(register, version_graph(register))]
+        violations = [each for register in registers for each in find_violations(register, version_graph(register))]
         traced = sum(len(readers) for register in registers for readers in register.readers.values())
         details = {
             "scope": "per key",
             "keys": len(registers),
             "traced_reads": traced,
             "untraceable_reads": sum(len(each.unwritten) + len(each.ambiguous) for each in registers),
-            "guarantees": {guarantee.title: status(guarantee, violations) for guarantee in SINGLE},
+            "guarantees": {guarantee.title: status(guarantee, violations) for guarantee in GUARANTEES},
             "broken": [as_data(self.model, each) for each in _first_of_each_kind(violations)],
         }
         if violations:
             others = len({each.key for each in violations}) - 1
             more = f" (and something on {others} more keys)" if others else ""
-            return Verdict(self.name, Validity.INVALID, sentence(self.model, violations[0]) + more, details=details)
+            return Verdict(
+                self.name, Validity.INVALID, describe_violation(self.model, violations[0]) + more, details=details
+            )
         rest = decide(self.model, registers, self._finding, budget)
         if not rest.holds:
-            reason = rest.why if rest.evidence is None else rest.evidence.sentences[0]
+            reason = rest.reason if rest.evidence is None else rest.evidence.sentences[0]
             return Verdict(self.name, rest.validity, reason, tuple(filter(None, [rest.evidence])), details)
         if not traced:
             return Verdict(self.name, Validity.UNKNOWN, "no read can be matched to a single write", details=details)
@@ -271,15 +288,15 @@ class _Sessions(Struct, frozen=True):
 
     def _finding(self, registers: Sequence[Versions]) -> Finding:
         for register in registers:
-            for session_violation in find_broken(register, version_graph(register)):
-                return as_violation(self.model, session_violation, f"{self.name} broken")
+            for session_violation in find_violations(register, version_graph(register)):
+                return to_finding(self.model, session_violation, f"{self.name} broken")
         return Finding(Validity.VALID)
 
 
-def as_violation(model: Model, found: SessionViolation, anomaly: str) -> Finding:
+def to_finding(model: Model, found: SessionViolation, anomaly: str) -> Finding:
     """Convert a violation to a finding whose counterexample is the cycle's operations."""
     operations = (operation for step in found.cycle for operation in (step.older, step.newer) if operation)
-    return violation(anomaly, [sentence(model, found)], operations)
+    return violation(anomaly, [describe_violation(model, found)], operations)
 
 
 def status(guarantee: Guarantee, found: Sequence[SessionViolation]) -> str:
@@ -288,18 +305,18 @@ def status(guarantee: Guarantee, found: Sequence[SessionViolation]) -> str:
         if any(violated.guarantees in (0, guarantee) and violated.order == order for violated in found):
             return name
     for violated in found:
-        if violated.guarantees & guarantee and not any(_says_more(other, violated) for other in found):
+        if violated.guarantees & guarantee and not any(_subsumes(other, violated) for other in found):
             return "not-with:" + ",".join(_titles(violated.guarantees & ~guarantee))
     return "held"
 
 
-def _says_more(one: SessionViolation, two: SessionViolation) -> bool:
+def _subsumes(one: SessionViolation, two: SessionViolation) -> bool:
     """Return whether `one` subsumes `two`: it has a proper subset of the guarantees, in at least the same orders."""
     is_proper_subset = one.guarantees in two.guarantees and one.guarantees != two.guarantees
     return is_proper_subset and one.order in ("any", two.order)
 
 
-def sentence(model: Model, found: SessionViolation) -> str:
+def describe_violation(model: Model, found: SessionViolation) -> str:
     """Describe the violated guarantees and their cycle."""
     titles = _titles(found.guarantees)
     if len(titles) > 1:
@@ -320,7 +337,7 @@ def _step_text(model: Model, step: Step) -> str:
 
 
 def _titles(guarantees: Guarantee) -> list[str]:
-    return [each.title for each in SINGLE if each & guarantees]
+    return [each.title for each in GUARANTEES if each & guarantees]
 
 
 def _first_of_each_kind(violations: Iterable[SessionViolation]) -> list[SessionViolation]:
@@ -336,7 +353,7 @@ def as_data(model: Model, found: SessionViolation) -> dict[str, object]:
         "guarantees": _titles(found.guarantees),
         "order": found.order,
         "key": found.key,
-        "sentence": sentence(model, found),
+        "sentence": describe_violation(model, found),
         "cycle": [
             {
                 "because": step.because,

@@ -62,30 +62,32 @@ def staleness(model: Model, allowed: int = 0) -> Checker:
 
     The verdict is unknown if the bounds do not decide it or no read can be checked. An unexplained read is a violation.
     """
-    return _Staleness(model, allowed)
+    return _StalenessChecker(model, allowed)
 
 
-class _Dated(Struct, frozen=True):
+class _TimedWrite(Struct, frozen=True):
     """A write, its end time in nanoseconds, and the reads that observed it."""
 
     write: Write
-    ended_at: int
+    end_ns: int
     readers: tuple[Operation, ...] = ()
 
 
 def measure_register(register: Versions) -> Staleness:
     """Measure the staleness of one register."""
-    timed_writes, unexplained = _writes(register)
+    timed_writes, unexplained = _timed_writes(register)
 
     ages: Counter[int] = Counter()
     stalest: Operation | None = None
     stalest_age = stalest_overdue_ns = 0
-    for read_age, overdue_ns, read in _certain_ages(timed_writes):
+    for read_age, overdue_ns, read in _minimum_ages(timed_writes):
         ages[read_age] += 1
         if (read_age, overdue_ns) > (stalest_age, stalest_overdue_ns):
             stalest, stalest_age, stalest_overdue_ns = read, read_age, overdue_ns
 
-    is_traceable = not register.ambiguous and all(register.left(write) is not ANY for write in _writers(register))
+    is_traceable = not register.ambiguous and all(
+        register.value_written(write) is not ANY for write in _writers(register)
+    )
     writes = [timed.write for timed in timed_writes]
     least, most = _bounds(writes, stalest_age) if is_traceable else (stalest_age, None)
     return Staleness(
@@ -116,35 +118,37 @@ def _writers(register: Versions) -> Iterator[Operation]:
     return (each for each in register.operations if register.access[each.index].writes is not ANY)
 
 
-def _writes(register: Versions) -> tuple[list[_Dated], int]:
+def _timed_writes(register: Versions) -> tuple[list[_TimedWrite], int]:
     """Return the writes that certainly took effect, initial value first, and the number of unexplained reads."""
     unexplained = len(register.unwritten)
     timed_writes = []
     if register.initial in register.writers:
         readers = tuple(register.readers.get(register.initial, ()))
-        timed_writes.append(_Dated(Write(-1, -1, _seen(readers)), 0, readers))
+        timed_writes.append(_TimedWrite(Write(-1, -1, _last_call(readers)), 0, readers))
     for writer in _writers(register):
-        all_readers = register.readers.get(register.left(writer), ())
+        all_readers = register.readers.get(register.value_written(writer), ())
         readers = tuple(each for each in all_readers if not each.precedes(writer))
         unexplained += len(all_readers) - len(readers)
         ends = [each for each in (writer, *readers) if each.return_ is not None]
         if ends:
-            first = min(ends, key=_return)
-            write = Write(writer.call, _return(first), _seen(readers))
-            timed_writes.append(_Dated(write, first.invoked if first.completed is None else first.completed, readers))
+            first = min(ends, key=_return_position)
+            write = Write(writer.call, _return_position(first), _last_call(readers))
+            timed_writes.append(
+                _TimedWrite(write, first.invoked if first.completed is None else first.completed, readers)
+            )
     return timed_writes, unexplained
 
 
-def _return(operation: Operation) -> int:
+def _return_position(operation: Operation) -> int:
     assert operation.return_ is not None
     return operation.return_
 
 
-def _seen(readers: Sequence[Operation]) -> int:
+def _last_call(readers: Sequence[Operation]) -> int:
     return max((reader.call for reader in readers), default=-1)
 
 
-def _certain_ages(timed_writes: Sequence[_Dated]) -> Iterator[tuple[int, int, Operation]]:
+def _minimum_ages(timed_writes: Sequence[_TimedWrite]) -> Iterator[tuple[int, int, Operation]]:
     """Yield (minimum age, nanoseconds since its value was overwritten, read) for each read."""
     by_call = sorted(timed_writes, key=lambda each: each.write.call)
     calls = [each.write.call for each in by_call]
@@ -159,15 +163,15 @@ def _certain_ages(timed_writes: Sequence[_Dated]) -> Iterator[tuple[int, int, Op
             insort(ended_calls, by_end_position[ended_count].write.call)
             ended_count += 1
         writes_between = len(ended_calls) - bisect_right(ended_calls, source_end)
-        overdue_ns = read.invoked - earliest[bisect_right(calls, source_end)].ended_at if writes_between else 0
+        overdue_ns = read.invoked - earliest[bisect_right(calls, source_end)].end_ns if writes_between else 0
         yield writes_between, overdue_ns, read
 
 
-def _first_ended(one: _Dated, two: _Dated) -> _Dated:
+def _first_ended(one: _TimedWrite, two: _TimedWrite) -> _TimedWrite:
     return one if one.write.end < two.write.end else two
 
 
-class _Staleness(Struct, frozen=True):
+class _StalenessChecker(Struct, frozen=True):
     model: Model
     allowed: int
     name: str = "staleness"
@@ -183,7 +187,7 @@ class _Staleness(Struct, frozen=True):
         details = {"scope": "per key", "allowed": self.allowed} | as_data(measured)
         if not any(each.ages or each.unexplained for each in with_reads):
             return Verdict(self.name, Validity.UNKNOWN, "no read can be matched to a single write", details=details)
-        return Verdict(self.name, self._validity(with_reads), sentence(with_reads), details=details)
+        return Verdict(self.name, self._validity(with_reads), describe_staleness(with_reads), details=details)
 
     def _validity(self, measured: Sequence[Staleness]) -> Validity:
         if any(each.least > self.allowed or each.unexplained for each in measured):
@@ -201,7 +205,7 @@ def as_data(measured: Sequence[Staleness]) -> dict[str, object]:
     worst = _worst(measured)
     return {
         "least": 0 if worst is None else worst.least,
-        "most": _most(measured),
+        "most": _upper_bound(measured),
         "ages": {str(count): reads for count, reads in sorted(ages.items())},
         "unexplained": sum(each.unexplained for each in measured),
         "stale_keys": [
@@ -218,12 +222,12 @@ def as_data(measured: Sequence[Staleness]) -> dict[str, object]:
     }
 
 
-def sentence(measured: Sequence[Staleness]) -> str:
+def describe_staleness(measured: Sequence[Staleness]) -> str:
     """Describe the stalest reads across all keys."""
     unexplained = sum(each.unexplained for each in measured)
     reads = "1 read" if unexplained == 1 else f"{unexplained} reads"
     also = f"; {reads} returned a value that had not been written yet" if unexplained else ""
-    return _how_stale(_worst(measured), _most(measured)) + also
+    return _how_stale(_worst(measured), _upper_bound(measured)) + also
 
 
 def _how_stale(worst: Staleness | None, most: int | None) -> str:
@@ -242,7 +246,7 @@ def _worst(measured: Sequence[Staleness]) -> Staleness | None:
     return max(measured, key=lambda each: each.least, default=None)
 
 
-def _most(measured: Sequence[Staleness]) -> int | None:
+def _upper_bound(measured: Sequence[Staleness]) -> int | None:
     bounds = [each.most for each in measured]
     return None if None in bounds else max((bound for bound in bounds if bound is not None), default=0)
 

@@ -15,17 +15,17 @@ from ..findings import ValueAnomaly, verdict
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Verdict
 
-ACCURACY = 1_000_000_000
+MAX_OFFSET_NS = 1_000_000_000
 """How far mutually synchronized clocks may be from true time, in nanoseconds. None of them is a reference clock."""
 
-DRIFT = 0.01
+MAX_DRIFT_RATE = 0.01
 """The maximum relative error of a clock's rate."""
 
 TIME_IN_ROUND = Shape("[time, error, round] as numbers", tuple[float, float, float])
 TIME = Shape("[time, error] as numbers", tuple[float, float], tuple[float, float, float])
 
 
-class _Bounds:
+class _ClockBounds:
     name = "clock-bounds"
 
     def signatures(self, history: History) -> Signatures:
@@ -43,7 +43,7 @@ class _Bounds:
         return verdict(self.name, anomalies, summary)
 
 
-class _Together:
+class _ClockAgreement:
     name = "clocks-together"
 
     def signatures(self, history: History) -> Signatures:
@@ -55,7 +55,7 @@ class _Together:
         anomalies = [
             ValueAnomaly("far from the time", sample.time, (sample.operation,))
             for sample in samples
-            if _is_off(sample, sample.error + ACCURACY)
+            if _is_off(sample, sample.error + MAX_OFFSET_NS)
         ]
 
         rounds: dict[int, list[_Sample]] = {}
@@ -101,7 +101,7 @@ def _disagree(one: _Sample, other: _Sample) -> bool:
     assert other.operation.completed is not None
     min_elapsed = one.operation.invoked - other.operation.completed
     max_elapsed = one.operation.completed - other.operation.invoked
-    slack = one.error + other.error + int(max(abs(min_elapsed), abs(max_elapsed)) * DRIFT)
+    slack = one.error + other.error + int(max(abs(min_elapsed), abs(max_elapsed)) * MAX_DRIFT_RATE)
     return not min_elapsed - slack <= one.time - other.time <= max_elapsed + slack
 
 
@@ -110,8 +110,8 @@ def _median_note(samples: list[_Sample]) -> str:
     return f" (median bound: {errors[len(errors) // 2] / 1e6:.1f} ms)" if errors else ""
 
 
-clock_bounds: Checker = _Bounds()
+clock_bounds: Checker = _ClockBounds()
 """Checks clocks that report an error bound relative to true time."""
 
-clocks_together: Checker = _Together()
+clocks_together: Checker = _ClockAgreement()
 """Checks clocks that synchronize with each other."""

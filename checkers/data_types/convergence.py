@@ -22,7 +22,7 @@ from . import counters, sets
 class _Converged:
     name: str
     operations: Signatures
-    wrong: Callable[[Sequence[Operation], Sequence[Operation]], list[ValueAnomaly]]
+    find_anomalies: Callable[[Sequence[Operation], Sequence[Operation]], list[ValueAnomaly]]
 
     def signatures(self, history: History) -> Signatures:
         return self.operations
@@ -40,11 +40,11 @@ class _Converged:
         if silent_servers:
             unknown = f"{', '.join(silent_servers)} did not respond to the final read"
         summary = "the final read includes every update" if len(finals) == 1 else f"all {len(finals)} final reads agree"
-        return verdict(self.name, self.wrong(history.operations, finals), summary, unknown=unknown)
+        return verdict(self.name, self.find_anomalies(history.operations, finals), summary, unknown_reason=unknown)
 
 
-def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
-    anomalies = sets.impossible(operations)
+def _set_anomalies(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+    anomalies = sets.impossible_elements(operations)
     added = [add for add in operations if add.f == "add" and add.outcome == "ok"]
     for read in finals:
         elements = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
@@ -56,13 +56,13 @@ def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> 
     return anomalies
 
 
-def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+def _counter_anomalies(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     """Check the final reads' bounds, their exact sums, and then all reads' bounds. Stop at the first that fails."""
     final_indexes = {read.index for read in finals}
     anomalies = [
         ValueAnomaly(f"{missed} at {format_model_value(read.input)}", read.output, (read,))
-        for read, bounds in counters.bounded(operations)
-        if read.index in final_indexes and (missed := bounds.missed(read.output))
+        for read, bounds in counters.reads_with_bounds(operations)
+        if read.index in final_indexes and (missed := bounds.describe_miss(read.output))
     ]
     anomalies = anomalies or [
         ValueAnomaly(f"no sum of the additions at {format_model_value(read.input)}", read.output, (read,))
@@ -71,12 +71,12 @@ def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation])
     ]
     return anomalies or [
         ValueAnomaly(f"{missed} of any additions so far", read.output, (read,))
-        for read, bounds in counters.bounded(operations, lagging=True)
-        if (missed := bounds.missed(0 if read.output is None else read.output))
+        for read, bounds in counters.reads_with_bounds(operations, lagging=True)
+        if (missed := bounds.describe_miss(0 if read.output is None else read.output))
     ]
 
 
-def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+def _register_anomalies(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     anomalies = _unwritten_values(operations) + _diverged_registers(operations, finals)
     return anomalies or _lost_registers(operations, finals)
 
@@ -133,12 +133,12 @@ def _lost_registers(operations: Sequence[Operation], finals: Sequence[Operation]
 
 
 converged_register: Checker = _Converged(
-    "converged-register", dict.fromkeys(("read", "write", "delete"), Signature()), _register_wrong
+    "converged-register", dict.fromkeys(("read", "write", "delete"), Signature()), _register_anomalies
 )
 """Checks that all servers return the same value in their final read of each register, and have not lost it."""
 
-converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_wrong)
+converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_anomalies)
 """Checks the convergence of a replicated grow-only set, with the operations of sets.py."""
 
-converged_counter: Checker = _Converged("converged-counter", counters.SIGNATURES, _counter_wrong)
+converged_counter: Checker = _Converged("converged-counter", counters.SIGNATURES, _counter_anomalies)
 """Checks the convergence of a replicated counter, with the operations of counters.py."""

@@ -21,8 +21,8 @@ from ..findings import ValueAnomaly, verdict
 from ..signatures import INTEGER, INTEGER_OR_NIL, Signature, Signatures
 from ..verdict import Verdict
 
-CHANGES: Final = frozenset({"add", "inc", "decr"})
-WIDEST: Final = 1 << 20
+UPDATE_FUNCTIONS: Final = frozenset({"add", "inc", "decr"})
+MAX_EXACT_RANGE: Final = 1 << 20
 """If the bounds are further apart than this, `is_possible` accepts every sum."""
 SIGNATURES: Final = {
     "add": Signature(INTEGER),
@@ -41,12 +41,12 @@ class _Counter(Struct, frozen=True):
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
-            if operation.f == "read" or operation.f in CHANGES:
+            if operation.f == "read" or operation.f in UPDATE_FUNCTIONS:
                 by_key.setdefault(operation.key, []).append(operation)
         anomalies = [finding for operations in by_key.values() for finding in out_of_bounds(operations)]
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         unknown = "" if reads else "no read succeeded, so the counter was not checked"
-        return verdict(self.name, anomalies, f"all {reads} reads are within their bounds", unknown=unknown)
+        return verdict(self.name, anomalies, f"all {reads} reads are within their bounds", unknown_reason=unknown)
 
 
 counter: Checker = _Counter()
@@ -59,7 +59,7 @@ class Bounds(Struct, frozen=True):
     lower: int
     upper: int
 
-    def missed(self, value: Value) -> str:
+    def describe_miss(self, value: Value) -> str:
         """Describe how the value misses the range, or return "" if it is inside."""
         if isinstance(value, int) and self.lower <= value <= self.upper:
             return ""
@@ -72,24 +72,24 @@ class Bounds(Struct, frozen=True):
 def out_of_bounds(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find the responses that are outside their bounds."""
     anomalies = []
-    for read, bounds in bounded(operations):
-        if missed := bounds.missed(read.output):
+    for read, bounds in reads_with_bounds(operations):
+        if missed := bounds.describe_miss(read.output):
             anomalies.append(ValueAnomaly(missed, read.output, (read,)))
     return anomalies
 
 
-def bounded(operations: Sequence[Operation], *, lagging: bool = False) -> list[tuple[Operation, Bounds]]:
+def reads_with_bounds(operations: Sequence[Operation], *, lagging: bool = False) -> list[tuple[Operation, Bounds]]:
     """Return each operation that returned a sum, with its bounds. This takes O(n log n) time.
 
     With `lagging`, a server need not have received any update yet.
     """
-    updates = [update for update in operations if update.f in CHANGES and update.outcome != "fail"]
+    updates = [update for update in operations if update.f in UPDATE_FUNCTIONS and update.outcome != "fail"]
     acknowledged = [] if lagging else [update for update in updates if update.outcome == "ok"]
-    possible_increase = _Sums((update.call, max(0, _amount(update))) for update in updates)
-    possible_decrease = _Sums((update.call, min(0, _amount(update))) for update in updates)
-    certain_increase = _Sums((update.return_, max(0, _amount(update))) for update in acknowledged)
-    certain_decrease = _Sums((update.return_, min(0, _amount(update))) for update in acknowledged)
-    updates_with_sums = _answering_sums(updates)
+    possible_increase = _PrefixSums((update.call, max(0, _amount(update))) for update in updates)
+    possible_decrease = _PrefixSums((update.call, min(0, _amount(update))) for update in updates)
+    certain_increase = _PrefixSums((update.return_, max(0, _amount(update))) for update in acknowledged)
+    certain_decrease = _PrefixSums((update.return_, min(0, _amount(update))) for update in acknowledged)
+    updates_with_sums = _updates_returning_sums(updates)
 
     results = []
     for read in operations:
@@ -103,11 +103,13 @@ def bounded(operations: Sequence[Operation], *, lagging: bool = False) -> list[t
 
 def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
     """Return whether the read equals the sum of all certain updates and some subset of the uncertain ones."""
-    changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail" and not read.precedes(each)]
+    changes = [
+        each for each in operations if each.f in UPDATE_FUNCTIONS and each.outcome != "fail" and not read.precedes(each)
+    ]
     uncertain = [_amount(each) for each in changes if not each.precedes(read)]
     certain_sum = sum(_amount(change) for change in changes if change.precedes(read))
     min_sum = certain_sum + sum(min(0, amount) for amount in uncertain)
-    if not isinstance(read.output, int) or sum(map(abs, uncertain)) > WIDEST:
+    if not isinstance(read.output, int) or sum(map(abs, uncertain)) > MAX_EXACT_RANGE:
         return True
     sums = 1  # Bit n is set if min_sum + n is possible.
     for amount in uncertain:
@@ -115,7 +117,7 @@ def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
     return read.output >= min_sum and bool(sums >> (read.output - min_sum) & 1)
 
 
-def _answering_sums(changes: Sequence[Operation]) -> set[str]:
+def _updates_returning_sums(changes: Sequence[Operation]) -> set[str]:
     """Return the names of the updates if they return sums. A constant result or an echoed input is not a sum."""
     with_output = [update for update in changes if update.outcome == "ok" and update.output is not None]
     outputs = {update.output for update in with_output}
@@ -136,14 +138,14 @@ def _amount(operation: Operation) -> int:
     return size if operation.f == "inc" else -size
 
 
-class _Sums:
+class _PrefixSums:
     """Prefix sums of amounts, by event position."""
 
     def __init__(self, amounts: Iterable[tuple[int | None, int]]) -> None:
         rows = sorted((position, amount) for position, amount in amounts if position is not None)
-        self._places = [position for position, _ in rows]
+        self._positions = [position for position, _ in rows]
         self._sums = [0, *accumulate(amount for _, amount in rows)]
 
     def before(self, position: int) -> int:
         """Return the sum of the amounts before `position`."""
-        return self._sums[bisect_left(self._places, position)]
+        return self._sums[bisect_left(self._positions, position)]

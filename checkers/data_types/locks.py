@@ -20,7 +20,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.locks import require_tokens, token
-from ..models.try_lock import without_refusals
+from ..models.try_lock import with_rejections_failed
 from ..signatures import Signature, Signatures
 from ..verdict import Verdict
 
@@ -39,7 +39,7 @@ class _Lock:
         return {"acquire": Signature(), "release": Signature()}
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        history, _ = without_refusals(history)
+        history, _ = with_rejections_failed(history)
         require_tokens(history)
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
@@ -47,22 +47,22 @@ class _Lock:
                 by_key.setdefault(operation.key, []).append(operation)
         anomalies: list[ValueAnomaly] = []
         for key, operations in by_key.items():
-            anomalies += unfenced(key, operations)
+            anomalies += fencing_violations(key, operations)
             if not self.leases:
-                anomalies += held_by_two(key, operations)
+                anomalies += overlapping_holds(key, operations)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = "" if acquired else "the lock was never acquired"
         if acquired and self.leases and not any(token(each) is not None for each in history):
             unknown = "no acquire returned a fencing token, and leases cannot be checked without one"
         how = "with increasing tokens" if self.leases else "by one process at a time"
-        return verdict(self.name, anomalies, f"the lock was acquired {acquired} times, {how}", unknown=unknown)
+        return verdict(self.name, anomalies, f"the lock was acquired {acquired} times, {how}", unknown_reason=unknown)
 
 
-def held_by_two(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def overlapping_holds(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find pairs of acquires whose processes certainly held the lock at the same time."""
     releases = {process: _Releases(own) for process, own in _by_process(operations).items()}
     holds = [
-        (operation.return_, releases[operation.process].after(operation), operation)
+        (operation.return_, releases[operation.process].earliest_call_after(operation), operation)
         for operation in operations
         if operation.f == "acquire" and operation.outcome == "ok" and operation.return_ is not None
     ]
@@ -91,12 +91,12 @@ class _Releases:
         ]
         ends.sort()
         self._returns = [end for end, _ in ends]
-        self._calls = [*accumulate((call for _, call in reversed(ends)), min)][::-1]
+        self._earliest_calls_from = [*accumulate((call for _, call in reversed(ends)), min)][::-1]
 
-    def after(self, acquired: Operation) -> float:
+    def earliest_call_after(self, acquired: Operation) -> float:
         """Return the earliest call position of a release that may have followed the acquire, or infinity."""
         index = bisect_left(self._returns, acquired.call)
-        return self._calls[index] if index < len(self._calls) else inf
+        return self._earliest_calls_from[index] if index < len(self._earliest_calls_from) else inf
 
 
 def _by_process(operations: Sequence[Operation]) -> dict[int, list[Operation]]:
@@ -106,7 +106,7 @@ def _by_process(operations: Sequence[Operation]) -> dict[int, list[Operation]]:
     return by_process
 
 
-def unfenced(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def fencing_violations(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find acquires whose token is a duplicate, or is not greater than the token of a preceding acquire."""
     granted = [each for each in operations if each.f == "acquire" and each.outcome == "ok" and token(each) is not None]
     by_return = sorted(granted, key=lambda each: each.return_ or 0)
@@ -115,22 +115,24 @@ def unfenced(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     returned_count = 0
     for operation in sorted(granted, key=lambda each: each.call):
         while returned_count < len(by_return) and by_return[returned_count].precedes(operation):
-            if greatest_acquire is None or _order(by_return[returned_count]) > _order(greatest_acquire):
+            if greatest_acquire is None or _required_token(by_return[returned_count]) > _required_token(
+                greatest_acquire
+            ):
                 greatest_acquire = by_return[returned_count]
             returned_count += 1
-        if greatest_acquire is not None and _order(operation) <= _order(greatest_acquire):
+        if greatest_acquire is not None and _required_token(operation) <= _required_token(greatest_acquire):
             anomalies.append(ValueAnomaly("token not greater than before", key, (greatest_acquire, operation)))
     acquire_by_token: dict[int, Operation] = {}
     reported = {each.operations[1].index for each in anomalies}
     for operation in by_return:
-        fence = _order(operation)
+        fence = _required_token(operation)
         if fence in acquire_by_token and operation.index not in reported:
             anomalies.append(ValueAnomaly("token given out twice", key, (acquire_by_token[fence], operation)))
         acquire_by_token.setdefault(fence, operation)
     return anomalies
 
 
-def _order(operation: Operation) -> int:
+def _required_token(operation: Operation) -> int:
     fence = token(operation)
     assert fence is not None
     return fence

@@ -12,7 +12,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
-from ..findings import ValueAnomaly, no_lists, verdict
+from ..findings import ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
 from ..verdict import Verdict
@@ -40,9 +40,9 @@ class _TotalQueue:
         counts: Counter[str] = Counter()
         undrained = 0
         for operations in by_key.values():
-            anomalies += self._wrong(operations, counts)
-            undrained += not drained(operations)
-        anomalies = no_lists(history.operations, "drain") or anomalies
+            anomalies += self._check_queue(operations, counts)
+            undrained += not is_drained(operations)
+        anomalies = non_list_outputs(history.operations, "drain") or anomalies
         summary = f"{counts['dequeued']} of {counts['acknowledged']} acknowledged elements were dequeued"
         if counts["duplicated"]:
             summary += f", {counts['duplicated']} more often than they were enqueued"
@@ -51,15 +51,17 @@ class _TotalQueue:
         elif counts["dequeued"] < counts["acknowledged"]:
             summary += "; the others may have gone to clients that got no response"
         unknown = "" if counts["dequeued"] or counts["recovered"] else "no element was dequeued"
-        return verdict(self.name, anomalies, summary, unknown=unknown, details=dict(counts))
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown, details=dict(counts))
 
-    def _wrong(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
+    def _check_queue(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
         """Return the anomalies of one queue, and add its statistics to `counts`."""
         enqueued: dict[object, list[Operation]] = {}
         for operation in operations:
             if operation.f == "enqueue":
                 enqueued.setdefault(canonical(operation.input), []).append(operation)
-        taken = [(canonical(value), value, operation) for operation in operations for value in _taken(operation)]
+        taken = [
+            (canonical(value), value, operation) for operation in operations for value in _dequeued_values(operation)
+        ]
         dequeue_counts = Counter(element for element, _, _ in taken)
         anomalies: list[ValueAnomaly] = []
         for element, value, operation in taken:
@@ -79,23 +81,23 @@ class _TotalQueue:
                 if self.at_most_once:
                     takers = tuple(operation for other, _, operation in taken if other == element)
                     anomalies.append(ValueAnomaly("dequeued too often", enqueues[0].input, takers))
-        return anomalies + lost(operations, enqueued, dequeue_counts)
+        return anomalies + lost_elements(operations, enqueued, dequeue_counts)
 
 
-def lost(
-    operations: Sequence[Operation], enqueued: dict[object, list[Operation]], out: Counter[object]
+def lost_elements(
+    operations: Sequence[Operation], enqueued: dict[object, list[Operation]], dequeue_counts: Counter[object]
 ) -> list[ValueAnomaly]:
     """Find acknowledged elements that were never dequeued, provided that the queue was emptied at the end.
 
     A dequeue with an unknown outcome may have taken one element, and such a drain any number. A loss is reported only
     if these cannot account for all missing elements.
     """
-    if not drained(operations):
+    if not is_drained(operations):
         return []
     missing: list[Operation] = []
     for element, enqueues in enqueued.items():
         acknowledged = [enqueue for enqueue in enqueues if enqueue.outcome == "ok"]
-        missing += acknowledged[out[element] :]
+        missing += acknowledged[dequeue_counts[element] :]
     indeterminate = [each for each in operations if each.f in ("dequeue", "drain") and each.outcome == "info"]
     if any(each.f == "drain" for each in indeterminate) or len(missing) <= len(indeterminate):
         return []
@@ -103,7 +105,7 @@ def lost(
     return [ValueAnomaly(name, operation.input, (operation,)) for operation in missing]
 
 
-def drained(operations: Sequence[Operation]) -> bool:
+def is_drained(operations: Sequence[Operation]) -> bool:
     """Return whether the queue was drained or found empty after the last acknowledged enqueue."""
     ends = [each.return_ for each in operations if each.f == "enqueue" and each.outcome == "ok"]
     last = max((end for end in ends if end is not None), default=-1)
@@ -116,7 +118,7 @@ def leaves_empty(operation: Operation) -> bool:
     return operation.outcome == "ok" and (operation.f == "drain" or found_nothing)
 
 
-def _taken(operation: Operation) -> tuple[Value, ...]:
+def _dequeued_values(operation: Operation) -> tuple[Value, ...]:
     if operation.outcome != "ok":
         return ()
     if operation.f == "dequeue":

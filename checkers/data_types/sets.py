@@ -16,7 +16,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
-from ..findings import ValueAnomaly, no_lists, verdict
+from ..findings import ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
 from ..verdict import Verdict
@@ -47,8 +47,8 @@ class Element:
 
     value: Value
     state: str
-    shown_by: tuple[Operation, ...] = ()
-    stale: tuple[Operation, ...] = ()
+    counterexample: tuple[Operation, ...] = ()
+    stale_reads: tuple[Operation, ...] = ()
     latency: int = 0
     recovered: bool = False
 
@@ -66,18 +66,22 @@ class _SetFull:
         for operation in history.operations:
             if operation.f in ("add", "read"):
                 by_key.setdefault(operation.key, []).append(operation)
-        elements = [each for operations in by_key.values() for each in follow(operations)]
-        anomalies = [finding for operations in by_key.values() for finding in impossible(operations)]
-        anomalies += [ValueAnomaly("lost", each.value, each.shown_by) for each in elements if each.state == "lost"]
+        elements = [each for operations in by_key.values() for each in classify_elements(operations)]
+        anomalies = [finding for operations in by_key.values() for finding in impossible_elements(operations)]
+        anomalies += [
+            ValueAnomaly("lost", each.value, each.counterexample) for each in elements if each.state == "lost"
+        ]
         if self.linearizable:
-            anomalies += [ValueAnomaly("stale", each.value, each.stale[:1]) for each in elements if each.stale]
-        anomalies = no_lists(history.operations, "read") or anomalies
+            anomalies += [
+                ValueAnomaly("stale", each.value, each.stale_reads[:1]) for each in elements if each.stale_reads
+            ]
+        anomalies = non_list_outputs(history.operations, "read") or anomalies
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         counts = {
             state: sum(each.state == state for each in elements)
             for state in ("stable", "lost", "never read", "unknown")
         }
-        counts["stale"] = sum(bool(each.stale) for each in elements)
+        counts["stale"] = sum(bool(each.stale_reads) for each in elements)
         counts["recovered"] = sum(each.recovered for each in elements)
         latencies = sorted(each.latency for each in elements if each.state == "stable")
         details = {
@@ -92,7 +96,7 @@ class _SetFull:
             self.name,
             anomalies,
             f"none of {counts['stable'] + counts['never read']} known elements is lost ({counts['stale']} were stale)",
-            unknown=unknown,
+            unknown_reason=unknown,
             details=details,
         )
 
@@ -101,7 +105,7 @@ def _quantile(ordered: Sequence[int], share: float) -> int:
     return ordered[min(len(ordered) - 1, int(share * len(ordered)))]
 
 
-def impossible(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def impossible_elements(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find elements that were never added, whose adds all failed, or that occur twice in one read."""
     adds: dict[object, list[Operation]] = {}
     for operation in operations:
@@ -124,7 +128,7 @@ def impossible(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     return list(anomalies.values())
 
 
-def follow(operations: Sequence[Operation]) -> Iterable[Element]:
+def classify_elements(operations: Sequence[Operation]) -> Iterable[Element]:
     """Classify each added element, in order of first add."""
     reads = sorted(_reads(operations), key=lambda read: read.call)
     contents = [{canonical(value) for value in _elements(read)} for read in reads]
@@ -137,10 +141,10 @@ def follow(operations: Sequence[Operation]) -> Iterable[Element]:
         for element in elements:
             present.setdefault(element, []).append(read)
     for element, added in adds.items():
-        yield _followed(element, added, present.get(element, []), reads, contents)
+        yield _classify(element, added, present.get(element, []), reads, contents)
 
 
-def _followed(
+def _classify(
     element: object,
     added: Sequence[Operation],
     present: Sequence[Operation],
@@ -165,8 +169,8 @@ def _followed(
     # The element is not lost if a read that contains it may have followed the last read that missed it.
     if any(last_miss.precedes(read) or read.return_ is None or read.return_ > last_miss.call for read in present):
         latency = (last_miss.completed or last_miss.invoked) - (first_witness.completed or first_witness.invoked)
-        return Element(value, "stable", stale=tuple(absent), latency=max(0, latency), recovered=recovered)
-    return Element(value, "lost", shown_by=(first_witness, last_miss), recovered=recovered)
+        return Element(value, "stable", stale_reads=tuple(absent), latency=max(0, latency), recovered=recovered)
+    return Element(value, "lost", counterexample=(first_witness, last_miss), recovered=recovered)
 
 
 def _reads(operations: Sequence[Operation]) -> list[Operation]:

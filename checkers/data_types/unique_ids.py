@@ -29,7 +29,7 @@ class _UniqueIds:
         total = sum(map(len, by_id.values()))
         unknown = "" if total else "no id was generated"
         details = {"generated": total, "distinct": len(by_id)}
-        return verdict(self.name, anomalies, f"all {total} ids are unique", unknown=unknown, details=details)
+        return verdict(self.name, anomalies, f"all {total} ids are unique", unknown_reason=unknown, details=details)
 
 
 unique_ids: Checker = _UniqueIds()

@@ -33,7 +33,7 @@ from ..models.model import UNNAMED, Model
 from ..models.values import format_model_value, on_key
 from ..signatures import Signature, Signatures
 from ..verdict import Evidence, Validity, Verdict
-from .columnar_pass import FIRST_LOOK, MORE, ColumnarResult, from_columns
+from .columnar_pass import QUICK_CONFIGURATIONS, QUICK_CONFIGURATIONS_PER_OPERATION, ColumnarResult, check_columns
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
 from .engines.meter import StopReason
@@ -42,26 +42,28 @@ from .engines.registry import BY_NAME
 from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
 
-REPORTED = 3
+MAX_COUNTEREXAMPLES = 3
 """Maximum number of invalid objects that get a counterexample."""
 
-LOCATED = 64
+MAX_LOCATED_VIOLATIONS = 64
 """Maximum number of invalid objects whose violations are located, in order to report the earliest ones."""
 
-PATIENCE = 2.0
-PATIENCE_PER_OPERATION = 1e-4
-PATIENCE_OF_BUDGET = 30
+MIN_EXPLAIN_SECONDS = 2.0
+EXPLAIN_SECONDS_PER_OPERATION = 1e-4
+EXPLAIN_BUDGET_DIVISOR = 30
 """The counterexample search gets the largest of three time limits: a minimum, an allowance per operation, and a
 fraction of the time budget.
 """
 
-LISTED = 1_000
+MAX_LISTED_KEYS = 1_000
 """Maximum number of keys listed in a verdict's details."""
 
-SHOWN = 6
+MAX_LISTED_OPERATIONS = 6
 """Maximum number of conflicting operations listed in a reason."""
 
-UNSETTLED = "no linearization was found, but a client's consecutive operations share a timestamp: record finer times"
+UNRESOLVED_TIES_REASON = (
+    "no linearization was found, but a client's consecutive operations share a timestamp: record finer times"
+)
 
 
 def linearizable(model: Model | str, engine: str | None = None) -> Checker:
@@ -73,7 +75,7 @@ def linearizable(model: Model | str, engine: str | None = None) -> Checker:
     if engine is not None and engine not in BY_NAME:
         raise UsageError(f"no engine named {engine!r}: choose one of {', '.join(BY_NAME)}")
     model = model_of(model)
-    return (_Linearizable if model.specialised else _Streamed)(model, engine)
+    return (_Linearizable if model.specialised else _StreamedLinearizable)(model, engine)
 
 
 def judge(model: Model, history: History, budget: Budget, engine: str | None = None) -> tuple[KeyVerdict, ...]:
@@ -81,33 +83,35 @@ def judge(model: Model, history: History, budget: Budget, engine: str | None = N
 
     Raise HistoryError for an operation that the model does not support, and UsageError if the engine does not apply.
     """
-    *_, verdicts = _judged(model, history, budget, engine)
+    *_, verdicts = _key_verdict_stages(model, history, budget, engine)
     return verdicts
 
 
-def _judged(model: Model, history: History, budget: Budget, engine: str | None) -> Iterator[tuple[KeyVerdict, ...]]:
+def _key_verdict_stages(
+    model: Model, history: History, budget: Budget, engine: str | None
+) -> Iterator[tuple[KeyVerdict, ...]]:
     """Yield the per-key verdicts as soon as they are known. If one is invalid, yield them again with counterexamples.
 
     Finding counterexamples can take longer than the check, and should not delay the verdict.
     """
     clock = Deadline(budget)
     cpu_start = process_time()
-    columnar = from_columns(model, history, clock) if engine is None else ColumnarResult()
-    if columnar.is_all():
-        with clock.stopped():
-            yield columnar.judgements({})
+    columnar = check_columns(model, history, clock) if engine is None else ColumnarResult()
+    if columnar.is_complete():
+        with clock.paused():
+            yield columnar.key_verdicts({})
         if not columnar.invalid:
             return
         with without_collector():
-            evidence = _evidence_near(model, history, columnar, clock)
+            evidence = _local_counterexamples(model, history, columnar, clock)
         if evidence:
-            yield columnar.judgements(evidence)
+            yield columnar.key_verdicts(evidence)
             return
     from .prepare import relevant
 
-    objects = _objects(model, history, columnar)
+    objects = _remaining_objects(model, history, columnar)
     present = {key: relevant(model, operations) for key, operations in objects.items()}
-    results = _first_look(model, present, columnar, clock, engine)
+    results = _quick_pass(model, present, columnar, clock, engine)
     evidence = _from_conflicts(model, objects, results, clock) if engine is None else {}
     if all(result.validity is not Validity.INVALID for result in results.values()):
         _search_further(model, present, results, clock, engine)
@@ -128,12 +132,12 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
         return tuple([columnar.valid.get(key) or verdicts[key] for key in columnar.keys or verdicts])
 
     decided = key_verdicts()
-    if not columnar.is_all():
-        with clock.stopped():
+    if not columnar.is_complete():
+        with clock.paused():
             yield decided
     if any(each.validity is Validity.INVALID for each in decided):
         with without_collector():
-            _add_evidence(model, objects, present, results, evidence, clock, process_time() - cpu_start)
+            _add_counterexamples(model, objects, present, results, evidence, clock, process_time() - cpu_start)
         yield key_verdicts()
 
 
@@ -141,7 +145,7 @@ _UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", l
 """The result for objects that were not checked before the time limit."""
 
 
-def _first_look(
+def _quick_pass(
     model: Model,
     present: Mapping[Value, Sequence[Operation]],
     known: ColumnarResult,
@@ -161,11 +165,11 @@ def _first_look(
             results[key] = _UNTRIED
             continue
         remaining = clock.left()
-        limit = FIRST_LOOK + MORE * len(operations)
+        limit = QUICK_CONFIGURATIONS + QUICK_CONFIGURATIONS_PER_OPERATION * len(operations)
         if remaining.configurations is not None:
             limit = min(limit, remaining.configurations)
         budget = replace(remaining, configurations=limit)
-        results[key] = _decided(model, key, operations, budget, engine)
+        results[key] = _decide_key(model, key, operations, budget, engine)
     return results
 
 
@@ -176,14 +180,14 @@ def _from_conflicts(
     evidence: dict[Value, Evidence] = {}
     if all(result.validity is not Validity.UNKNOWN for result in results.values()):
         return evidence
-    from .counterexample.find import from_conflicts, from_stale_read, from_where_it_stopped
+    from .counterexample.find import from_conflicts, from_stale_read, from_stopped_search
 
     for key, result in results.items():
         if result.validity is Validity.UNKNOWN and not clock.spent():
             proof = (
                 from_conflicts(model, objects[key], clock)
                 or from_stale_read(model, objects[key], clock)
-                or from_where_it_stopped(model, objects[key], result, clock)
+                or from_stopped_search(model, objects[key], result, clock)
             )
             if proof is not None:
                 evidence[key] = proof
@@ -219,7 +223,7 @@ def _search_further(
         share = None if left.seconds is None else left.seconds / rounds
         waiting -= 1
         memory = None if left.bytes is None else left.bytes // workers
-        return _decided(model, key, present[key], replace(left, seconds=share, bytes=memory), engine, stop)
+        return _decide_key(model, key, present[key], replace(left, seconds=share, bytes=memory), engine, stop)
 
     if workers <= 1:
         results.update((key, further(key)) for key in undecided)
@@ -238,7 +242,7 @@ def _search_further(
         results.update((key, future.result()) for key, future in zip(undecided, futures, strict=True))
 
 
-def _decided(
+def _decide_key(
     model: Model,
     key: Value,
     operations: Sequence[Operation],
@@ -271,28 +275,33 @@ def decide(
     return result
 
 
-def _evidence_near(model: Model, history: History, known: ColumnarResult, clock: Deadline) -> dict[Value, Evidence]:
+def _local_counterexamples(
+    model: Model, history: History, known: ColumnarResult, clock: Deadline
+) -> dict[Value, Evidence]:
     """Find counterexamples for columnar registers, using only the operations near each violation.
 
     Return an empty dict unless this yields as many counterexamples as should be reported.
     """
-    from .counterexample.local_search import culprit_in, evidence_near, is_read_and_written
+    from .counterexample.local_search import culprit_in, evidence_near, has_only_reads_and_writes
 
-    if not all(is_read_and_written(register) for _, register in known.invalid.values()):
+    if not all(has_only_reads_and_writes(register) for _, register in known.invalid.values()):
         return {}
     operation_count = sum(register.operations for _, register in known.invalid.values())
-    clock = clock.share(_patience(clock.budget, operation_count))
-    culprits = {key: culprit_in(history, register, clock) for key, (_, register) in [*known.invalid.items()][:LOCATED]}
+    clock = clock.share(_explain_seconds(clock.budget, operation_count))
+    culprits = {
+        key: culprit_in(history, register, clock)
+        for key, (_, register) in [*known.invalid.items()][:MAX_LOCATED_VIOLATIONS]
+    }
 
     def near(key: Value, share: Deadline) -> Evidence | None:
         result, register = known.invalid[key]
         return evidence_near(model, history, register, result, culprits[key], share)
 
-    evidence = _first_evidence(culprits, near, REPORTED, clock)
-    return evidence if len(evidence) == min(REPORTED, len(culprits)) else {}
+    evidence = _earliest_counterexamples(culprits, near, MAX_COUNTEREXAMPLES, clock)
+    return evidence if len(evidence) == min(MAX_COUNTEREXAMPLES, len(culprits)) else {}
 
 
-def _add_evidence(
+def _add_counterexamples(
     model: Model,
     objects: Mapping[Value, Sequence[Operation]],
     present: Mapping[Value, Sequence[Operation]],
@@ -308,18 +317,18 @@ def _add_evidence(
     """
     from .counterexample.from_dead_end import counterexample
 
-    seconds = _patience(clock.budget, sum(map(len, present.values())))
+    seconds = _explain_seconds(clock.budget, sum(map(len, present.values())))
     overall, clock = clock.share(2 * (seconds + verdict_seconds)), clock.share(seconds)
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
-    culprits = {key: _culprit(model, present[key], results[key], clock) for key in invalid[:LOCATED]}
+    culprits = {key: _culprit(model, present[key], results[key], clock) for key in invalid[:MAX_LOCATED_VIOLATIONS]}
 
     def whole(key: Value, share: Deadline) -> Evidence | None:
         return counterexample(model, objects[key], results[key], culprits[key], share, overall)
 
-    evidence |= _first_evidence(culprits, whole, REPORTED - len(evidence), clock)
+    evidence |= _earliest_counterexamples(culprits, whole, MAX_COUNTEREXAMPLES - len(evidence), clock)
 
 
-def _first_evidence(
+def _earliest_counterexamples(
     culprits: Mapping[Value, Operation | None],
     find: Callable[[Value, Deadline], Evidence | None],
     limit: int,
@@ -327,7 +336,7 @@ def _first_evidence(
 ) -> dict[Value, Evidence]:
     """Return up to `limit` counterexamples, trying the objects with the earliest violations first."""
     evidence: dict[Value, Evidence] = {}
-    for attempt, key in enumerate(sorted(culprits, key=lambda key: _return(culprits[key]))):
+    for attempt, key in enumerate(sorted(culprits, key=lambda key: _return_position(culprits[key]))):
         missing = min(limit - len(evidence), len(culprits) - attempt)
         if not missing:
             break
@@ -337,9 +346,11 @@ def _first_evidence(
     return evidence
 
 
-def _patience(budget: Budget, operations: int) -> float:
+def _explain_seconds(budget: Budget, operations: int) -> float:
     """Return the time limit of the counterexample search, in seconds."""
-    return max(PATIENCE, operations * PATIENCE_PER_OPERATION, (budget.seconds or 0) / PATIENCE_OF_BUDGET)
+    return max(
+        MIN_EXPLAIN_SECONDS, operations * EXPLAIN_SECONDS_PER_OPERATION, (budget.seconds or 0) / EXPLAIN_BUDGET_DIVISOR
+    )
 
 
 def _culprit(
@@ -348,25 +359,25 @@ def _culprit(
     result: EngineResult,
     clock: Deadline,
 ) -> Operation | None:
-    from .counterexample.first_failure import CONFIGURATIONS, PER_OPERATION, culprit_of
+    from .counterexample.first_failure import BASE_CONFIGURATIONS, CONFIGURATIONS_PER_OPERATION, culprit_of
 
     if result.conflict is not None:
-        return max(result.conflict.operations, key=_return)
+        return max(result.conflict.operations, key=_return_position)
     if result.partial:
         linearized = set(result.partial)
-        return min((operation for operation in present if operation.index not in linearized), key=_return)
+        return min((operation for operation in present if operation.index not in linearized), key=_return_position)
     model = model.specialised(present) if model.specialised else model
-    return culprit_of(model, present, clock.limits(CONFIGURATIONS + PER_OPERATION * len(present)))
+    return culprit_of(model, present, clock.limits(BASE_CONFIGURATIONS + CONFIGURATIONS_PER_OPERATION * len(present)))
 
 
-def _return(operation: Operation | None) -> float:
+def _return_position(operation: Operation | None) -> float:
     return inf if operation is None or operation.return_ is None else operation.return_
 
 
 def _reason(model: Model, operations: Sequence[Operation], result: EngineResult, begin: int | None) -> str:
     """Explain an invalid or unknown result. Show times in seconds since `begin`, or omit them if it is None."""
     if result.conflict is not None:
-        ids = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
+        ids = ", ".join(str(operation.index) for operation in result.conflict.operations[:MAX_LISTED_OPERATIONS])
         plural = "s" if len(result.conflict.operations) > 1 else ""
         return f"{anomaly_name(result.conflict.anomaly)} (operation{plural} {ids})"
     # Most registers are decided in columns, which do not record where the search stopped. Their counterexample shows
@@ -381,19 +392,19 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     progress = "" if result.engine == "porcupine" else "; the search had just started"
     if reached is not None:
         at = "" if begin is None or reached.completed is None else f" at {(reached.completed - begin) / 1e9:.3f} s"
-        returned = sum(_return(each) < _return(reached) for each in operations)
+        returned = sum(_return_position(each) < _return_position(reached) for each in operations)
         progress = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
     from .undecided import advice_for
 
     return f"{result.reason}{progress}; {advice_for(model, operations, result.limit)}"
 
 
-def _objects(model: Model, history: History, known: ColumnarResult) -> dict[Value, list[Operation]]:
+def _remaining_objects(model: Model, history: History, known: ColumnarResult) -> dict[Value, list[Operation]]:
     """Group the operations by object, omitting objects that are known to be linearizable."""
     objects: dict[Value, list[Operation]] = {}
     if known.keys and len(known.valid) == len(known.keys):
         return objects
-    remaining = _without(history, known.valid) if known.valid else history.operations
+    remaining = _operations_on_other_keys(history, known.valid) if known.valid else history.operations
     for operation in remaining:
         if operation.f not in model.functions:
             supported = ", ".join(sorted(model.functions))
@@ -404,7 +415,7 @@ def _objects(model: Model, history: History, known: ColumnarResult) -> dict[Valu
     return objects
 
 
-def _without(history: History, keys: Container[Value]) -> Sequence[Operation]:
+def _operations_on_other_keys(history: History, keys: Container[Value]) -> Sequence[Operation]:
     columns = history.columns
     others = {number for number in distinct(columns.key) if columns.values[number] not in keys}
     return history.at(rows_with(columns.key, others))
@@ -428,40 +439,44 @@ class _Linearizable(Struct, frozen=True):
         recorded = history
         remaining = budget
         if has_ties := history.coarse and self.engine is None:
-            from .ties import settled
+            from .ties import resolve_ties
 
             deadline = Deadline(budget)
-            history, unsettled = settled(self.model, history, budget)
+            history, unsettled = resolve_ties(self.model, history, budget)
             remaining = deadline.left()
-        key_stages = _judged(self.model, history, remaining, self.engine)
+        key_stages = _key_verdict_stages(self.model, history, remaining, self.engine)
         decided = _without_uncertain_violations(next(key_stages), unsettled)
         validity, reason = _summary(decided, None)
         if unsettled and validity is not Validity.INVALID:
             validity = Validity.UNKNOWN
-            reason = f"{on_key(unsettled[0])} {UNSETTLED}".lstrip()
+            reason = f"{on_key(unsettled[0])} {UNRESOLVED_TIES_REASON}".lstrip()
         verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
         if validity is not Validity.INVALID:
             return
 
         for stage in key_stages:
-            from .counterexample.allowed_responses import with_answers_at_ties
-            from .counterexample.confirm import when
+            from .counterexample.allowed_responses import with_responses_at_ties
+            from .counterexample.confirm import violation_position
             from .counterexample.other_keys import with_other_keys
             from .counterexample.witnessed_losses import with_loss_first
 
             verdicts = _without_uncertain_violations(stage, unsettled)
-            evidence = sorted((each.evidence for each in verdicts if each.evidence is not None), key=when)[:REPORTED]
+            evidence = sorted(
+                (each.evidence for each in verdicts if each.evidence is not None), key=violation_position
+            )[:MAX_COUNTEREXAMPLES]
             invalid_keys = [each.key for each in verdicts if each.validity is Validity.INVALID]
-            evidence = with_loss_first(self.model, history, invalid_keys, evidence, Deadline(budget).share(PATIENCE))
-            evidence = [with_other_keys(each, history) for each in evidence[:REPORTED]]
+            evidence = with_loss_first(
+                self.model, history, invalid_keys, evidence, Deadline(budget).share(MIN_EXPLAIN_SECONDS)
+            )
+            evidence = [with_other_keys(each, history) for each in evidence[:MAX_COUNTEREXAMPLES]]
             if has_ties:
-                clock = Deadline(budget).share(PATIENCE)
-                evidence = [with_answers_at_ties(self.model, recorded.operations, each, clock) for each in evidence]
+                clock = Deadline(budget).share(MIN_EXPLAIN_SECONDS)
+                evidence = [with_responses_at_ties(self.model, recorded.operations, each, clock) for each in evidence]
             yield replace(verdict, reason=_summary(verdicts, evidence)[1], evidence=tuple(evidence))
 
 
-class _Streamed(_Linearizable, frozen=True):
+class _StreamedLinearizable(_Linearizable, frozen=True):
     def stream(self) -> Stream:
         """Return an incremental checker for a run in progress."""
         from .streaming import Streaming
@@ -478,7 +493,7 @@ def _without_uncertain_violations(verdicts: Sequence[KeyVerdict], unsettled: Seq
     for index, verdict in enumerate(verdicts):
         if verdict.validity is Validity.INVALID and verdict.key in uncertain_keys:
             result = structs.replace(verdict.result, validity=Validity.UNKNOWN)
-            corrected[index] = KeyVerdict(verdict.key, verdict.operations, result, reason=UNSETTLED)
+            corrected[index] = KeyVerdict(verdict.key, verdict.operations, result, reason=UNRESOLVED_TIES_REASON)
     return corrected
 
 
@@ -491,7 +506,7 @@ def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None
         sentence = f"{len(invalid)} {of_total} not linearizable" if verdicts[1:] else "not linearizable"
         if evidence:
             separator = "; first:" if len(verdicts) > 1 else ":"
-            return Validity.INVALID, f"{sentence}{separator} {_named(evidence[0])}{on_key(evidence[0].key)}"
+            return Validity.INVALID, f"{sentence}{separator} {_anomaly_title(evidence[0])}{on_key(evidence[0].key)}"
         if evidence is not None:
             sentence += next((f";{on_key(each.key)} {each.reason}" for each in invalid if each.reason), "")
             sentence += "; no counterexample was found within its time limit (2 s or 1/30 of the budget)"
@@ -502,7 +517,7 @@ def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None
     return Validity.VALID, f"{_count(total, 'operation')} on {_count(len(verdicts), 'key')} linearizable"
 
 
-def _named(evidence: Evidence) -> str:
+def _anomaly_title(evidence: Evidence) -> str:
     """Return the anomaly's name, or identify the culprit if the anomaly is unnamed."""
     if evidence.anomaly == UNNAMED:
         return f"impossible result of operation {evidence.culprit}"
@@ -537,6 +552,6 @@ def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
                 "choice": each.result.choice,
                 **({"reason": each.reason} if each.reason else {}),
             }
-            for each in sorted(verdicts, key=lambda each: each.validity is Validity.VALID)[:LISTED]
+            for each in sorted(verdicts, key=lambda each: each.validity is Validity.VALID)[:MAX_LISTED_KEYS]
         ],
     }

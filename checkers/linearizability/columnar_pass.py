@@ -28,17 +28,17 @@ from .remaining_budget import Deadline
 if TYPE_CHECKING:
     from ..models.object_stores import Stored
 
-FIRST_LOOK = 20_000
-MORE = 4
+QUICK_CONFIGURATIONS = 20_000
+QUICK_CONFIGURATIONS_PER_OPERATION = 4
 """The configuration limit of an object's first search: a base, plus an allowance per operation."""
 
-LONG = 500
+MIN_OPERATIONS = 500
 """Minimum number of operations for the columnar pass, for models other than registers and object stores."""
 
-MORE_IN_COLUMNS = 50
+OBJECT_CONFIGURATIONS_PER_OPERATION = 50
 """Configurations per operation for those models. They cost about as much as preparing one operation in Python."""
 
-_SEARCHED = ("", "string", "set", "counter")
+_SEARCHABLE_KINDS = ("", "string", "set", "counter")
 """The kinds of model that a short search usually decides. Queues are excluded, because they allow too many orders."""
 
 
@@ -57,11 +57,11 @@ class ColumnarResult(Struct):
     invalid: dict[Value, tuple[EngineResult, Register]] = {}
     refuted: dict[Value, EngineResult] = {}
 
-    def is_all(self) -> bool:
+    def is_complete(self) -> bool:
         """Return whether every key is in `valid` or `invalid`."""
         return bool(self.keys) and len(self.valid) + len(self.invalid) == len(self.keys)
 
-    def judgements(self, evidence: Mapping[Value, Evidence]) -> tuple[KeyVerdict, ...]:
+    def key_verdicts(self, evidence: Mapping[Value, Evidence]) -> tuple[KeyVerdict, ...]:
         """Return the verdict for each key. Requires `is_complete()`."""
         invalid = {
             key: KeyVerdict(key, register.operations, result, evidence.get(key))
@@ -70,32 +70,35 @@ class ColumnarResult(Struct):
         return tuple([self.valid.get(key) or invalid[key] for key in self.keys])
 
 
-def from_columns(model: Model, history: History, clock: Deadline) -> ColumnarResult:
+def check_columns(model: Model, history: History, clock: Deadline) -> ColumnarResult:
     """Decide as many objects as possible with a short search on the columns."""
     known = ColumnarResult()
     with without_collector(), suppress(LimitReachedError):  # The objects that are not reached stay undecided.
         if is_register(model) and history.is_whole:
-            _judge_registers(model, history.columns, clock, known)
+            _check_registers(model, history.columns, clock, known)
         elif _has_tags(model, history):
-            _judge_tags(history.columns, clock, known)
-        elif _suits(model, history):
+            _check_tags(history.columns, clock, known)
+        elif _can_search_columns(model, history):
             # The regular check follows. It reports errors, and allows more states.
             with suppress(HistoryError, TooManyStatesError):
-                _judge_objects(model, history.columns, clock, known)
+                _check_objects(model, history.columns, clock, known)
     return known
 
 
-def _judge_registers(model: Model, history: Columns, clock: Deadline, known: ColumnarResult) -> None:
-    all_registers = registers(model, history, clock.limits(FIRST_LOOK))
+def _check_registers(model: Model, history: Columns, clock: Deadline, known: ColumnarResult) -> None:
+    all_registers = registers(model, history, clock.limits(QUICK_CONFIGURATIONS))
     results: Iterable[EngineResult]
     if isinstance(all_registers, Registers):
         keys, sizes = all_registers.keys, all_registers.operations
-        results = _natively(all_registers, clock)
+        results = _decide_natively(all_registers, clock)
     else:
         keys = [each.key for each in all_registers]
         sizes = [each.operations for each in all_registers]
         results = (
-            choose.decide_columns(each, clock.limits(FIRST_LOOK + MORE * each.operations)) for each in all_registers
+            choose.decide_columns(
+                each, clock.limits(QUICK_CONFIGURATIONS + QUICK_CONFIGURATIONS_PER_OPERATION * each.operations)
+            )
+            for each in all_registers
         )
     known.keys.extend(keys)
     for index, (key, size, result) in enumerate(zip(keys, sizes, results, strict=False)):
@@ -105,10 +108,13 @@ def _judge_registers(model: Model, history: Columns, clock: Deadline, known: Col
             known.invalid[key] = result, all_registers[index]
 
 
-def _natively(batch: Registers, clock: Deadline) -> Iterable[EngineResult]:
+def _decide_natively(batch: Registers, clock: Deadline) -> Iterable[EngineResult]:
     """Return the native result for each register, stopping early at the time limit."""
     limits = clock.limits(2**62)
-    max_configurations = [min(FIRST_LOOK + MORE * size, limits.configurations or 0) for size in batch.operations]
+    max_configurations = [
+        min(QUICK_CONFIGURATIONS + QUICK_CONFIGURATIONS_PER_OPERATION * size, limits.configurations or 0)
+        for size in batch.operations
+    ]
     decisions = kernel.decide_registers(batch.columns, batch.rows, batch.ends, batch.values, max_configurations, limits)
     return (choose.result_of(each, "zones") for each in decisions)
 
@@ -121,43 +127,43 @@ def _has_tags(model: Model, history: History) -> bool:
     return is_store and kernel.NATIVE and history.is_whole and history.columns.functions <= model.functions
 
 
-def _judge_tags(history: Columns, clock: Deadline, known: ColumnarResult) -> None:
-    from .engines.tags import guessed
+def _check_tags(history: Columns, clock: Deadline, known: ColumnarResult) -> None:
+    from .engines.tags import registers_with_guessed_tags
 
-    if guess := guessed(history, clock.limits(FIRST_LOOK)):
+    if guess := registers_with_guessed_tags(history, clock.limits(QUICK_CONFIGURATIONS)):
         registers, doubted = guess
         known.keys.extend(registers.keys)
-        for index, result in enumerate(_natively(registers, clock)):
+        for index, result in enumerate(_decide_natively(registers, clock)):
             if result.validity is Validity.VALID and index not in doubted:
                 key = registers.keys[index]
                 known.valid[key] = KeyVerdict(key, registers.operations[index], result)
 
 
-def _suits(model: Model, history: History) -> bool:
+def _can_search_columns(model: Model, history: History) -> bool:
     """Return whether the columns suffice for this model, and the history is long enough to benefit."""
     kind = kind_of(model)
     return (
         kernel.NATIVE
-        and len(history) >= LONG
+        and len(history) >= MIN_OPERATIONS
         and model.partition in (Model.partition, one_object)
-        and (kind == "set" or (type(model.step) is CompiledStep and kind in _SEARCHED))
+        and (kind == "set" or (type(model.step) is CompiledStep and kind in _SEARCHABLE_KINDS))
         and history.is_whole
         and {f for f, _ in history.counts} <= model.functions
     )
 
 
-def _judge_objects(model: Model, history: Columns, clock: Deadline, known: ColumnarResult) -> None:
+def _check_objects(model: Model, history: Columns, clock: Deadline, known: ColumnarResult) -> None:
     batch = objects.objects(model, history)
     known.keys.extend(batch.keys)
     kind = kind_of(model)
     searched: Iterable[int] = range(len(batch.keys))
     if kind == "string" and model.initial == "" and model.agrees is same:
-        searched = _judge_strings(history, batch, clock, known)
+        searched = _check_strings(history, batch, clock, known)
     for index in searched:
         key = batch.keys[index]
         size = batch.operations[index]
         rows = batch.rows_of(index)
-        limits = clock.limits(FIRST_LOOK + MORE_IN_COLUMNS * size)
+        limits = clock.limits(QUICK_CONFIGURATIONS + OBJECT_CONFIGURATIONS_PER_OPERATION * size)
         columns = None if clock.spent() else objects.columns_of(model, history, rows, limits)
         if columns is None:
             return
@@ -170,7 +176,7 @@ def _judge_objects(model: Model, history: Columns, clock: Deadline, known: Colum
             return  # The other objects are likely to be as hard.
 
 
-def _judge_strings(history: Columns, batch: objects.Objects, clock: Deadline, known: ColumnarResult) -> list[int]:
+def _check_strings(history: Columns, batch: objects.Objects, clock: Deadline, known: ColumnarResult) -> list[int]:
     """Record the strings that the linear-time engine proves valid.
 
     Return the indices of the keys that need a search.

@@ -88,9 +88,9 @@ def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:
         if access.reads is not ANY and (writer := writers.get(access.reads)) is not None and writer != i
     ]
     returns: list[float] = [inf if operation.return_ is None else operation.return_ for operation in operations]
-    ends = _spread(returns, [(reader, source) for source, reader in reads_from])
+    ends = _propagate_minimum(returns, [(reader, source) for source, reader in reads_from])
     # Negating the calls propagates their maximum.
-    calls = [-call for call in _spread([-operation.call for operation in operations], reads_from)]
+    calls = [-call for call in _propagate_minimum([-operation.call for operation in operations], reads_from)]
     if any(end < call for call, end in zip(calls, ends, strict=True)):
         return operations  # The history is invalid. Let the engine report it.
     return [
@@ -101,7 +101,7 @@ def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:
     ]
 
 
-def _spread(bounds: list[float], edges: list[tuple[int, int]]) -> list[float]:
+def _propagate_minimum(bounds: list[float], edges: list[tuple[int, int]]) -> list[float]:
     """Lower each bound to the minimum among its ancestors, along the edges (from, to). Modifies `bounds`."""
     following: dict[int, list[int]] = {}
     for before, after in edges:

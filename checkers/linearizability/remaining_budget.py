@@ -9,7 +9,7 @@ from typing import Final
 from ..checker import Budget
 from .engines.meter import Limits
 
-BETWEEN_LOOKS: Final = 32
+STEPS_PER_CLOCK_READ: Final = 32
 """Number of Python search steps between clock reads. A clock read costs about as much as a step."""
 
 
@@ -23,7 +23,7 @@ class Deadline:
     def __init__(self, budget: Budget, work: float | None = None) -> None:
         self.budget = budget
         self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
-        self._worked = None if work is None else thread_time() + work
+        self._cpu_deadline = None if work is None else thread_time() + work
 
     def share(self, work: float) -> "Deadline":
         """Return a deadline that also expires after `work` CPU seconds. An unlimited deadline stays unlimited."""
@@ -34,34 +34,34 @@ class Deadline:
         """Return search limits with the remaining time, and at most this many configurations."""
         maximum = self.budget.configurations
         capped = configurations if maximum is None else min(maximum, configurations)
-        return Limits(self._seconds(), capped, self.budget.bytes, self.budget.stop)
+        return Limits(self._remaining_seconds(), capped, self.budget.bytes, self.budget.stop)
 
     def left(self) -> Budget:
         """Return the remaining budget."""
-        return replace(self.budget, seconds=self._seconds())
+        return replace(self.budget, seconds=self._remaining_seconds())
 
     def within(self, budget: Budget) -> Budget:
         """Return `budget` with its time capped at the remaining time."""
-        left = self._seconds()
+        left = self._remaining_seconds()
         if left is None or (budget.seconds is not None and budget.seconds < left):
             return budget
         return replace(budget, seconds=left)
 
     def spent(self) -> bool:
         """Return whether the time has run out or the check was cancelled."""
-        return self.budget.cancelled or self._seconds() == 0
+        return self.budget.cancelled or self._remaining_seconds() == 0
 
     @contextmanager
-    def stopped(self) -> Iterator[None]:
+    def paused(self) -> Iterator[None]:
         """Pause the wall-clock countdown, for example while the caller handles a yielded verdict."""
         begun = monotonic()
         yield
         if self._deadline is not None:
             self._deadline += monotonic() - begun
 
-    def _seconds(self) -> float | None:
+    def _remaining_seconds(self) -> float | None:
         left = [] if self._deadline is None else [self._deadline - monotonic()]
-        left += [] if self._worked is None else [self._worked - thread_time()]
+        left += [] if self._cpu_deadline is None else [self._cpu_deadline - thread_time()]
         return max(0.0, min(left)) if left else None
 
 

@@ -32,16 +32,16 @@ from ..models.model import ANY, Model, State
 from ..models.values import canonical, format_model_value, hashable
 from ..verdict import Violation
 
-CONFIGURATIONS: Final = 2_000
+MAX_CONFIGURATIONS: Final = 2_000
 """Maximum number of configurations per key. Beyond it, the key is left to the final check."""
-RESERVE: Final = 100
+MAX_CREDIT_OPERATIONS: Final = 100
 """Each operation earns its key one step per allowed configuration, and the key can save this many operations' credit.
 
 A step tries an operation or compares two configurations. A key that runs out of credit is abandoned too. Otherwise,
 with many unknown outcomes, the check would take longer than the run.
 """
 
-Answers: TypeAlias = frozenset[Hashable]
+Responses: TypeAlias = frozenset[Hashable]
 """Outputs that the model allows."""
 
 
@@ -52,7 +52,7 @@ class Streaming:
     configurations is added to `given_up`, and its later violations go undetected.
     """
 
-    def __init__(self, model: Model, configurations: int = CONFIGURATIONS) -> None:
+    def __init__(self, model: Model, configurations: int = MAX_CONFIGURATIONS) -> None:
         self.given_up: list[Value] = []
         self._model = model
         self._limit = configurations
@@ -83,7 +83,7 @@ class Streaming:
                     self._objects[key] = None
                     on = "" if key is None else f" on key {format_model_value(key)}"
                     return Violation("not linearizable" + on, event.operation, event.time)
-            except _TooManyError:
+            except _LimitExceededError:
                 self._objects[key] = None
                 self.given_up.append(key)
         return None
@@ -112,7 +112,7 @@ class Streaming:
             tracker.invoke(operation)
 
 
-class _TooManyError(Exception):
+class _LimitExceededError(Exception):
     """A key exceeded its configuration limit or its work credit."""
 
 
@@ -121,21 +121,21 @@ class _Credit:
 
     def __init__(self, earning: int) -> None:
         self._earning = earning
-        self._left = self._most = RESERVE * earning
+        self._left = self._capacity = MAX_CREDIT_OPERATIONS * earning
 
     def earn(self) -> None:
-        self._left = min(self._most, self._left + self._earning)
+        self._left = min(self._capacity, self._left + self._earning)
 
     def spend(self, steps: int) -> None:
         self._left -= steps
         if self._left < 0:
-            raise _TooManyError
+            raise _LimitExceededError
 
 
 class _Idle(NamedTuple):
     """An idle operation's allowed responses, and the last event since its call that applied a blind one (or 0)."""
 
-    answers: Answers
+    responses: Responses
     blind_at: int = 0
 
 
@@ -143,7 +143,7 @@ class _Configuration(NamedTuple):
     """A search state; see the module docstring. `lost` maps each kind of operation to its sorted call positions."""
 
     state: State
-    done: Mapping[int, Answers]
+    done: Mapping[int, Responses]
     idle: Mapping[int, _Idle]
     lost: Mapping[Hashable, tuple[int, ...]]
     just_blind: bool = False
@@ -172,7 +172,7 @@ class _Configuration(NamedTuple):
             if len(own) < len(calls) or any(mine > call for mine, call in zip(own, calls, strict=False)):
                 return False
         return all(
-            self.idle[index].answers >= entry.answers and self.idle[index].blind_at >= entry.blind_at
+            self.idle[index].responses >= entry.responses and self.idle[index].blind_at >= entry.blind_at
             for index, entry in other.idle.items()
         )
 
@@ -195,7 +195,9 @@ class _Object:
         self.open[operation.index] = operation
         self.blind[operation.index] = self.model.blind(operation) == operation
         self.configurations = [
-            config._replace(idle={**config.idle, operation.index: _Idle(self.unchanged(config.state, operation))})
+            config._replace(
+                idle={**config.idle, operation.index: _Idle(self.read_only_responses(config.state, operation))}
+            )
             for config in self.configurations
         ]
 
@@ -244,19 +246,19 @@ class _Object:
             if not seen.add(current):
                 continue
             if len(seen) + len(ready) > self.limit:
-                raise _TooManyError
+                raise _LimitExceededError
             if index in current.done:
                 if self._agrees(output, current.done[index]):
                     ready.add(current.without(index))
                 continue
-            if not explained and self._agrees(output, current.idle[index].answers):
+            if not explained and self._agrees(output, current.idle[index].responses):
                 explained = True
                 ready.add(current.without(index))
             if not (explained and self.model.is_read(self.open[index])):
-                work += [(after, explained) for after in self._applied(current, index, output)]
+                work += [(after, explained) for after in self._successors(current, index, output)]
         return ready.all()
 
-    def _applied(self, config: _Configuration, index: int, output: Value) -> Iterator[_Configuration]:
+    def _successors(self, config: _Configuration, index: int, output: Value) -> Iterator[_Configuration]:
         """Yield the successors that apply one more idle or lost operation."""
         for other in config.idle:
             operation = self.open[other]
@@ -264,7 +266,7 @@ class _Object:
                 if other == index:
                     is_useful = self._agrees(output, outputs)
                 else:
-                    is_useful = self._leads_on(config, other, following, index, output)
+                    is_useful = self._is_worth_applying(config, other, following, index, output)
                 if is_useful:
                     done = {**config.done, other: outputs}
                     idle = {one: entry for one, entry in config.idle.items() if one != other}
@@ -272,19 +274,21 @@ class _Object:
         for kind in config.lost:
             operation = self.kinds[kind]
             for _, following in self._steps(config, operation):
-                if self._leads_on(config, operation.index, following, index, output):
+                if self._is_worth_applying(config, operation.index, following, index, output):
                     yield self._moved(config.with_one_less(kind), operation, following)
 
-    def _leads_on(self, config: _Configuration, applied: int, following: State, index: int, output: Value) -> bool:
+    def _is_worth_applying(
+        self, config: _Configuration, applied: int, following: State, index: int, output: Value
+    ) -> bool:
         """Return whether an operation is worth applying: it is not blind, or another operation can use its state."""
-        if not self.blind[applied] or self._agrees(output, self.unchanged(following, self.open[index])):
+        if not self.blind[applied] or self._agrees(output, self.read_only_responses(following, self.open[index])):
             return True
         after = config._replace(state=following, just_blind=True)
         others = [self.open[other] for other in config.idle if not self.blind[other]]
         others += [operation for kind in config.lost if not self.blind[(operation := self.kinds[kind]).index]]
         return any(self._steps(after, other) for other in others)
 
-    def _steps(self, config: _Configuration, operation: Operation) -> list[tuple[Answers, State]]:
+    def _steps(self, config: _Configuration, operation: Operation) -> list[tuple[Responses, State]]:
         """Return (allowed responses, next state) pairs. Unless the operation is blind, include only changed states."""
         self.credit.spend(1)
         blind = self.blind[operation.index]
@@ -302,7 +306,8 @@ class _Object:
         blind = self.blind[operation.index]
         idle = {
             index: _Idle(
-                entry.answers | self.unchanged(following, self.open[index]), self.now if blind else entry.blind_at
+                entry.responses | self.read_only_responses(following, self.open[index]),
+                self.now if blind else entry.blind_at,
             )
             for index, entry in config.idle.items()
         }
@@ -322,8 +327,10 @@ class _Object:
             operation = self.open[other]
             if self.blind[other] and operation.call < at:
                 for outputs, state in self._steps(config, operation):
-                    if self._agrees(output, outputs if other == index else self.unchanged(state, self.open[index])):
-                        after = self._seen(config, state, at).without(other)
+                    if self._agrees(
+                        output, outputs if other == index else self.read_only_responses(state, self.open[index])
+                    ):
+                        after = self._with_observed_state(config, state, at).without(other)
                         if other != index:
                             after = after._replace(done={**after.done, other: outputs}).without(index)
                         yield after
@@ -333,26 +340,26 @@ class _Object:
             operation = self.kinds[kind]
             if self.blind[operation.index] and calls[0] < at:
                 for _, state in self._steps(config, operation):
-                    if self._agrees(output, self.unchanged(state, self.open[index])):
-                        yield self._seen(config.with_one_less(kind, at), state, at).without(index)
+                    if self._agrees(output, self.read_only_responses(state, self.open[index])):
+                        yield self._with_observed_state(config.with_one_less(kind, at), state, at).without(index)
 
-    def _seen(self, config: _Configuration, state: State, at: int) -> _Configuration:
+    def _with_observed_state(self, config: _Configuration, state: State, at: int) -> _Configuration:
         """Let the idle operations called before event `at` observe a state that was inserted just before that event."""
         idle = {
-            index: entry._replace(answers=entry.answers | self.unchanged(state, self.open[index]))
+            index: entry._replace(responses=entry.responses | self.read_only_responses(state, self.open[index]))
             if self.open[index].call < at
             else entry
             for index, entry in config.idle.items()
         }
         return config._replace(idle=idle)
 
-    def unchanged(self, state: State, operation: Operation) -> Answers:
+    def read_only_responses(self, state: State, operation: Operation) -> Responses:
         """Return the responses that the operation can have without changing the state."""
         same = canonical(state)
         steps = self.model.step(state, operation)
         return frozenset(hashable(output) for output, following in steps if canonical(following) == same)
 
-    def _agrees(self, output: Value, responses: Answers) -> bool:
+    def _agrees(self, output: Value, responses: Responses) -> bool:
         return any(expected is ANY or self.model.agrees(output, expected) for expected in responses)
 
 
@@ -367,15 +374,15 @@ class _Frontier:
     def __len__(self) -> int:
         return self._size
 
-    def add(self, each: _Configuration) -> bool:
+    def add(self, config: _Configuration) -> bool:
         """Add a configuration and return True, unless it is dominated. Remove any that it dominates."""
-        others = self._by_key.setdefault(each.key(), [])
+        others = self._by_key.setdefault(config.key(), [])
         self._credit.spend(1 + len(others))
-        if any(other.dominates(each) for other in others):
+        if any(other.dominates(config) for other in others):
             return False
-        survivors = [other for other in others if not each.dominates(other)]
+        survivors = [other for other in others if not config.dominates(other)]
         self._size += 1 + len(survivors) - len(others)
-        others[:] = (*survivors, each)
+        others[:] = (*survivors, config)
         return True
 
     def all(self) -> list[_Configuration]:

@@ -31,7 +31,7 @@ _IS_RETURN: Final = 2
 _OPERATION: Final = 3
 
 
-def settled(model: Model, history: History, budget: Budget) -> tuple[History, Sequence[Value]]:
+def resolve_ties(model: Model, history: History, budget: Budget) -> tuple[History, Sequence[Value]]:
     """Reorder ties to make the history linearizable if possible. Also return the keys that remain undecided."""
     clock = Deadline(budget)
     objects: dict[Value, list[Operation]] = {}
@@ -42,7 +42,7 @@ def settled(model: Model, history: History, budget: Budget) -> tuple[History, Se
     for key, operations in objects.items():
         ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
         if ties:
-            reordered = _explained(model, operations, ties, clock)
+            reordered = _linearizable_reordering(model, operations, ties, clock)
             if reordered is None:
                 undecided.append(key)
             else:
@@ -51,7 +51,7 @@ def settled(model: Model, history: History, budget: Budget) -> tuple[History, Se
     return history.with_operations(operations), undecided
 
 
-def loosened(model: Model, operations: Sequence[Operation]) -> tuple[Sequence[Operation], Mapping[int, int]]:
+def overlap_ties(model: Model, operations: Sequence[Operation]) -> tuple[Sequence[Operation], Mapping[int, int]]:
     """Make one object's operations overlap at each tie.
 
     Also return a mapping from an operation's index to that of its client's previous operation in the same tie.
@@ -63,12 +63,12 @@ def loosened(model: Model, operations: Sequence[Operation]) -> tuple[Sequence[Op
     previous: dict[int, int] = {}
     for tie in ties:
         relevant_events = [event for event in tie if operations[event[_OPERATION]].index in indexes]
-        for earlier, later in _again(operations, relevant_events):
+        for earlier, later in _consecutive_pairs(operations, relevant_events):
             previous[operations[later].index] = operations[earlier].index
-    return _placed(operations, calls_first), previous
+    return _with_new_positions(operations, calls_first), previous
 
 
-def remembering(model: Model, before: Mapping[int, int]) -> Model:
+def with_client_order(model: Model, before: Mapping[int, int]) -> Model:
     """Wrap the model so that operation i is legal only after operation `before[i]`."""
     awaited = frozenset(before.values())
 
@@ -93,7 +93,7 @@ def remembering(model: Model, before: Mapping[int, int]) -> Model:
     return replace(model, initial=(model.initial, ()), step=step, beside=beside, **hints)
 
 
-def _explained(
+def _linearizable_reordering(
     model: Model, operations: Sequence[Operation], ties: Sequence[Sequence[Event]], clock: Deadline
 ) -> Sequence[Operation] | None:
     """Return the operations with their ties in a linearizable order if one exists. Return None if undecided."""
@@ -106,14 +106,14 @@ def _explained(
 
     if check(model, operations).validity is Validity.VALID:
         return operations
-    overlapping, before = loosened(model, operations)
+    overlapping, before = overlap_ties(model, operations)
     if check(model, overlapping).validity is Validity.INVALID:
         return overlapping
-    result = check(remembering(model, before), overlapping)
+    result = check(with_client_order(model, before), overlapping)
     if result.validity is not Validity.VALID:
         return None if result.validity is Validity.UNKNOWN else operations
     ranks = {index: rank for rank, index in enumerate(result.order)}
-    return _placed(operations, [(tie, _in_turn(operations, tie, ranks)) for tie in ties])
+    return _with_new_positions(operations, [(tie, _order_tie(operations, tie, ranks)) for tie in ties])
 
 
 def _ties(operations: Sequence[Operation]) -> Iterator[list[Event]]:
@@ -137,7 +137,7 @@ def _orders_clients(operations: Sequence[Operation], tie: Iterable[Event]) -> bo
     return False
 
 
-def _again(operations: Sequence[Operation], tie: Iterable[Event]) -> list[tuple[int, int]]:
+def _consecutive_pairs(operations: Sequence[Operation], tie: Iterable[Event]) -> list[tuple[int, int]]:
     """Return the pairs (i, j) of list indices where a client returned from i and called j within the tie."""
     returned: dict[int, int] = {}
     pairs: list[tuple[int, int]] = []
@@ -150,7 +150,7 @@ def _again(operations: Sequence[Operation], tie: Iterable[Event]) -> list[tuple[
     return pairs
 
 
-def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], ranks: Mapping[int, int]) -> list[Event]:
+def _order_tie(operations: Sequence[Operation], tie: Sequence[Event], ranks: Mapping[int, int]) -> list[Event]:
     """Order a tie's events to fit a linearization. `ranks` maps each operation's index to its rank in it.
 
     A client that calls again does so as soon as its previous operations are linearized. All other calls come first, and
@@ -172,7 +172,7 @@ def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], ranks: Mappi
     return sorted(tie, key=rank_of)
 
 
-def _placed(
+def _with_new_positions(
     operations: Sequence[Operation], ties: Iterable[tuple[Sequence[Event], Sequence[Event]]]
 ) -> Sequence[Operation]:
     """Return the operations with each tie's positions reassigned. `ties` has (original order, new order) pairs."""

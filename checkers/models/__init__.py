@@ -35,7 +35,7 @@ __all__ = [
     "register",
 ]
 
-_HOMES = {
+_MODULE_BY_NAME = {
     **dict.fromkeys(("MODELS", "NAMES", "NoModelError", "by_name", "model_of"), "catalogue"),
     **dict.fromkeys(("infer", "recorded"), "model_inference"),
     **dict.fromkeys(("cas_register", "register"), "registers"),
@@ -51,6 +51,6 @@ _HOMES = {
 
 
 def __getattr__(name: str) -> object:
-    if name not in _HOMES:
+    if name not in _MODULE_BY_NAME:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return resolve(f".{_HOMES[name]}:{name}", __name__)
+    return resolve(f".{_MODULE_BY_NAME[name]}:{name}", __name__)

@@ -21,7 +21,7 @@ def unordered_queue() -> Model:
         name="unordered-queue",
         functions=frozenset({"enqueue", "dequeue"}),
         initial=(),
-        step=PROGRAMMED,
+        step=COMPILED_STEP,
         is_read=lambda operation: operation.f == "dequeue" and operation.outcome == "ok" and operation.output is None,
         observes=observes,
         adapt=as_dequeues,
@@ -72,4 +72,4 @@ def cells(state: tuple[Value, ...]) -> Mapping[object, object]:
     return {**Counter(map(canonical, state)), SIZE: len(state)}
 
 
-PROGRAMMED: Final = CompiledStep(step, program, cells, rest=0)
+COMPILED_STEP: Final = CompiledStep(step, program, cells, rest=0)

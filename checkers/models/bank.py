@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation
 
-from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
+from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import ANY, Anomaly, Model, State, Step, one_object, unnamed
 
 
@@ -63,7 +63,7 @@ def program(operation: Operation, accounts: int) -> Sequence[Instruction]:
             return ()
         balances = operation.output
         if not isinstance(balances, tuple) or len(balances) != len(numbers):
-            return CANNOT
+            return ALWAYS_FAILS
         return [Instruction(Opcode.IS, *each) for each in zip(numbers, balances, strict=True)]
     source, target, amount = numbers
     funds_check = [Instruction(Opcode.LEAST, source, amount)] if operation.f == "transfer" else []

@@ -23,14 +23,14 @@ from .values import format_model_value
 Account: TypeAlias = "tuple[Value, int, int | None]"
 """(name, balance, None) if the balance is known, otherwise (name, net change, lowest net change so far)."""
 
-Held: TypeAlias = "tuple[tuple[Value, int], ...]"
+Balances: TypeAlias = "tuple[tuple[Value, int], ...]"
 """(account, amount) pairs, such as the result of a read or the input of a `hold`."""
 
 FIELDS: Final = tuple(NAMES[each].split() for each in ("source", "target", "amount"))
 """The accepted field names for the source, target and amount of a transfer."""
 
 
-def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> Model:
+def bank_of(balance: "int | Balances | None" = None, *, overdraft: bool = False) -> Model:
     """Return the model of a bank with arbitrary account names.
 
     `balance` is one initial balance for all accounts, one per account, or None to infer each from its first read.
@@ -51,7 +51,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
         is_reset=lambda operation: operation.f == "hold",
         observes=observes,
         beside=lambda operation: operation.output if operation.outcome == "ok" else None,
-        adapt=lambda model, history: Adapted(model, with_values(renamed(history, {"get": "read"}), _plain)),
+        adapt=lambda model, history: Adapted(model, with_values(renamed(history, {"get": "read"}), _normalized)),
         others=frozenset({"get"}),
         summary="transfer [from, to, amount]; read → balances, never negative (but see bank:overdraft)",
         assumes="" if balance is not None else "initial balances are inferred from the first reads",
@@ -62,7 +62,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
     )
 
     def among(operations: Sequence[Operation]) -> Model:
-        names = {name for each in operations for name, _ in (*_found(each), *_changes(each))}
+        names = {name for each in operations for name, _ in (*_balances_read(each), *_changes(each))}
         return with_hints(
             model,
             # A read can fix an initial balance, but removing the read never makes other operations illegal.
@@ -80,18 +80,18 @@ class _Accounts(Struct, frozen=True):
 
     balance: int | None
     overdraft: bool
-    first: Mapping[Value, int]
+    initial_balances: Mapping[Value, int]
 
     def step(self, state: State, operation: Operation) -> tuple[Step, ...]:
         accounts = {account[0]: account for account in cast("tuple[Account, ...]", state)}
         known = len(accounts)
         if operation.f == "hold":
-            return ((ANY, _state({name: (name, amount, None) for name, amount in cast("Held", operation.input)})),)
+            return ((ANY, _state({name: (name, amount, None) for name, amount in cast("Balances", operation.input)})),)
         if operation.f == "read":
             if operation.outcome != "ok":
                 return ((ANY, state),)
-            for name, observed in _found(operation):
-                _, amount, lowest = accounts.get(name) or self._unused(name)
+            for name, observed in _balances_read(operation):
+                _, amount, lowest = accounts.get(name) or self._initial_account(name)
                 if lowest is None:
                     is_possible = observed == amount
                 else:  # The read reveals the initial balance, which must have covered the earlier withdrawals.
@@ -101,7 +101,7 @@ class _Accounts(Struct, frozen=True):
                 accounts[name] = name, observed, None
             return ((ANY, _state(accounts, known)),)
         for name, change in _changes(operation):
-            _, amount, lowest = accounts.get(name) or self._unused(name)
+            _, amount, lowest = accounts.get(name) or self._initial_account(name)
             if change < 0 and operation.f == "transfer" and not self.overdraft:
                 if lowest is None and amount + change < 0:
                     return ()
@@ -109,22 +109,24 @@ class _Accounts(Struct, frozen=True):
             accounts[name] = name, amount + change, lowest
         return ((ANY, _state(accounts, known)),)
 
-    def _unused(self, name: Value) -> Account:
-        return (name, 0, 0) if self.balance is None else (name, self.first.get(name, self.balance), None)
+    def _initial_account(self, name: Value) -> Account:
+        return (name, 0, 0) if self.balance is None else (name, self.initial_balances.get(name, self.balance), None)
 
     def program(self, operation: Operation) -> Sequence[Instruction]:
         """Compile the operation. Each account has a cell, and a second one if its initial balance is unknown."""
         unknown = self.balance is None
-        credit = _credit(operation) if unknown and self.overdraft else 0
+        credit = _overdraft_offset(operation) if unknown and self.overdraft else 0
         if operation.f == "hold":
-            pairs = cast("Held", operation.input)
+            pairs = cast("Balances", operation.input)
             known = [Instruction(Opcode.PUT, (name, "known"), 1) for name, _ in pairs if unknown]
             return [*known, *(Instruction(Opcode.PUT, name, held + credit) for name, held in pairs)]
         if operation.f == "read":
             if not unknown:
-                return [Instruction(Opcode.IS, *pair) for pair in _found(operation)]
+                return [Instruction(Opcode.IS, *pair) for pair in _balances_read(operation)]
             count = Opcode.COUNT  # the members of an enum are slow to look up
-            return [Instruction(count, name, held + credit, (name, "known")) for name, held in _found(operation)]
+            return [
+                Instruction(count, name, held + credit, (name, "known")) for name, held in _balances_read(operation)
+            ]
         instructions = []
         for name, change in _changes(operation):
             if unknown and operation.f == "transfer":
@@ -136,23 +138,27 @@ class _Accounts(Struct, frozen=True):
         return instructions
 
 
-def _credit(operation: Operation) -> int:
+def _overdraft_offset(operation: Operation) -> int:
     """Return an offset for all balances that allows overdrafts, because bytecode keeps unknown balances nonnegative.
 
     The offset is too large to use up. Raise NoProgramError for amounts that could exhaust it.
     """
-    pairs = cast("Held", operation.input) if operation.f == "hold" else (*_found(operation), *_changes(operation))
+    pairs = (
+        cast("Balances", operation.input)
+        if operation.f == "hold"
+        else (*_balances_read(operation), *_changes(operation))
+    )
     if any(abs(amount) >= 2**30 for _, amount in pairs):
         raise NoProgramError
     return 2**60
 
 
-def _found(operation: Operation) -> Held:
+def _balances_read(operation: Operation) -> Balances:
     """Return the balances of a successful read, or () for other operations."""
-    return cast("Held", operation.output) if operation.f == "read" and operation.outcome == "ok" else ()
+    return cast("Balances", operation.output) if operation.f == "read" and operation.outcome == "ok" else ()
 
 
-def _changes(operation: Operation) -> Held:
+def _changes(operation: Operation) -> Balances:
     """Return the (account, change) pairs of a transfer, or () for a read or a rejected transfer."""
     if operation.f == "read" or (operation.outcome == "ok" and operation.output is False):
         return ()
@@ -165,7 +171,7 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     if mutator.f not in ("transfer", "move") or operation.f not in ("transfer", "read"):
         return False
     if operation.f == "read":
-        return not {name for name, _ in _found(operation)}.isdisjoint(name for name, _ in _changes(mutator))
+        return not {name for name, _ in _balances_read(operation)}.isdisjoint(name for name, _ in _changes(mutator))
     taken = {name for name, change in _changes(operation) if change < 0}
     return any(name in taken for name, change in _changes(mutator) if change > 0)
 
@@ -174,7 +180,7 @@ def blind(operation: Operation, names: Set[Value]) -> Operation | None:
     """Convert a transfer to a `move`, and a read of all accounts in `names` to a `hold`. Otherwise return None."""
     if operation.f == "transfer":
         return replace(operation, f="move")
-    balances = _found(operation)
+    balances = _balances_read(operation)
     if not balances or {name for name, _ in balances} != names or len(balances) != len(names):
         return None
     return replace(operation, f="hold", input=balances, output=None)
@@ -186,9 +192,9 @@ def anomaly(
     """Name the anomaly if the culprit and another read of all accounts have different totals."""
     full_reads = [each for each in (culprit, *counterexample) if each.f == "read" and blind(each, names) is not None]
     if culprit in full_reads:
-        total = sum(held for _, held in _found(culprit))
+        total = sum(held for _, held in _balances_read(culprit))
         for other in full_reads:
-            other_total = sum(held for _, held in _found(other))
+            other_total = sum(held for _, held in _balances_read(other))
             if other_total != total:
                 return "money appeared" if total > other_total else "money vanished", (other,)
     return unnamed(culprit, counterexample, operations)
@@ -201,7 +207,7 @@ def _state(accounts: Mapping[Value, Account], in_order: int = 0) -> State:
     return tuple(sorted(accounts.values(), key=lambda account: repr(account[0])))
 
 
-def _plain(operation: Operation) -> Operation:
+def _normalized(operation: Operation) -> Operation:
     """Normalize a transfer to (from, to, amount) and a read to (account, balance) pairs, or raise OperationError."""
     if operation.f == "transfer":
         return replace(operation, input=_transfer(operation))
@@ -209,11 +215,11 @@ def _plain(operation: Operation) -> Operation:
         return operation
     output, requested = operation.output, operation.input
     if isinstance(output, tuple) and {*map(type, output)} == {int}:
-        return replace(operation, output=tuple(zip(_accounts(requested, len(output)), output, strict=True)))
+        return replace(operation, output=tuple(zip(_account_names(requested, len(output)), output, strict=True)))
     if isinstance(output, tuple):
         output = tuple(map(_pair, output))
         if not all(isinstance(each, tuple) and len(each) == 2 for each in output):
-            output = tuple(zip(_accounts(requested, len(output)), output, strict=True))
+            output = tuple(zip(_account_names(requested, len(output)), output, strict=True))
         if all(isinstance(each, tuple) and type(each[1]) is int for each in output):
             pairs = cast("tuple[tuple[Value, int], ...]", output)
             return replace(operation, output=tuple([(_account(name), held) for name, held in pairs]))
@@ -222,7 +228,7 @@ def _plain(operation: Operation) -> Operation:
 
 
 @lru_cache(64)
-def _accounts(requested: Value, number: int) -> Sequence[Value]:
+def _account_names(requested: Value, number: int) -> Sequence[Value]:
     """Return the account names for a plain list of balances: the requested accounts, or otherwise 0, 1, …"""
     return [*map(_account, requested)] if isinstance(requested, tuple) and len(requested) == number else range(number)
 

@@ -53,7 +53,7 @@ class Opcode(IntEnum):
 class Instruction(Struct, frozen=True, gc=False):
     """An opcode and its operands. `other` names a second cell."""
 
-    do: Opcode
+    opcode: Opcode
     cell: object = None
     value: object = None
     other: object = None
@@ -62,15 +62,15 @@ class Instruction(Struct, frozen=True, gc=False):
 class Elements(Struct, frozen=True):
     """An appendable sequence: a tuple or a string, compared by its elements."""
 
-    all: "tuple[Value, ...] | str"
+    items: "tuple[Value, ...] | str"
 
 
-def listed(value: Value, kind: type) -> "Value | Elements":
+def as_elements(value: Value, kind: type) -> "Value | Elements":
     """Wrap the value in `Elements` if it is an instance of `kind`, which is `tuple` or `str`."""
     return Elements(value) if isinstance(value, kind) else value  # type: ignore[arg-type]
 
 
-CANNOT: Final = (Instruction(Opcode.FAIL),)
+ALWAYS_FAILS: Final = (Instruction(Opcode.FAIL),)
 """The program of an operation whose result is impossible in every state."""
 
 

@@ -21,11 +21,11 @@ from ..checker import Checker
 from .model import Model
 
 
-def holding(entry_point: str, integer: bool = False) -> Callable[[str], Model]:
+def initial_value_factory(entry_point: str, integer: bool = False) -> Callable[[str], Model]:
     """Return a factory that builds the model at `entry_point` from a JSON initial value, as in `register:0`."""
 
     def build(text: str) -> Model:
-        initial = _first(text, integer)
+        initial = _parse_initial_value(text, integer)
         make = resolve(entry_point, __package__)
         by_key = isinstance(initial, dict)
         model: Model = resolve(".initial_values:by_key", __package__)(make, initial) if by_key else make(initial)
@@ -34,7 +34,7 @@ def holding(entry_point: str, integer: bool = False) -> Callable[[str], Model]:
     return build
 
 
-def _first(text: str, integer: bool) -> Any:
+def _parse_initial_value(text: str, integer: bool) -> Any:
     """Parse a JSON initial value. An object becomes a dictionary with one value per key."""
     try:
         decoded = msgspec.json.decode(text)
@@ -47,23 +47,25 @@ def _first(text: str, integer: bool) -> Any:
     return values if isinstance(decoded, dict) else values[""]
 
 
-def bank(text: str) -> Model:
+def build_bank(text: str) -> Model:
     """Build a bank from its argument: initial balances, `overdraft`, or both separated by a comma."""
-    balance = None if text == "overdraft" else _first(text.removesuffix(",overdraft"), integer=True)
+    balance = None if text == "overdraft" else _parse_initial_value(text.removesuffix(",overdraft"), integer=True)
     balance = tuple(balance.items()) if isinstance(balance, dict) else balance
     model: Model = resolve(".bank_inference:bank_of", __package__)(balance, overdraft=text.endswith("overdraft"))
     return model
 
 
-def lock(home: str, anybody: str = "") -> Callable[[str], Model]:
+def lock_factory(home: str, anybody: str = "") -> Callable[[str], Model]:
     """Return a factory that builds a lock model from comma-separated options, as in `mutex:single`.
 
     With `single`, all operations use one lock. With `anybody`, any process may release it.
     """
-    return lambda text: _lock(text, resolve(home, __package__), resolve(anybody, __package__) if anybody else None)
+    return lambda text: _build_lock(
+        text, resolve(home, __package__), resolve(anybody, __package__) if anybody else None
+    )
 
 
-def _lock(text: str, make: Callable[[], Model], anybody: Callable[[], Model] | None = None) -> Model:
+def _build_lock(text: str, make: Callable[[], Model], anybody: Callable[[], Model] | None = None) -> Model:
     allowed = {"single": "one lock for all values", **({"anybody": "may release it"} if anybody else {})}
     options = text.split(",")
     if not allowed.keys() >= {*options}:
@@ -72,13 +74,13 @@ def _lock(text: str, make: Callable[[], Model], anybody: Callable[[], Model] | N
     return replace(model, adapt=resolve(".lock_names:single", __package__)) if "single" in options else model
 
 
-def permits(text: str) -> Model:
+def build_semaphore(text: str) -> Model:
     """Build a semaphore from its argument: the number of permits, optionally followed by lock options."""
     number, comma, words = text.partition(",")
     if not number.isdecimal() or not int(number):
         raise UsageError("a semaphore needs a number of permits, as in semaphore:2")
     make = partial(resolve(".locks:semaphore", __package__), int(number))
-    return _lock(words, make) if comma else make()
+    return _build_lock(words, make) if comma else make()
 
 
 class ModelKind(Struct, frozen=True):
@@ -102,13 +104,17 @@ class ModelKind(Struct, frozen=True):
 
 
 MODELS: Final[Mapping[str, ModelKind]] = {
-    "register": ModelKind(".registers:register", holding(".registers:register"), ".model_inference:register"),
-    "cas-register": ModelKind(
-        ".registers:cas_register", holding(".registers:cas_register"), ".model_inference:register"
+    "register": ModelKind(
+        ".registers:register", initial_value_factory(".registers:register"), ".model_inference:register"
     ),
-    "kv": ModelKind(".key_values:kv", holding(".key_values:kv_holding"), ".model_inference:kv"),
+    "cas-register": ModelKind(
+        ".registers:cas_register", initial_value_factory(".registers:cas_register"), ".model_inference:register"
+    ),
+    "kv": ModelKind(".key_values:kv", initial_value_factory(".key_values:kv_holding"), ".model_inference:kv"),
     "set": ModelKind(".grow_only_sets:grow_only_set", None, ".model_inference:elements"),
-    "counter": ModelKind(".counters:counter", holding(".counters:counter", integer=True), ".model_inference:sums"),
+    "counter": ModelKind(
+        ".counters:counter", initial_value_factory(".counters:counter", integer=True), ".model_inference:sums"
+    ),
     "queue": ModelKind(".queues:queue", None, ".model_inference:single_elements"),
     "unordered-queue": ModelKind(".bag:unordered_queue"),
     "stack": ModelKind(".stacks:stack", None, ".model_inference:anything"),
@@ -116,21 +122,23 @@ MODELS: Final[Mapping[str, ModelKind]] = {
         ".priority_queues:priority_queue", lambda text: resolve(".priority_queues:priority_queue", __package__)(text)
     ),
     "mutex": ModelKind(
-        ".mutexes:mutex", lock(".mutexes:mutex", ".locks:mutex_of_anybody"), ".model_inference:no_fences"
+        ".mutexes:mutex", lock_factory(".mutexes:mutex", ".locks:mutex_of_anybody"), ".model_inference:no_fences"
     ),
-    "reentrant-mutex": ModelKind(".locks:reentrant_mutex", lock(".locks:reentrant_mutex")),
-    "fenced-mutex": ModelKind(".locks:fenced_mutex", lock(".locks:fenced_mutex"), ".model_inference:fences"),
-    "semaphore": ModelKind(".locks:unknown_semaphore", permits),
-    "versioned": ModelKind(".versioned:versioned", holding(".versioned:versioned"), ".model_inference:versioned"),
+    "reentrant-mutex": ModelKind(".locks:reentrant_mutex", lock_factory(".locks:reentrant_mutex")),
+    "fenced-mutex": ModelKind(".locks:fenced_mutex", lock_factory(".locks:fenced_mutex"), ".model_inference:fences"),
+    "semaphore": ModelKind(".locks:unknown_semaphore", build_semaphore),
+    "versioned": ModelKind(
+        ".versioned:versioned", initial_value_factory(".versioned:versioned"), ".model_inference:versioned"
+    ),
     "objects": ModelKind(
-        ".object_stores:object_store", holding(".object_stores:object_store"), ".model_inference:tagged"
+        ".object_stores:object_store", initial_value_factory(".object_stores:object_store"), ".model_inference:tagged"
     ),
     "versioned-register": ModelKind(".versioned_register:versioned_register", None, ".versioned_register:suits"),
     "multi-register": ModelKind(".multi_register:multi_register", None, ".model_inference:transactions"),
     "transactions": ModelKind(".transactions:transactions", None, ".model_inference:anything"),
-    "bank": ModelKind(".bank_inference:bank_of", bank, ".model_inference:anything"),
+    "bank": ModelKind(".bank_inference:bank_of", build_bank, ".model_inference:anything"),
     "rmw-register": ModelKind(
-        ".rmw_registers:rmw_register", holding(".rmw_registers:rmw_register"), ".model_inference:modified"
+        ".rmw_registers:rmw_register", initial_value_factory(".rmw_registers:rmw_register"), ".model_inference:modified"
     ),
     "cas-register0": ModelKind(".knossos:cas_register0"),
 }

@@ -9,12 +9,12 @@ from splitbrain.histories.operation import Operation
 
 from .model import Model, State, describe
 
-MOST_STATES: Final = 1000
+MAX_STATES: Final = 1000
 """The diagnosis stops after reaching this many states."""
-FORM: Final = "return a tuple of (allowed output, next state) pairs, as in ((None, state),)"
+RETURN_TYPE_ADVICE: Final = "return a tuple of (allowed output, next state) pairs, as in ((None, state),)"
 
 
-def misstep(model: Model, operations: Iterable[Operation]) -> str:
+def diagnose_step(model: Model, operations: Iterable[Operation]) -> str:
     """Describe how `step` violates its contract. Return "" if no violation is found or `step` raises an exception."""
     with suppress(ValueError):  # Some callables have no inspectable signature.
         parameters = signature(model.step)
@@ -29,20 +29,20 @@ def misstep(model: Model, operations: Iterable[Operation]) -> str:
                 steps = model.step(state, operation)
             except Exception:
                 return ""
-            problem = _wrong(steps)
+            problem = _result_problem(steps)
             if problem:
                 return (
                     f"the step of the model {model.name} returned {steps!r:.100} for {describe(operation)}: {problem}"
                 )
             states.update(step[1] for step in steps)
-        if len(states) > MOST_STATES:
+        if len(states) > MAX_STATES:
             break
     return ""
 
 
-def _wrong(steps: object) -> str:
+def _result_problem(steps: object) -> str:
     if not isinstance(steps, Sequence) or not all(isinstance(step, tuple) and len(step) == 2 for step in steps):
-        return FORM
+        return RETURN_TYPE_ADVICE
     for _, state in steps:
         try:
             hash(state)

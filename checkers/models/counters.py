@@ -23,7 +23,7 @@ def counter(initial: int = 0) -> Model:
         name="counter",
         functions=frozenset({"add", "inc", "decr", "read"}),
         initial=initial,
-        step=PROGRAMMED,
+        step=COMPILED_STEP,
         is_read=lambda operation: operation.f == "read",
         is_reset=lambda operation: operation.f == "set",
         observes=observes,
@@ -56,7 +56,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
     return [Instruction(Opcode.ADD, 0, change(operation)), *(output_check if operation.output is not None else ())]
 
 
-PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: state})
+COMPILED_STEP: Final = CompiledStep(step, program, cells=lambda state: {0: state})
 
 
 def change(operation: Operation) -> int:
@@ -72,12 +72,12 @@ def change(operation: Operation) -> int:
 
 def observes(operation: Operation, mutator: Operation) -> bool:
     """An operation that returns the sum observes every update."""
-    return _answered(operation) and mutator.f != "read"
+    return _returns_sum(operation) and mutator.f != "read"
 
 
 def blind(operation: Operation) -> Operation | None:
     """Return a `set` of the sum that the operation returned, or None if it returned none."""
-    if operation.outcome != "ok" or not _answered(operation) or type(operation.output) is not int:
+    if operation.outcome != "ok" or not _returns_sum(operation) or type(operation.output) is not int:
         return None
     return replace(operation, f="set", input=operation.output, output=None)
 
@@ -98,5 +98,5 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
     return unnamed(culprit, counterexample, operations)
 
 
-def _answered(operation: Operation) -> bool:
+def _returns_sum(operation: Operation) -> bool:
     return operation.f == "read" or (operation.outcome == "ok" and operation.output is not None)

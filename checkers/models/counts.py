@@ -14,17 +14,17 @@ from msgspec import structs
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .drains import InTurn
+from .drains import DrainOrderStep
 from .model import Adapted, Model, State, Step
 from .object_stores import Stored
 from .operation_names import map_operations
-from .queues import PROGRAMMED
+from .queues import COMPILED_STEP
 from .values import canonical, same
 
-NEAR: Final = 8
+MAX_COMPARED_VALUES: Final = 8
 """The number of values at the tail of a queue that a new value is compared with. It affects only the search time."""
 
-_OF_KEYS: Final = frozenset(("put", "write", "delete", "append"))
+_KEY_UPDATES: Final = frozenset(("put", "write", "delete", "append"))
 
 
 def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Adapted:
@@ -33,11 +33,11 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
     if counting == {"add"} and history.initial is None and _are_all_new(history):
         return adapted
     if not counting.isdisjoint(("enqueue", "push")):
-        lengths = _counting(adapted.model, {"enqueue", "push"})
-        is_empty_fifo = adapted.model.step is PROGRAMMED and not model.initial
+        lengths = _with_count_checks(adapted.model, {"enqueue", "push"})
+        is_empty_fifo = adapted.model.step is COMPILED_STEP and not model.initial
         quicker = partial(_in_order_of_dequeues, lengths) if is_empty_fifo else None
         return structs.replace(adapted, model=replace(lengths, specialised=quicker))
-    changes = {"add"} if counting == {"add"} else _OF_KEYS
+    changes = {"add"} if counting == {"add"} else _KEY_UPDATES
     counts = {each.index: int(each.output) for each in history if each.f in counting and isinstance(each.output, int)}
 
     def counted(operation: Operation) -> Operation:
@@ -45,7 +45,7 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
         has_number = operation.index in counts or (operation.f in changes and isinstance(operation.output, int))
         return structs.replace(operation, output=counts.get(operation.index)) if has_number else operation
 
-    return Adapted(_counting(adapted.model, changes), map_operations(adapted.history, counted), adapted.notes)
+    return Adapted(_with_count_checks(adapted.model, changes), map_operations(adapted.history, counted), adapted.notes)
 
 
 def _are_all_new(history: History) -> bool:
@@ -55,7 +55,7 @@ def _are_all_new(history: History) -> bool:
     return are_distinct and all(add.output in (1, None) for add in adds)
 
 
-def _counting(model: Model, changes: Set[str]) -> Model:
+def _with_count_checks(model: Model, changes: Set[str]) -> Model:
     """Return a model that checks counts. It has no write hints, because a count observes all earlier writes."""
 
     def has_count(operation: Operation) -> bool:
@@ -65,7 +65,7 @@ def _counting(model: Model, changes: Set[str]) -> Model:
         if not has_count(operation):
             return model.step(state, operation)
         states = model.after(state, structs.replace(operation, output=None))
-        return tuple((count, after) for after in states for count in _counts(model, operation, state, after))
+        return tuple((count, after) for after in states for count in _allowed_counts(model, operation, state, after))
 
     def agrees(output: Value, allowed: Hashable) -> bool:
         return same(output, allowed) if type(allowed) is int else model.agrees(output, allowed)
@@ -104,17 +104,17 @@ def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Mode
         if operation.f == "enqueue":
             if (taker := takers.get(canonical(operation.input))) is None:
                 return queue.step(state, structs.replace(operation, input=never_taken))
-            if not all(may_leave_first(value, taker) for value in state[-NEAR:]):
+            if not all(may_leave_first(value, taker) for value in state[-MAX_COMPARED_VALUES:]):
                 return ()
         return queue.step(state, operation)
 
     return replace(queue, step=step) if len({*added}) == len(added) else queue
 
 
-def _counts(model: Model, change: Operation, before: State, after: Any) -> set[int]:
+def _allowed_counts(model: Model, change: Operation, before: State, after: Any) -> set[int]:
     """Return the counts that an update may return for the transition from `before` to `after`."""
     if change.f in ("enqueue", "push"):
-        return {len(after[0] if isinstance(model.step, InTurn) else after)}
+        return {len(after[0] if isinstance(model.step, DrainOrderStep) else after)}
     if isinstance(before, Stored):
         return {int(before.exists == (change.f == "delete"))}
     read = structs.replace(change, f="read" if "read" in model.functions else "get", input=None, output=None)

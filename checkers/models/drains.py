@@ -23,13 +23,13 @@ class Turn(Struct, frozen=True):
     """The position of a dequeue within its drain, counted from 1. `drain` is the drain's operation index."""
 
     drain: int
-    place: int
+    rank: int
 
 
 Turns: TypeAlias = Mapping[int, Turn]
 """The turns of the dequeues whose order the model enforces, by operation index."""
 
-Reached: TypeAlias = tuple[tuple[int, int], ...]
+LastTurns: TypeAlias = tuple[tuple[int, int], ...]
 """The last turn of each drain that has begun."""
 
 
@@ -42,12 +42,12 @@ def as_dequeues(model: Model, history: History) -> Adapted:
     if "drain" not in functions(history):
         return Adapted(model, history)
     numbers = count(1 + max(each.index for each in history.operations))
-    leftover_count = _left_over(history.operations)
+    leftover_count = _count_unreturned(history.operations)
     operations: list[Operation] = []
     events: list[Event] = []
     turns: dict[int, Turn] = {}
     for operation in history.operations:
-        parts = [operation] if operation.f != "drain" else list(_parts(operation, numbers, leftover_count))
+        parts = [operation] if operation.f != "drain" else list(_dequeues_of(operation, numbers, leftover_count))
         is_uninterrupted = operation.return_ == operation.call + 1
         if len(parts) > 1 and operation.outcome == "ok" and not is_uninterrupted:
             turns |= {part.index: Turn(operation.index, offset) for offset, part in enumerate(parts, 1)}
@@ -57,10 +57,12 @@ def as_dequeues(model: Model, history: History) -> Adapted:
             if part.return_ is not None:
                 events.append((operation.call if is_uninterrupted else part.return_, end, len(operations), True))
             operations.append(part)
-    return Adapted(in_turn(model, turns) if turns else model, history.with_operations(_in_order(operations, events)))
+    return Adapted(
+        with_drain_order(model, turns) if turns else model, history.with_operations(_renumbered(operations, events))
+    )
 
 
-class InTurn(CompiledStep, frozen=True, kw_only=True, eq=False):
+class DrainOrderStep(CompiledStep, frozen=True, kw_only=True, eq=False):
     """A queue step that applies the dequeues of each drain in order.
 
     The state includes each drain's last turn. Turns must increase but may be skipped, so removing operations keeps a
@@ -75,18 +77,18 @@ class InTurn(CompiledStep, frozen=True, kw_only=True, eq=False):
         return self.plain.original
 
 
-def in_turn(model: Model, turns: Turns) -> Model:
+def with_drain_order(model: Model, turns: Turns) -> Model:
     """Return the queue model, extended to enforce `turns`."""
     plain = cast("CompiledStep", model.step)
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
-        inner, reached = cast("tuple[State, Reached]", state)
+        inner, reached = cast("tuple[State, LastTurns]", state)
         turn = turns.get(operation.index)
         if turn is not None:
             last = dict(reached)
-            if last.get(turn.drain, 0) >= turn.place:
+            if last.get(turn.drain, 0) >= turn.rank:
                 return ()
-            reached = tuple(sorted({**last, turn.drain: turn.place}.items()))
+            reached = tuple(sorted({**last, turn.drain: turn.rank}.items()))
         return tuple((output, (following, reached)) for output, following in plain(inner, operation))
 
     def program(operation: Operation) -> Sequence[Instruction]:
@@ -94,10 +96,10 @@ def in_turn(model: Model, turns: Turns) -> Model:
         if turn is None:
             return plain.program(operation)
         cell = ("drain", turn.drain)
-        reach = Instruction(Opcode.MOST, cell, turn.place - 1), Instruction(Opcode.PUT, cell, turn.place)
+        reach = Instruction(Opcode.MOST, cell, turn.rank - 1), Instruction(Opcode.PUT, cell, turn.rank)
         return [*reach, *plain.program(operation)]
 
-    def cells(state: tuple[State, Reached]) -> Mapping[object, object]:
+    def cells(state: tuple[State, LastTurns]) -> Mapping[object, object]:
         inner, reached = state
         last = {turn.drain: 0 for turn in turns.values()} | dict(reached)
         return {**plain.cells(inner), **{("drain", drain): rank for drain, rank in last.items()}}
@@ -105,14 +107,14 @@ def in_turn(model: Model, turns: Turns) -> Model:
     return replace_data(
         model,
         initial=(model.initial, ()),
-        step=InTurn(step, program, cells, plain.rest, plain.agrees, plain=plain, turns=turns),
+        step=DrainOrderStep(step, program, cells, plain.rest, plain.agrees, plain=plain, turns=turns),
         is_read=lambda each: each.index not in turns and model.is_read(each),
         beside=lambda each: (model.beside(each), turns.get(each.index)),
-        describe_state=lambda state: model.describe_state(cast("tuple[State, Reached]", state)[0]),
+        describe_state=lambda state: model.describe_state(cast("tuple[State, LastTurns]", state)[0]),
     )
 
 
-def _parts(drain: Operation, numbers: Iterator[int], left: int) -> Iterator[Operation]:
+def _dequeues_of(drain: Operation, numbers: Iterator[int], left: int) -> Iterator[Operation]:
     if drain.outcome == "fail":
         return
     taken: Sequence[Value] = (None,) * left
@@ -122,7 +124,7 @@ def _parts(drain: Operation, numbers: Iterator[int], left: int) -> Iterator[Oper
         yield replace(drain, index=next(numbers), f="dequeue", input=None, output=value)
 
 
-def _left_over(operations: Sequence[Operation]) -> int:
+def _count_unreturned(operations: Sequence[Operation]) -> int:
     """Count the elements that may have been enqueued but were never returned."""
     returned = 0
     for operation in operations:
@@ -132,7 +134,7 @@ def _left_over(operations: Sequence[Operation]) -> int:
     return max(0, sum(operation.f == "enqueue" and operation.outcome != "fail" for operation in operations) - returned)
 
 
-def _in_order(operations: list[Operation], events: list[Event]) -> list[Operation]:
+def _renumbered(operations: list[Operation], events: list[Event]) -> list[Operation]:
     """Renumber the call and return positions by event order, preserving ties, and sort the operations by call."""
     ranks = {offset: rank for rank, offset in enumerate(sorted({event[:2] for event in events}))}
     for position, offset, number, is_return in events:

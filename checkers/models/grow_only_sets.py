@@ -54,10 +54,10 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     return ((ANY, elements if added in elements else elements | {added}),)
 
 
-def agrees(answered: Value, allowed: Hashable) -> bool:
+def agrees(response: Value, allowed: Hashable) -> bool:
     """Return whether the result lists each element of the state exactly once, and nothing else."""
     assert isinstance(allowed, frozenset)
-    return isinstance(answered, tuple) and len(answered) == len(allowed) and elements_of(answered) == allowed
+    return isinstance(response, tuple) and len(response) == len(allowed) and elements_of(response) == allowed
 
 
 def elements_of(values: Iterable[Value]) -> frozenset[Hashable]:

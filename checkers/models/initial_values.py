@@ -8,7 +8,7 @@ from msgspec import structs
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
-from splitbrain.histories.initial import as_json, first_of, of_keys
+from splitbrain.histories.initial import as_json, initial_value_of, values_by_key
 from splitbrain.histories.operation import Operation, Value
 
 from .catalogue import by_name
@@ -18,9 +18,18 @@ from .operation_names import functions, map_operations, outputs_of, renamed
 from .registers import as_cas
 from .values import canonical, same
 
-_NAMED: Final = ("register", "cas-register", "rmw-register", "kv", "counter", "versioned", "objects", "bank")
+_MODELS_WITH_ARGUMENT: Final = (
+    "register",
+    "cas-register",
+    "rmw-register",
+    "kv",
+    "counter",
+    "versioned",
+    "objects",
+    "bank",
+)
 """The models that accept initial values after their name."""
-OF_VALUES: Final = ("register", "cas-register", "rmw-register", "kv")
+SINGLE_VALUE_MODELS: Final = ("register", "cas-register", "rmw-register", "kv")
 """The models in which a missing key reads as the initial value."""
 _COLLECTIONS: Final = {
     "set": "add",
@@ -35,23 +44,23 @@ _UNTOUCHED: Final = frozenset({"first value"})
 """The state of a key that holds its initial value. A model has one initial state, so `step` looks up the value."""
 
 
-def model_with(model: Model, history: History) -> Model:
+def model_with_initial_values(model: Model, history: History) -> Model:
     """Return the model with `history.initial` as its initial values. Raise UsageError if it cannot accept them."""
     kind, _, argument = model.name.partition(":")
     initial = history.initial
     text = as_json(history.initial)
-    per_key = of_keys(initial)
-    if kind in _NAMED and argument in ("", "overdraft", text):
+    per_key = values_by_key(initial)
+    if kind in _MODELS_WITH_ARGUMENT and argument in ("", "overdraft", text):
         initialized = by_name(f"{kind}:{text}{',overdraft' if argument == 'overdraft' else ''}")
-        may_be_missing = kind in OF_VALUES and not functions(history).isdisjoint(("delete", "create"))
+        may_be_missing = kind in SINGLE_VALUE_MODELS and not functions(history).isdisjoint(("delete", "create"))
         if may_be_missing and per_key is None and not argument:
             return with_missing_keys(initialized, initial)
         return initialized
-    if kind in _NAMED:
+    if kind in _MODELS_WITH_ARGUMENT:
         raise UsageError(f"the model {model.name} already has different initial values: specify them only once")
     if kind == "multi-register":
         keys = {canonical(key): key for operation in history for _, key, _ in steps(operation)}.values()
-        held = ((key, value) for key in sorted(keys, key=repr) if (value := first_of(initial, key)) is not None)
+        held = ((key, value) for key in sorted(keys, key=repr) if (value := initial_value_of(initial, key)) is not None)
         return replace(model, name=f"{kind} holding {text}", initial=tuple(held))
     if kind == "transactions" and per_key is None:
         from .transactions import transactions
@@ -114,10 +123,10 @@ def _filled(model: Model, value: Value) -> State:
 
 
 def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapted:
-    from .key_values import NOTHING
+    from .key_values import MISSING_VALUES
     from .store import store
 
-    plain = replace(store(NOTHING, lists=tuple in map(type, first.values())), name=model.name)
+    plain = replace(store(MISSING_VALUES, lists=tuple in map(type, first.values())), name=model.name)
     states = {key: (value,) for key, value in first.items() if value is not None}
     return Adapted(_with_states(plain, states), renamed(history, {"read": "get", "write": "put"}))
 

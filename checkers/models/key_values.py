@@ -10,20 +10,20 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import OperationError
-from splitbrain.histories.column_functions import among, distinct, rows_with, scatter
+from splitbrain.histories.column_functions import distinct, filter_rows, rows_with, scatter
 from splitbrain.histories.columns import OUTCOMES
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from . import stale_or_lost
-from .bytecode import CompiledStep, Elements, Instruction, Opcode, listed
+from .bytecode import CompiledStep, Elements, Instruction, Opcode, as_elements
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import functions, listed_answers, listed_inputs, renamed, with_values
+from .operation_names import functions, listed_inputs, listed_outputs, renamed, with_values
 from .registers import NAMES, register
 from .step_kinds import kind
 from .store import store
 
-NOTHING: Final = (None, "")
+MISSING_VALUES: Final = (None, "")
 """The default results that are allowed for a read of a missing key."""
 
 
@@ -33,12 +33,12 @@ def kv() -> Model:
         name="kv",
         functions=frozenset({"put", "append", "get"}),
         initial="",
-        step=PROGRAMMED,
+        step=COMPILED_STEP,
         is_read=lambda operation: operation.f == "get",
         is_reset=lambda operation: operation.f == "put",
         observes=observes,
         blind=blind,
-        adapt=lambda model, history: _adapted(model, history, NOTHING),
+        adapt=lambda model, history: _adapted(model, history, MISSING_VALUES),
         summary='one value, initially null or ""; append extends a string or a list',
         others=frozenset({"delete", "read", "write"}),
         anomaly=anomaly,
@@ -56,7 +56,7 @@ def _adapted(model: Model, history: History, missing_values: tuple[Value, ...]) 
     The choices are a register if there are no appends, the string model if all values are strings, and `store`.
     """
     history = renamed(history, {other: own for own, other in NAMES.items()})
-    outputs = listed_answers(history, "get")
+    outputs = listed_outputs(history, "get")
     written = listed_inputs(history, {"put", "append"})
     absent_values = [each for each in missing_values if each in outputs]
     appends = "append" in functions(history)
@@ -80,17 +80,17 @@ def _adapted(model: Model, history: History, missing_values: tuple[Value, ...]) 
 def _with_empty_strings(history: History) -> History:
     """The history in which a get returns "" instead of null."""
     if not history.is_whole:
-        return with_values(history, lambda each: replace(each, output="") if _found_nothing(each) else each)
+        return with_values(history, lambda each: replace(each, output="") if _is_null_get(each) else each)
     columns = history.columns
     gets = rows_with(columns.f, {f for f in distinct(columns.f) if columns.values[f] == "get"})
-    successful_gets = among(gets, columns.outcome, {OUTCOMES.index("ok")})
+    successful_gets = filter_rows(gets, columns.outcome, {OUTCOMES.index("ok")})
     nulls = {number for number, value in enumerate(columns.values) if value is None}
     output = columns.output[:]
-    scatter(output, among(successful_gets, output, nulls), len(columns.values))
+    scatter(output, filter_rows(successful_gets, output, nulls), len(columns.values))
     return history.with_columns(replace(columns, output=output, values=[*columns.values, ""]))
 
 
-def _found_nothing(operation: Operation) -> bool:
+def _is_null_get(operation: Operation) -> bool:
     return operation.f == "get" and operation.outcome == "ok" and operation.output is None
 
 
@@ -108,7 +108,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 def program(operation: Operation) -> Sequence[Instruction]:
     """Compile the operation. Cell 0 holds the string as a list of characters."""
-    output_check = [Instruction(Opcode.IS, 0, listed(operation.output, str))] if operation.outcome == "ok" else []
+    output_check = [Instruction(Opcode.IS, 0, as_elements(operation.output, str))] if operation.outcome == "ok" else []
     if operation.f == "get":
         return output_check
     if operation.f == "put":
@@ -119,7 +119,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
     ]
 
 
-PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: listed(state, str)})
+COMPILED_STEP: Final = CompiledStep(step, program, cells=lambda state: {0: as_elements(state, str)})
 
 
 def text(operation: Operation) -> str:
@@ -167,25 +167,25 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
     for mutator in written:
         replaced = any(each.f == "put" and not each.precedes(mutator) for each in counterexample if each is not mutator)
         took_effect = mutator in earlier or any(observes(each, mutator) for each in earlier)
-        if took_effect and not replaced and not _holds(output, text(mutator), texts):
-            return _without(culprit, text(mutator), texts, operations), ()
+        if took_effect and not replaced and not _contains(output, text(mutator), texts):
+            return _missing_write_anomaly(culprit, text(mutator), texts, operations), ()
     return unnamed(culprit, counterexample, operations)
 
 
-def _without(culprit: Operation, part: str, texts: Set[str], operations: Sequence[Operation]) -> str:
+def _missing_write_anomaly(culprit: Operation, part: str, texts: Set[str], operations: Sequence[Operation]) -> str:
     """Classify a result that lacks `part` as a stale read, a lost write, or either."""
     output = str(culprit.output)
     old = output.removesuffix(text(culprit)) if culprit.f == "append" else output
     return stale_or_lost.name(
         culprit,
         [operation for operation in operations if isinstance(operation.output, str)],
-        finds_new=lambda each: _holds(str(each.output), part, texts),
+        finds_new=lambda each: _contains(str(each.output), part, texts),
         finds_old=lambda each: str(each.output).startswith(old),
-        changes=lambda operation: operation.f == "append" and not _holds(str(operation.output), part, texts),
+        changes=lambda operation: operation.f == "append" and not _contains(str(operation.output), part, texts),
     )
 
 
-def _holds(whole: str, part: str, texts: Iterable[str]) -> bool:
+def _contains(whole: str, part: str, texts: Iterable[str]) -> bool:
     """Return whether `part` occurs in `whole` outside the occurrences of longer `texts`."""
     for longer in sorted((each for each in texts if part in each and each != part), key=len, reverse=True):
         whole = whole.replace(longer, "\0")

@@ -17,20 +17,20 @@ def cas_register0() -> Model:
         name="cas-register0",
         summary="for Knossos test data: a cas-register that starts at 0, where a read of null matches any value",
         step=step,
-        beside=says_nothing,
+        beside=is_unknown_read,
         access=access,
-        blind=lambda operation: None if says_nothing(operation) else blind(operation),
+        blind=lambda operation: None if is_unknown_read(operation) else blind(operation),
     )
 
 
-def says_nothing(operation: Operation) -> bool:
+def is_unknown_read(operation: Operation) -> bool:
     """Return whether the operation is a read without a result."""
     return operation.f == "read" and operation.output is None
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    return ((ANY, state),) if says_nothing(operation) else step_of_register(state, operation)
+    return ((ANY, state),) if is_unknown_read(operation) else step_of_register(state, operation)
 
 
 def access(operation: Operation) -> Access:
-    return Access() if says_nothing(operation) else access_of_register(operation)
+    return Access() if is_unknown_read(operation) else access_of_register(operation)

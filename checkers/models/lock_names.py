@@ -13,11 +13,11 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .model import Adapted, Model
-from .try_lock import without_refusals
+from .try_lock import with_rejections_failed
 from .values import canonical
 
 NOTE = "the values of acquire and release were interpreted as the names of {} locks; for one lock, use {}:single"
-HOLDERS = (
+AMBIGUOUS_NAMES_REASON = (
     "no two clients request the same lock, so the values may instead name concurrent holders of a single lock: "
     "pass --model {}:single, or --fields key=FIELD if they name locks"
 )
@@ -25,10 +25,10 @@ HOLDERS = (
 
 def by_name(model: Model, history: History) -> Adapted:
     """Use the operation values as keys, if the history has no keys and the values look like lock names."""
-    history, notes = without_refusals(history)
+    history, notes = with_rejections_failed(history)
     if any(operation.key is not None for operation in history.operations):
         return Adapted(model, history, notes)
-    named = list(_named(history.operations))
+    named = list(_keyed_by_value(history.operations))
     if not are_names(named):
         return Adapted(model, history, notes)
     count = len({canonical(each.key) for each in named})
@@ -36,13 +36,13 @@ def by_name(model: Model, history: History) -> Adapted:
         notes = (*notes, NOTE.format(count, model.name))
     history = history.with_operations(named)
     if _may_name_holders(history):
-        history = history.with_source(unjudged=HOLDERS.format(model.name))
+        history = history.with_source(unjudged=AMBIGUOUS_NAMES_REASON.format(model.name))
     return Adapted(model, history, notes)
 
 
 def single(model: Model, history: History) -> Adapted:
     """Adapt the history without interpreting values as lock names."""
-    return Adapted(model, *without_refusals(history))
+    return Adapted(model, *with_rejections_failed(history))
 
 
 def _may_name_holders(history: History) -> bool:
@@ -65,7 +65,7 @@ def _may_name_holders(history: History) -> bool:
     return False
 
 
-def _named(operations: Sequence[Operation]) -> Iterator[Operation]:
+def _keyed_by_value(operations: Sequence[Operation]) -> Iterator[Operation]:
     """Yield the operations with their values as keys. A release without a value uses its process's last acquire."""
     last: dict[int, Value] = {}
     for operation in operations:

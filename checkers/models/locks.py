@@ -9,7 +9,7 @@ from typing import Final, cast
 
 from msgspec import structs
 
-from splitbrain.errors import AnswerError, UsageError
+from splitbrain.errors import InvalidResponseError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
@@ -18,9 +18,9 @@ from .model import ANY, Adapted, Anomaly, Model, State, Step
 from .mutexes import describe
 from .values import format_model_value
 
-LOCK: Final = frozenset({"acquire", "release"})
+LOCK_OPERATIONS: Final = frozenset({"acquire", "release"})
 
-BECOMES: Final = {"acquire": "held", "release": "free"}
+BLIND_OPERATIONS: Final = {"acquire": "held", "release": "free"}
 """The unconditional operation that replaces each operation in a counterexample."""
 
 
@@ -28,17 +28,17 @@ def mutex_of_anybody() -> Model:
     """Return the model of a lock that any process may release, as in Knossos."""
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
-        if operation.f in BECOMES.values():
+        if operation.f in BLIND_OPERATIONS.values():
             return ((ANY, operation.f == "held"),)
         return ((ANY, not state),) if bool(state) == (operation.f == "release") else ()
 
     return Model(
         name="mutex:anybody",
-        functions=LOCK,
+        functions=LOCK_OPERATIONS,
         initial=False,
         step=step,
         is_reset=lambda _: True,
-        blind=lambda operation: structs.replace(operation, f=BECOMES.get(operation.f, operation.f)),
+        blind=lambda operation: structs.replace(operation, f=BLIND_OPERATIONS.get(operation.f, operation.f)),
         adapt=lock_names.by_name,
         describe=describe,
         describe_state=lambda state: "held" if state else "free",
@@ -60,7 +60,9 @@ def reentrant_mutex() -> Model:
         owner, times = cast("tuple[int | None, int]", state)
         return "free" if owner is None else f"held by process {owner}, {times} times"
 
-    return _owned("reentrant-mutex", (None, 0), step, format_state, "a lock that its holder may acquire again")
+    return _owned_lock_model(
+        "reentrant-mutex", (None, 0), step, format_state, "a lock that its holder may acquire again"
+    )
 
 
 def semaphore(permits: int) -> Model:
@@ -77,7 +79,7 @@ def semaphore(permits: int) -> Model:
         held = cast("tuple[tuple[int, int], ...]", state)
         return "free" if not held else ", ".join(f"{times} held by process {process}" for process, times in held)
 
-    return _owned("semaphore", (), step, format_state, "N permits; acquire takes one and release returns it")
+    return _owned_lock_model("semaphore", (), step, format_state, "N permits; acquire takes one and release returns it")
 
 
 def unknown_semaphore() -> Model:
@@ -114,7 +116,9 @@ def fenced_mutex() -> Model:
         require_tokens(adapted.history)
         return adapted
 
-    model = _owned("fenced-mutex", (None, None), step, format_state, "a lock; acquire → an increasing fencing token")
+    model = _owned_lock_model(
+        "fenced-mutex", (None, None), step, format_state, "a lock; acquire → an increasing fencing token"
+    )
     return replace(model, adapt=adapt)
 
 
@@ -127,10 +131,10 @@ def require_tokens(history: History) -> None:
             f"acquire returned {format_model_value(others[0].output)}, "
             "but other acquires returned an integer fencing token"
         )
-        raise AnswerError(f"operation {others[0].index}: {why}", others[0].index)
+        raise InvalidResponseError(f"operation {others[0].index}: {why}", others[0].index)
 
 
-TOKENS = ("fence", "token", "fencing-token", "fencing_token")
+TOKEN_FIELDS = ("fence", "token", "fencing-token", "fencing_token")
 """The field names for the token in a structured response."""
 
 
@@ -138,7 +142,7 @@ def token(operation: Operation) -> int | None:
     """Return an acquire's fencing token, if any: an integer result, or an integer field named in `TOKEN_FIELDS`."""
     output: Value = operation.output if operation.f == "acquire" and operation.outcome == "ok" else None
     if isinstance(output, tuple):
-        fields = [each for each in output if isinstance(each, tuple) and len(each) == 2 and each[0] in TOKENS]
+        fields = [each for each in output if isinstance(each, tuple) and len(each) == 2 and each[0] in TOKEN_FIELDS]
         output = fields[0][1] if fields else None
     return output if type(output) is int else None
 
@@ -163,7 +167,7 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     return operation.process == mutator.process or may_be_free
 
 
-def _owned(
+def _owned_lock_model(
     name: str,
     initial: State,
     step: Callable[[State, Operation], tuple[Step, ...]],
@@ -173,7 +177,7 @@ def _owned(
     """Build a lock model in which a process affects others only by blocking them, as `observes` requires."""
     return Model(
         name=name,
-        functions=LOCK,
+        functions=LOCK_OPERATIONS,
         initial=initial,
         step=step,
         observes=observes,

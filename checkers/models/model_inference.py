@@ -23,7 +23,7 @@ from .multi_register import is_transaction
 from .operation_names import OK, functions, have_no_input, inputs, outputs_of
 
 READS: Final = frozenset({"read", "get"})
-_NOTHING: Final = (None, "", ())
+_EMPTY_VALUES: Final = (None, "", ())
 
 
 def infer(history: History) -> Model:
@@ -81,7 +81,7 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
     is_object_store = has_tags and functions(history) <= READS | {"put", "write", "delete"}
     model = by_name("objects") if is_object_store else infer(history)
     first: Any = history.initial
-    if first in _NOTHING:
+    if first in _EMPTY_VALUES:
         if reading and model.name == "mutex" and not reading.fields.get("client"):
             return by_name("mutex:anybody")
         if reading and model.name == "kv" and reading.fields.get("found"):  # "" does not mean missing here.
@@ -89,10 +89,10 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
         is_counter = model.name == "rmw-register" and functions(history) <= COUNTER_OPS | READS | {"add"}
         starts_at_zero = is_counter and not any(None in outputs_of(history, f) for f in READS)
         return by_name("rmw-register:0") if starts_at_zero else model
-    from .initial_values import model_with  # Few histories have initial values.
+    from .initial_values import model_with_initial_values  # Few histories have initial values.
 
     try:
-        return model_with(model, history)
+        return model_with_initial_values(model, history)
     except UsageError:
         raise NoModelError(f"the initial value {as_json(first)} is not valid for a {model.name}: {ADVICE}") from None
 
@@ -133,7 +133,7 @@ def kv(history: History) -> bool:
 def versioned(history: History) -> bool:
     """Return whether all put inputs and get results are [value, version] pairs, and no result equals an input."""
     columns = history.columns
-    puts = _numbered(columns.values, columns.f, {"put"})
+    puts = _name_ids(columns.values, columns.f, {"put"})
     rows = zip(columns.f, columns.input, strict=True)
     if not puts or not all(_has_version(columns.values[input_id]) for f, input_id in rows if f in puts):
         return False
@@ -203,8 +203,8 @@ def _values(history: History) -> Iterator[tuple[bool, Value]]:
     """Yield (is_read, value) for each non-nil value that was written or successfully read."""
     columns = history.columns
     values = columns.values
-    reads = _numbered(values, columns.f, READS)
-    cas = _numbered(values, columns.f, {"cas"})
+    reads = _name_ids(values, columns.f, READS)
+    cas = _name_ids(values, columns.f, {"cas"})
     for f, input_id, output_id, outcome in zip(columns.f, columns.input, columns.output, columns.outcome, strict=True):
         value = values[output_id if f in reads else input_id]
         if f in cas:
@@ -213,5 +213,5 @@ def _values(history: History) -> Iterator[tuple[bool, Value]]:
             yield f in reads, value
 
 
-def _numbered(values: Sequence[Value], column: "array[int]", names: Set[str]) -> Set[int]:
+def _name_ids(values: Sequence[Value], column: "array[int]", names: Set[str]) -> Set[int]:
     return {number for number in distinct(column) if values[number] in names}

@@ -9,16 +9,16 @@ from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
-from splitbrain.errors import AnswerError, OperationError
+from splitbrain.errors import InvalidResponseError, OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .bytecode import CANNOT, CompiledStep, Elements, Instruction, Opcode, listed
+from .bytecode import ALWAYS_FAILS, CompiledStep, Elements, Instruction, Opcode, as_elements
 from .model import ANY, Adapted, Model, State, Step
-from .transaction_responses import invented
+from .transaction_responses import unrequested_step
 from .values import canonical, format_model_value, same
 
-Micro: TypeAlias = "tuple[str, Value, Value]"
+MicroOperation: TypeAlias = "tuple[str, Value, Value]"
 READS: Final = ("r", "read")
 WRITES: Final = ("w", "write")
 
@@ -61,9 +61,9 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     return ((canonical(tuple(read_values)) if read_values else ANY, after),)
 
 
-def agrees(answered: Value, allowed: object) -> bool:
+def agrees(response: Value, allowed: object) -> bool:
     """Return whether the read values in the response equal the allowed ones."""
-    return _plain(answered) == allowed
+    return _canonical_reads(response) == allowed
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
@@ -72,19 +72,21 @@ def program(operation: Operation) -> Sequence[Instruction]:
     reads = sum(name in READS for name, _, _ in requested)
     has_results = operation.outcome == "ok" and reads > 0
     read_values = (
-        [value for name, _, value in micros(operation.output) or () if name in READS] if has_results else [None] * reads
+        [value for name, _, value in parse_steps(operation.output) or () if name in READS]
+        if has_results
+        else [None] * reads
     )
     if len(read_values) != reads:
-        return CANNOT
+        return ALWAYS_FAILS
     results = iter(read_values)
     instructions: list[Instruction] = []
     for name, key, value in requested:
         if name in READS:
             result = next(results)
             if has_results:
-                instructions.append(Instruction(Opcode.IS, canonical(key), _held(result)))
+                instructions.append(Instruction(Opcode.IS, canonical(key), _cell_value(result)))
         elif name in WRITES:
-            instructions.append(Instruction(Opcode.PUT, canonical(key), _held(value)))
+            instructions.append(Instruction(Opcode.PUT, canonical(key), _cell_value(value)))
         else:
             instructions.append(Instruction(Opcode.APPEND, canonical(key), Elements((value,))))
     return instructions
@@ -92,11 +94,11 @@ def program(operation: Operation) -> Sequence[Instruction]:
 
 def cells(state: "tuple[tuple[Value, Value], ...]") -> Mapping[object, object]:
     """Return the cell contents for a state."""
-    return {canonical(key): _held(value) for key, value in state}
+    return {canonical(key): _cell_value(value) for key, value in state}
 
 
-def _held(value: Value) -> object:
-    return Elements(()) if value is None else listed(value, tuple)
+def _cell_value(value: Value) -> object:
+    return Elements(()) if value is None else as_elements(value, tuple)
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
@@ -105,7 +107,7 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     An append also observes writes to its key, because it is legal only if the key holds a list.
     """
     changed = [each for each in steps(mutator) if each[0] not in READS]
-    response = (micros(operation.output) or ()) if operation.outcome == "ok" else ()
+    response = (parse_steps(operation.output) or ()) if operation.outcome == "ok" else ()
     appended = [key for name, key, _ in steps(operation) if name == "append"]
     for action, changed_key, new in changed:
         if action in WRITES and any(same(key, changed_key) for key in appended):
@@ -120,35 +122,35 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     return False
 
 
-def _plain(response: Value) -> object:
+def _canonical_reads(response: Value) -> object:
     """Return the read values of a response in canonical form, with None for an empty list."""
-    read_values = [value for name, _, value in micros(response) or () if name in READS]
+    read_values = [value for name, _, value in parse_steps(response) or () if name in READS]
     return canonical(tuple(None if each == () else each for each in read_values))
 
 
-def steps(operation: Operation) -> tuple[Micro, ...]:
+def steps(operation: Operation) -> tuple[MicroOperation, ...]:
     """Return the requested steps. Raise OperationError if the input is not a list of steps."""
-    parsed = micros(operation.input)
+    parsed = parse_steps(operation.input)
     if parsed is None:
         what = f'operation {operation.index}: the input of {operation.f} must be a list of steps like ["r", "x", null]'
         raise OperationError(f"{what}, not {operation.input!r}", operation.index)
     return parsed
 
 
-def micros(value: Value) -> tuple[Micro, ...] | None:
+def parse_steps(value: Value) -> tuple[MicroOperation, ...] | None:
     """Return the value as a tuple of steps, or None if it is not one."""
     if not isinstance(value, tuple) or not all(_is_micro(each) for each in value):
         return None
-    return cast("tuple[Micro, ...]", value)
+    return cast("tuple[MicroOperation, ...]", value)
 
 
 def _is_micro(value: Value) -> bool:
     return isinstance(value, tuple) and len(value) == 3 and value[0] in (*READS, *WRITES, "append")
 
 
-def is_transaction(given: Value) -> bool:
+def is_transaction(value: Value) -> bool:
     """Whether an input is a list of steps."""
-    return micros(given) is not None
+    return parse_steps(value) is not None
 
 
 def by_component(model: Model, history: History) -> Adapted:
@@ -169,8 +171,8 @@ def by_component(model: Model, history: History) -> Adapted:
         return key
 
     for operation in history.operations:
-        if operation.outcome == "ok" and (why := invented(operation.input, operation.output)):
-            raise AnswerError(f"operation {operation.index}: {why}", operation.index)
+        if operation.outcome == "ok" and (why := unrequested_step(operation.input, operation.output)):
+            raise InvalidResponseError(f"operation {operation.index}: {why}", operation.index)
         own = [(canonical(key), key) for _, key, _ in steps(operation)]
         names.update(own)
         for key, _ in own:

@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.errors import AnswerError, HistoryError, UsageError
+from splitbrain.errors import HistoryError, InvalidResponseError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
@@ -61,7 +61,9 @@ def _with_booleans(history: History) -> History:
                 f"operation {operation.index}: {operation.f} returns {format_model_value(operation.output)}, "
                 "not true or false"
             )
-            raise AnswerError(f"{what}: name its response with --fields output=NAME or --answers", operation.index)
+            raise InvalidResponseError(
+                f"{what}: name its response with --fields output=NAME or --answers", operation.index
+            )
         return replace(operation, output=bool(operation.output))
 
     return map_operations(history, normalized)

@@ -15,16 +15,16 @@ from .values import canonical, same
 _TWO_WRITES: Final = "two writes on one condition"
 
 
-def named(
+def name_anomaly(
     initial: Value, culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
     """Return the anomaly's name and the operations that explain it. `initial` is the initial content."""
     own = request_of(culprit)
     completed = [(operation, request_of(operation)) for operation in operations if operation.outcome == "ok"]
-    tagged = [(each, request) for each, request in completed if request.shows_pair]
+    tagged = [(each, request) for each, request in completed if request.has_tag_and_content]
     if own.refused:
         return "refused without cause", ()
-    if own.shows_pair and not any(request.deletes for _, request in completed):
+    if own.has_tag_and_content and not any(request.deletes for _, request in completed):
         for other, request in tagged:
             if same(request.tag, own.tag) and not same(request.content, own.content):
                 return "one tag for two contents", (other,)
@@ -39,9 +39,9 @@ def named(
         return unnamed(culprit, counterexample, operations)
     name, explaining = registers.anomaly(
         canonical(initial),
-        _of_register(culprit, contents),
-        [_of_register(each, contents) for each in counterexample if not request_of(each).refused],
-        [_of_register(operation, contents) for operation in operations],
+        _as_register_operation(culprit, contents),
+        [_as_register_operation(each, contents) for each in counterexample if not request_of(each).refused],
+        [_as_register_operation(operation, contents) for operation in operations],
     )
     indexes = {operation.index for operation in explaining}
     name = _TWO_WRITES if name == registers.CONFLICTING_CAS else name
@@ -54,7 +54,7 @@ def _is_rival(one: Request, other: Request) -> bool:
     return are_changes and one.expects not in (ANY, EXISTS) and same(one.expects, other.expects)
 
 
-def _of_register(operation: Operation, contents: Mapping[Hashable, Value]) -> Operation:
+def _as_register_operation(operation: Operation, contents: Mapping[Hashable, Value]) -> Operation:
     """Convert the operation to one on a register that holds the content. A rejected request becomes a failure."""
     request = request_of(replace(operation, output=None) if operation.f != "get" else operation)
     outcome = "fail" if request_of(operation).refused else operation.outcome

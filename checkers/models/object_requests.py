@@ -41,7 +41,7 @@ class Request(Struct, frozen=True):
         return None if self.refused or isinstance(self.expects, Anything) or self.expects == EXISTS else self.expects
 
     @property
-    def shows_pair(self) -> bool:
+    def has_tag_and_content(self) -> bool:
         """Whether the request reveals both a tag and its content."""
         return self.tag is not None and (self.puts or self.content is not None)
 
@@ -63,9 +63,9 @@ def request_of(operation: Operation) -> Request:
     return Request(expects, puts=True, content=content, tag=None if isinstance(output, bool) else output)
 
 
-def content_and_tag(answer: Value) -> tuple[Value, Value]:
+def content_and_tag(response: Value) -> tuple[Value, Value]:
     """Split the result of a get. A value that is not a pair is content without a tag."""
-    return (answer[0], answer[1]) if isinstance(answer, tuple) and len(answer) == 2 else (answer, None)
+    return (response[0], response[1]) if isinstance(response, tuple) and len(response) == 2 else (response, None)
 
 
 def _arguments(operation: Operation) -> tuple[Expected, Value]:

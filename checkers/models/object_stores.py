@@ -24,7 +24,7 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.errors import AnswerError
+from splitbrain.errors import InvalidResponseError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
@@ -36,7 +36,7 @@ from .values import canonical, format_model_value, same
 
 NAMES: Final = {"read": "get", "write": "put"}
 
-LONG: Final = 50
+MAX_EXACT_OPERATIONS: Final = 50
 """Above this many operations on a key, counterexamples ignore the earlier contents of reusable numeric tags."""
 
 
@@ -66,7 +66,7 @@ def object_store(initial: Value = None) -> Model:
         observes=lambda operation, mutator: observes(operation, mutator) or _frees_number(operation, mutator),
         marks=marks,
         blind=blind,
-        among=partial(_for_evidence, initial),
+        among=partial(_for_counterexamples, initial),
         specialised=partial(specialised, initial),
         beside=lambda operation: canonical(operation.output) if operation.outcome == "ok" else ANY,
         adapt=adapt,
@@ -92,14 +92,16 @@ class _Tags(Struct, frozen=True):
     """
 
     contents: Mapping[Hashable, Hashable] = {}
-    of_content: Mapping[Hashable, Value] = {}
+    tag_by_content: Mapping[Hashable, Value] = {}
     used_once: frozenset[Hashable] = frozenset()
 
     def step(self, state: Stored, operation: Operation) -> tuple[Step, ...]:
         request = request_of(operation)
-        after = self._unmet(state, request.expects) if request.refused else self._met(state, request.expects)
+        after = (
+            self._assume_unmet(state, request.expects) if request.refused else self._assume_met(state, request.expects)
+        )
         if after is not None and request.puts:
-            tag = self.of_content.get(canonical(request.content)) if request.tag is None else request.tag
+            tag = self.tag_by_content.get(canonical(request.content)) if request.tag is None else request.tag
             after = Stored(True, request.content, contents=after.contents)
             after = after if tag is None else self.with_tag(after, tag)
         elif after is not None and request.deletes:
@@ -121,15 +123,15 @@ class _Tags(Struct, frozen=True):
             return None
         return Stored(True, state.content, tag, contents=state.contents | {(own, content)})
 
-    def _met(self, state: Stored, expects: Expected) -> Stored | None:
+    def _assume_met(self, state: Stored, expects: Expected) -> Stored | None:
         if isinstance(expects, Anything):
             return state
         if expects is None or expects == EXISTS:
             return state if state.exists == (expects is not None) else None
         return self.with_tag(state, expects)
 
-    def _unmet(self, state: Stored, expects: Expected) -> Stored | None:
-        if self._met(state, expects) is None:
+    def _assume_unmet(self, state: Stored, expects: Expected) -> Stored | None:
+        if self._assume_met(state, expects) is None:
             return state
         if expects is None or expects == EXISTS or state.tag is not None:
             return None
@@ -145,14 +147,18 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
     content, tag = content_and_tag(initial)
     first = Request(puts=initial is not None, content=content, tag=tag)
     requests = [first, *(request_of(operation) for operation in operations if operation.outcome != "fail")]
-    pairs = dict.fromkeys((canonical(each.tag), canonical(each.content)) for each in requests if each.shows_pair)
+    pairs = dict.fromkeys(
+        (canonical(each.tag), canonical(each.content)) for each in requests if each.has_tag_and_content
+    )
     contents = dict(reversed(pairs))
     is_certain = len(contents) == len(pairs) and all(request.tag is not None for request in requests if request.puts)
     has_numbers = any(_is_number(request.tag) or _is_number(request.expects) for request in requests)
     if not is_certain and has_numbers and any(request.deletes for request in requests):
         return plain
     is_register = _is_register(requests, contents, len(pairs))
-    tag_by_content = {canonical(each.content): each.tag for each in requests if each.shows_pair and is_register}
+    tag_by_content = {
+        canonical(each.content): each.tag for each in requests if each.has_tag_and_content and is_register
+    }
     uses = Counter(tag for request in requests for tag in {canonical(request.tag), canonical(request.needed_tag)})
     tags = _Tags(contents, tag_by_content, frozenset(tag for tag, count in uses.items() if count == 1))
     state = Stored(first.puts, content, tag_by_content.get(canonical(content), tag) if first.puts else None)
@@ -162,10 +168,10 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
     return with_hints(model, is_read=is_read) if is_certain else model
 
 
-def _for_evidence(initial: Value, operations: Sequence[Operation]) -> Model:
+def _for_counterexamples(initial: Value, operations: Sequence[Operation]) -> Model:
     """Return the model for finding counterexamples. In a long history it may forget old tags, to keep them local."""
     model = specialised(initial, operations)
-    if model.step is step and len(operations) > LONG:
+    if model.step is step and len(operations) > MAX_EXACT_OPERATIONS:
         model = with_hints(model, step=_forgetful_step, is_reset=is_reset, observes=observes)
     return with_hints(model, is_read=is_read)
 
@@ -303,7 +309,9 @@ def adapt(model: Model, history: History) -> Adapted:
         return Adapted(model, history)
     if previous := (outputs_of(history, "create") & written) - {False, True}:
         index = next(each.index for each in history if each.f == "create" and each.output in previous)
-        raise AnswerError(f"operation {index}: a create must return a tag or a boolean, not the content", index)
+        raise InvalidResponseError(
+            f"operation {index}: a create must return a tag or a boolean, not the content", index
+        )
 
     def untagged(operation: Operation) -> Operation:
         if operation.f != "get":
@@ -316,9 +324,9 @@ def adapt(model: Model, history: History) -> Adapted:
 def anomaly(
     initial: Value, culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
-    from .object_anomalies import named
+    from .object_anomalies import name_anomaly
 
-    return named(initial, culprit, counterexample, operations)
+    return name_anomaly(initial, culprit, counterexample, operations)
 
 
 def describe_state(state: Hashable) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.column_functions import distinct, kinds, rows_with, take_rows
+from splitbrain.histories.column_functions import distinct, group_equal_rows, rows_with, take_rows
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -24,7 +24,7 @@ def functions(history: History) -> frozenset[str]:
 
 def outputs_of(history: History, f: str) -> frozenset[Value]:
     """Return the outputs of the successful operations named `f`. As in any set, 1, 1.0 and True are merged."""
-    return frozenset(listed_answers(history, f))
+    return frozenset(listed_outputs(history, f))
 
 
 def inputs(history: History, names: Set[str]) -> frozenset[Value]:
@@ -32,27 +32,27 @@ def inputs(history: History, names: Set[str]) -> frozenset[Value]:
     return frozenset(listed_inputs(history, names))
 
 
-def listed_answers(history: History, f: str) -> list[Value]:
+def listed_outputs(history: History, f: str) -> list[Value]:
     """Like `outputs_of`, but without hashing the values, so the list may have duplicates."""
     columns = history.columns
     rows = _rows_of(columns, {f})
     successful = rows_with(take_rows(columns.outcome, rows), {OK})
-    return _listed(columns, take_rows(take_rows(columns.output, rows), successful))
+    return _distinct_values(columns, take_rows(take_rows(columns.output, rows), successful))
 
 
 def listed_inputs(history: History, names: Set[str]) -> list[Value]:
     """Like `inputs`, but without hashing the values, so the list may have duplicates."""
     columns = history.columns
-    return _listed(columns, take_rows(columns.input, _rows_of(columns, names)))
+    return _distinct_values(columns, take_rows(columns.input, _rows_of(columns, names)))
 
 
 def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":
     return rows_with(columns.f, {number for number in distinct(columns.f) if columns.values[number] in names})
 
 
-def _listed(columns: Columns, cells: "array[int]") -> list[Value]:
+def _distinct_values(columns: Columns, cells: "array[int]") -> list[Value]:
     values = columns.values
-    return [values[number] for number in take_rows(cells, kinds(cells)[1])]
+    return [values[number] for number in take_rows(cells, group_equal_rows(cells)[1])]
 
 
 def have_no_input(history: History, names: Set[str]) -> bool:
@@ -77,7 +77,7 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
         if name is not None:
             numbers[number] = len(values)
             values.append(name)
-    group_of_row, first_rows = kinds(columns.f)
+    group_of_row, first_rows = group_equal_rows(columns.f)
     f = take_rows(
         array("i", [numbers.get(number, number) for number in take_rows(columns.f, first_rows)]), group_of_row
     )
@@ -98,7 +98,7 @@ def with_values(history: History, transform: Callable[[Operation], Operation]) -
     if not history.is_whole:
         return map_operations(history, transform)
     columns = history.columns
-    group_of_row, first_rows = kinds(columns.f, columns.outcome, columns.input, columns.output)
+    group_of_row, first_rows = group_equal_rows(columns.f, columns.outcome, columns.input, columns.output)
     values = [*columns.values]
     input_ids = take_rows(columns.input, first_rows)
     output_ids = take_rows(columns.output, first_rows)
@@ -115,7 +115,7 @@ def with_values(history: History, transform: Callable[[Operation], Operation]) -
     )
 
 
-def with_usual_names(history: History, given: Mapping[str, str], known: Set[str] = frozenset()) -> History:
+def with_standard_names(history: History, user_names: Mapping[str, str], known: Set[str] = frozenset()) -> History:
     """Rename operations to the models' standard names, such as `compare_and_set` to `cas`.
 
     The user's mapping takes precedence. Other names are translated by the history's field mapping or the built-in
@@ -130,7 +130,7 @@ def with_usual_names(history: History, given: Mapping[str, str], known: Set[str]
             names = {f: operation(f) for f in unknown if operation(f) in known}
         else:
             names = {f: reading.names.get(f, f) if reading else operation(f) for f in unknown}
-    return renamed(history, {f: ours for f, ours in {**names, **given}.items() if f != ours})
+    return renamed(history, {f: ours for f, ours in {**names, **user_names}.items() if f != ours})
 
 
 def parse_names(texts: Iterable[str]) -> Mapping[str, str]:

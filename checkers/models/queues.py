@@ -19,7 +19,7 @@ def queue() -> Model:
         name="queue",
         functions=frozenset({"enqueue", "dequeue", "peek"}),
         initial=(),
-        step=PROGRAMMED,
+        step=COMPILED_STEP,
         is_read=lambda each: each.f == "peek" or (each.f == "dequeue" and each.outcome == "ok" and each.output is None),
         observes=observes,
         adapt=as_dequeues,
@@ -60,7 +60,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
     return [Instruction(Opcode.IS, 0, Elements(())) if empty else Instruction(Opcode.TAKE, 0, operation.output)]
 
 
-PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: Elements(state)})
+COMPILED_STEP: Final = CompiledStep(step, program, cells=lambda state: {0: Elements(state)})
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:

@@ -10,7 +10,7 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from splitbrain.errors import AnswerError, OperationError
+from splitbrain.errors import InvalidResponseError, OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
@@ -93,7 +93,7 @@ def arguments(operation: Operation) -> tuple[Value, Value]:
         )
     if operation.outcome == "ok" and not isinstance(operation.output, bool):
         output = operation.output
-        raise AnswerError(
+        raise InvalidResponseError(
             f"operation {operation.index}: the output of a cas must be true or false, not {output!r}", operation.index
         )
     return pair[0], pair[1]
@@ -151,7 +151,7 @@ def anomaly(
     writers = [each for each in operations if each.outcome != "fail" and access(each).writes == observed]
     others = [operation for operation in writers if operation.index != culprit.index]
     if observed != initial and all(culprit.precedes(writer) for writer in others):
-        failed = [each for each in operations if _refused(each) == observed and not culprit.precedes(each)]
+        failed = [each for each in operations if _rejected_value(each) == observed and not culprit.precedes(each)]
         if failed:
             return "refused, yet visible", tuple(failed[:3])
         return ("read before its write", (others[0],)) if others else ("value nobody wrote", ())
@@ -159,10 +159,10 @@ def anomaly(
         rivals = [each for each in counterexample if each.f == "cas" and each.index != culprit.index]
         if any(access(rival).reads == observed for rival in rivals):
             return CONFLICTING_CAS, ()
-    return _passed(culprit, counterexample, operations, others)
+    return _overwritten_value_anomaly(culprit, counterexample, operations, others)
 
 
-def _passed(
+def _overwritten_value_anomaly(
     culprit: Operation,
     counterexample: Sequence[Operation],
     operations: Sequence[Operation],
@@ -195,7 +195,7 @@ def _passed(
     later_writes = (each for each in operations if each.outcome != "fail" and each.call > written_by)
     was_replaced = any(access(each).writes in newer and each.call < culprit.call for each in later_writes)
     is_unique = len(writers) <= 1 and not any(
-        operation.outcome == "fail" and _refused(operation) == observed for operation in operations
+        operation.outcome == "fail" and _rejected_value(operation) == observed for operation in operations
     )
     name = stale_or_lost.name(
         culprit,
@@ -212,7 +212,7 @@ def _value_after(operation: Operation) -> Hashable:
     return effect.reads if effect.writes is ANY else effect.writes
 
 
-def _refused(operation: Operation) -> Hashable:
+def _rejected_value(operation: Operation) -> Hashable:
     """Return the value that a failed write or unsuccessful cas would have written, or ANY for other operations."""
     if operation.outcome == "fail" and operation.f == "write":
         return canonical(operation.input)

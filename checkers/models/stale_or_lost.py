@@ -11,11 +11,16 @@ UNDECIDED: Final = "stale read or lost write"
 MAYBE_STALE: Final = (STALE, UNDECIDED)
 """These two names are one failure, because only a lucky later read separates them."""
 
-Test = Callable[[Operation], bool]
+Predicate = Callable[[Operation], bool]
 
 
 def name(
-    culprit: Operation, operations: Sequence[Operation], *, finds_new: Test, finds_old: Test, changes: Test
+    culprit: Operation,
+    operations: Sequence[Operation],
+    *,
+    finds_new: Predicate,
+    finds_old: Predicate,
+    changes: Predicate,
 ) -> str:
     """`stale read` if the newer value is seen again, `lost write` if a later update builds on the old one.
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation, Value
 
-from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
+from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import ANY, Model, State, Step, one_object
 from .values import canonical
 
@@ -68,7 +68,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
         return swapped
     output = operation.output
     if not isinstance(output, tuple) or len(output) != len(named):
-        return CANNOT
+        return ALWAYS_FAILS
     return [*swapped, *(Instruction(Opcode.IS, *each) for each in zip(named, output, strict=True))]
 
 

@@ -5,27 +5,27 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.histories.formats.vocabulary import TAKEN, known_meaning, normalize_name
+from splitbrain.histories.formats.vocabulary import LOCK_HELD_TOKENS, known_meaning, normalize_name
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 NOTE: Final = "acquires that returned {} are treated as unsuccessful, because others returned {}"
 
-_TAKEN: Final = TAKEN | {"unavailable", "no", "n", "false"}
+_TAKEN: Final = LOCK_HELD_TOKENS | {"unavailable", "no", "n", "false"}
 """Additional results that mean that the lock was not acquired."""
 
 
-def without_refusals(history: History) -> tuple[History, tuple[str, ...]]:
+def with_rejections_failed(history: History) -> tuple[History, tuple[str, ...]]:
     """Mark rejected acquires and releases as failed. Return the history, and notes on any guesses."""
     operations = history.operations
-    rejections, notes = _rejections({_typed(each.output) for each in operations if _is_answered(each, "acquire")})
+    rejections, notes = _rejections({_typed(each.output) for each in operations if _is_ok(each, "acquire")})
 
     def is_rejected(operation: Operation) -> bool:
-        if _is_answered(operation, "acquire"):
+        if _is_ok(operation, "acquire"):
             return _typed(operation.output) in rejections
-        return _is_answered(operation, "release") and operation.output is False
+        return _is_ok(operation, "release") and operation.output is False
 
-    if not rejections and not any(_is_answered(each, "release") and each.output is False for each in operations):
+    if not rejections and not any(_is_ok(each, "release") and each.output is False for each in operations):
         return history, ()
     corrected = (replace(each, outcome="fail", output=None) if is_rejected(each) else each for each in operations)
     return history.with_operations(corrected), notes
@@ -37,7 +37,7 @@ def _rejections(results: set[tuple[type, Value]]) -> tuple[set[tuple[type, Value
     False and words such as `busy` always mean rejection. Null and 0 do so only if other results clearly mean success,
     because they can also be the result of every acquire, or the first fencing token.
     """
-    rejections = {(kind, value) for kind, value in results if _refuses(value)}
+    rejections = {(kind, value) for kind, value in results if _means_rejection(value)}
     if rejections == results:  # No acquire would have succeeded, so `locked` must mean success.
         rejections = {(kind, value) for kind, value in rejections if normalize_name(str(value))[0] != "locked"}
 
@@ -45,13 +45,13 @@ def _rejections(results: set[tuple[type, Value]]) -> tuple[set[tuple[type, Value
     others = results - rejections - ambiguous
     if not ambiguous or not others:
         return rejections, ()
-    others_mean_success = others == {_typed(1)} if _typed(0) in ambiguous else all(map(_grants, others))
+    others_mean_success = others == {_typed(1)} if _typed(0) in ambiguous else all(map(_means_success, others))
     if not others_mean_success:
         return rejections, ()
-    return rejections | ambiguous, (NOTE.format(_listed(ambiguous), _listed(others)),)
+    return rejections | ambiguous, (NOTE.format(_format_results(ambiguous), _format_results(others)),)
 
 
-def _is_answered(operation: Operation, f: str) -> bool:
+def _is_ok(operation: Operation, f: str) -> bool:
     return operation.f == f and operation.outcome == "ok"
 
 
@@ -60,17 +60,17 @@ def _typed(value: Value) -> tuple[type, Value]:
     return type(value), value
 
 
-def _refuses(result: Value) -> bool:
+def _means_rejection(result: Value) -> bool:
     return result is False or (
         isinstance(result, str) and (normalize_name(result)[0] in _TAKEN or known_meaning(result) == "fail")
     )
 
 
-def _grants(result: tuple[type, Value]) -> bool:
+def _means_success(result: tuple[type, Value]) -> bool:
     """Return whether the result means success: true, a word such as `ok`, or a fencing token."""
     kind, value = result
     return value is True or kind is int or (isinstance(value, str) and known_meaning(value) == "ok")
 
 
-def _listed(results: Iterable[tuple[type, Value]]) -> str:
+def _format_results(results: Iterable[tuple[type, Value]]) -> str:
     return " or ".join(sorted("null" if value is None else repr(value) for _, value in results)[:3])

@@ -15,11 +15,11 @@ from .model import ANY, Adapted, Model, State
 from .operation_names import with_values
 from .values import format_model_value, same
 
-TRIED: Final = 100
+MAX_PROBED_OPERATIONS: Final = 100
 """How many operations of each name are tried on the model."""
 
 
-def fitted(model: Model, history: History) -> Adapted:
+def adapt_to_custom_model(model: Model, history: History) -> Adapted:
     """Wrap tuples in containers, restore clients' processes if needed, and replace outputs that only echo an input.
 
     Jepsen records `:ok :write 5`, and other tools `write value=5`. The 5 is treated as an echo if the model uses it as
@@ -29,12 +29,12 @@ def fitted(model: Model, history: History) -> Adapted:
         history = with_values(
             history, lambda it: replace(it, input=in_containers(it.input), output=in_containers(it.output))
         )
-    history = _with_whole_clients(model, history)
+    history = _with_one_process_per_client(model, history)
     if history.reading is None or not history.reading.fields.get("value"):
         return Adapted(model, history)
     with_results = {each.f for each in history if each.outcome == "ok" and not same(each.input, each.output)}
     assumed_outputs: dict[str, Value] = {}
-    for f, probe in _trials(model, history).items():
+    for f, probe in _probes(model, history).items():
         if f not in with_results and probe.uses_input() and not probe.is_accepted():
             if probe.is_accepted(output=None):
                 assumed_outputs[f] = None
@@ -55,21 +55,21 @@ def fitted(model: Model, history: History) -> Adapted:
 
 def fits(model: Model, history: History) -> bool:
     """Return whether the model accepts some result for each operation name. If not, the file may be misinterpreted."""
-    return all(probe.is_accepted() for probe in _trials(model, fitted(model, history).history).values())
+    return all(probe.is_accepted() for probe in _probes(model, adapt_to_custom_model(model, history).history).values())
 
 
 def accepts_anything(model: Model, history: History) -> bool:
     """Return whether the model allows any result for every probed operation and state."""
-    return all(probe.is_free() for probe in _trials(model, history).values())
+    return all(probe.accepts_any_output() for probe in _probes(model, history).values())
 
 
-def _with_whole_clients(model: Model, history: History) -> History:
+def _with_one_process_per_client(model: Model, history: History) -> History:
     """Give each client a single process number if the model depends on it, as a lock does for its holder.
 
     The loader assigns a new process after a timeout, and that process could not release the client's lock.
     """
     clients = history.labels.clients
-    if not clients or model.beside is Model.beside or not any(_looks_at_process(model, each) for each in history):
+    if not clients or model.beside is Model.beside or not any(_depends_on_process(model, each) for each in history):
         return history
     first: dict[str, int] = {}
     whole = {
@@ -79,13 +79,13 @@ def _with_whole_clients(model: Model, history: History) -> History:
     return history.with_operations(replace(it, process=whole.get(it.process, it.process)) for it in history)
 
 
-def _looks_at_process(model: Model, operation: Operation) -> bool:
+def _depends_on_process(model: Model, operation: Operation) -> bool:
     with suppress(Exception):  # as in `_Probe`
         return model.beside(operation) != model.beside(replace(operation, process=operation.process + 1))
     return False
 
 
-class _Trial:
+class _Probe:
     """Successful operations with one name, each paired with a state in which to probe the model.
 
     A misinterpreted operation can make the model raise any exception. A probe treats that as an illegal step, whereas
@@ -114,19 +114,19 @@ class _Trial:
     def uses_input(self) -> bool:
         return [*self.steps(output=None)] != [*self.steps(output=None, input=None)]
 
-    def is_free(self) -> bool:
+    def accepts_any_output(self) -> bool:
         looks_at_more = any(self.model.beside(operation) is not None for _, operation in self.cases)
         return not looks_at_more and all(any(output is ANY for output, _ in steps) for steps in self.steps())
 
 
-def _trials(model: Model, history: History) -> dict[str, _Trial]:
+def _probes(model: Model, history: History) -> dict[str, _Probe]:
     """Replay the operations in call order. Pair each with the initial state and the states before and after it."""
-    probes = defaultdict[str, _Trial](lambda: _Trial(model))
+    probes = defaultdict[str, _Probe](lambda: _Probe(model))
     states: dict[Value, State] = {}
     successful = (each for each in history if each.outcome == "ok" and each.f in model.functions)
     for operation in successful:
         probe = probes[operation.f]
-        if len(probe.cases) < 3 * TRIED:
+        if len(probe.cases) < 3 * MAX_PROBED_OPERATIONS:
             before = states.get(operation.key, model.initial)
             indeterminate = replace(operation, outcome="info", output=None)
             after, *_ = probe.after(before, operation) or probe.after(before, indeterminate) or [before]

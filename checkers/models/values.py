@@ -32,17 +32,17 @@ def _has_same_items(items: tuple[Hashable, ...], other: object) -> bool:
     return isinstance(other, list | tuple) and len(items) == len(other) and all(map(same, items, other))
 
 
-def hashable(answer: Any) -> Any:
+def hashable(output: Any) -> Any:
     """Convert a model's output to a hashable value that is the `same` as exactly the same recorded values."""
-    if type(answer) in SIMPLE:  # The live check calls this at each step, and the Mapping test is slow.
-        return answer
-    if isinstance(answer, Mapping):
-        return _HashableDict((name, hashable(value)) for name, value in answer.items())
-    if type(answer) in (list, tuple) and not SIMPLE.issuperset(map(type, answer)):
-        return tuple(map(hashable, answer))
-    if type(answer) is list:
-        return tuple(answer)
-    return frozenset(answer) if type(answer) is set else answer
+    if type(output) in SIMPLE_TYPES:  # The live check calls this at each step, and the Mapping test is slow.
+        return output
+    if isinstance(output, Mapping):
+        return _HashableDict((name, hashable(value)) for name, value in output.items())
+    if type(output) in (list, tuple) and not SIMPLE_TYPES.issuperset(map(type, output)):
+        return tuple(map(hashable, output))
+    if type(output) is list:
+        return tuple(output)
+    return frozenset(output) if type(output) is set else output
 
 
 class _HashableDict(dict[Hashable, Hashable]):
@@ -60,7 +60,7 @@ def canonical(value: Hashable) -> Hashable:
     if isinstance(value, float):
         return "float", value if value == value else "nan"
     if isinstance(value, tuple):
-        return ("tuple", *value) if SIMPLE.issuperset(map(type, value)) else ("tuple", *map(canonical, value))
+        return ("tuple", *value) if SIMPLE_TYPES.issuperset(map(type, value)) else ("tuple", *map(canonical, value))
     if isinstance(value, frozenset):
         return "frozenset", frozenset(map(canonical, value))
     return type(value).__name__, value
@@ -68,7 +68,7 @@ def canonical(value: Hashable) -> Hashable:
 
 def all_canonical(values: Sequence[Hashable]) -> Sequence[Hashable]:
     """Return the canonical form of each value, without copying the sequence if all are already canonical."""
-    return values if SIMPLE.issuperset(map(type, values)) else [*map(canonical, values)]
+    return values if SIMPLE_TYPES.issuperset(map(type, values)) else [*map(canonical, values)]
 
 
 def keys_of(values: Sequence[Hashable]) -> Sequence[Hashable]:
@@ -76,12 +76,14 @@ def keys_of(values: Sequence[Hashable]) -> Sequence[Hashable]:
 
     A `SIMPLE_TYPES` value is its own key, and so is a tuple if all tuples contain only such values.
     """
-    are_flat = SIMPLE.issuperset(map(type, chain.from_iterable(value for value in values if type(value) is tuple)))
-    plain = SIMPLE | {tuple} if are_flat else SIMPLE
+    are_flat = SIMPLE_TYPES.issuperset(
+        map(type, chain.from_iterable(value for value in values if type(value) is tuple))
+    )
+    plain = SIMPLE_TYPES | {tuple} if are_flat else SIMPLE_TYPES
     return [value if type(value) in plain else (canonical(value),) for value in values]
 
 
-SIMPLE: Final = frozenset((int, str, type(None)))
+SIMPLE_TYPES: Final = frozenset((int, str, type(None)))
 
 
 def on_key(key: object) -> str:

@@ -13,7 +13,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from . import stale_or_lost
-from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
+from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import map_operations
 from .values import same
@@ -77,13 +77,13 @@ def program(operation: Operation) -> Sequence[Instruction]:
         if operation.f == "get" and operation.outcome != "ok":
             return ()
         if not isinstance(pair, tuple) or len(pair) != 2:
-            return CANNOT
+            return ALWAYS_FAILS
         return [Instruction(Opcode.PUT if operation.f == "hold" else Opcode.IS, *each) for each in enumerate(pair)]
     value, version = arguments(operation)
     if output is False:
         return [Instruction(Opcode.ISNT, 1, int(version))]
     if output is not None and output is not True:
-        return CANNOT
+        return ALWAYS_FAILS
     version_check = Instruction(Opcode.IS if output else Opcode.WHERE, 1, int(version))
     return [version_check, Instruction(Opcode.PUT, 0, value), Instruction(Opcode.PUT, 1, version + 1)]
 
@@ -123,9 +123,11 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
                 return "refused, yet visible", tuple(writers[:1])
             if not writers and version != 0:
                 return "version nobody wrote", ()
-            newer = [put for put in puts if put.precedes(culprit) and _found(put) >= _found(culprit)]
+            newer = [
+                put for put in puts if put.precedes(culprit) and _observed_version(put) >= _observed_version(culprit)
+            ]
             if newer:
-                return _passed(culprit, operations), tuple(newer[:1])
+                return _replaced_version_anomaly(culprit, operations), tuple(newer[:1])
     elif culprit.output is True:
         _, version = arguments(culprit)
         others = [put for put in puts if put is not culprit and put.output is True and arguments(put)[1] == version]
@@ -134,19 +136,19 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
     return unnamed(culprit, counterexample, operations)
 
 
-def _passed(culprit: Operation, operations: Sequence[Operation]) -> str:
+def _replaced_version_anomaly(culprit: Operation, operations: Sequence[Operation]) -> str:
     """Classify a read of a replaced version as a stale read, a lost write, or either."""
-    old = _found(culprit)
+    old = _observed_version(culprit)
     return stale_or_lost.name(
         culprit,
-        [operation for operation in operations if _found(operation) >= 0],
-        finds_new=lambda each: _found(each) > old,
-        finds_old=lambda each: _found(each) == old,
+        [operation for operation in operations if _observed_version(operation) >= 0],
+        finds_new=lambda each: _observed_version(each) > old,
+        finds_old=lambda each: _observed_version(each) == old,
         changes=lambda operation: operation.f == "put",
     )
 
 
-def _found(operation: Operation) -> int:
+def _observed_version(operation: Operation) -> int:
     """Return the version that the operation observed, or -1 if it is unknown."""
     if operation.f == "put":
         return arguments(operation)[1] if operation.output is True else -1

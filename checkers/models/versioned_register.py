@@ -11,7 +11,7 @@ from splitbrain.errors import OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
+from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import Model, State, Step
 from .values import same
 
@@ -64,18 +64,18 @@ def program(operation: Operation) -> Sequence[Instruction]:
             return [Instruction(Opcode.ISNT, 1, old)]
         expected = [Instruction(Opcode.IS if is_ok else Opcode.WHERE, 1, old)]
     if is_ok and output is False:
-        return CANNOT
+        return ALWAYS_FAILS
     changed = [Instruction(Opcode.ADD, 0, 1), Instruction(Opcode.PUT, 1, new)]
     version_check = [Instruction(Opcode.IS, 0, output)] if is_ok and output is not None and output is not True else []
     return [*expected, *changed, *version_check]
 
 
-def agrees(answered: Value, allowed: object) -> bool:
+def agrees(response: Value, allowed: object) -> bool:
     """Return whether the response matches the allowed one. The version is compared only if it was recorded."""
     if isinstance(allowed, tuple):
-        version, value = answered if isinstance(answered, tuple) and len(answered) == len(allowed) else (None, answered)
+        version, value = response if isinstance(response, tuple) and len(response) == len(allowed) else (None, response)
         return same(value, allowed[1]) and (version is None or same(version, allowed[0]))
-    return same(answered, allowed) or (allowed is not False and (answered is None or answered is True))
+    return same(response, allowed) or (allowed is not False and (response is None or response is True))
 
 
 def suits(history: History) -> bool:

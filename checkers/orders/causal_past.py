@@ -42,7 +42,7 @@ class CausalPast:
         """Per operation, the last causally preceding operation of each other process. Equal clocks may be shared."""
         for position in order:
             for after in self.following[position]:
-                self._pass_on(position, after)
+                self._propagate_clock(position, after)
 
     def source(self, read: int) -> int | None:
         """Return the write that the operation read from, or None if it did not read a value."""
@@ -51,7 +51,7 @@ class CausalPast:
 
     def precedes(self, one: int, other: int) -> bool:
         """Whether one operation comes causally before another."""
-        return one != other and one <= self._seen(other, self._lane_of[one])
+        return one != other and one <= self._last_seen(other, self._lane_of[one])
 
     def missed(self) -> Iterator[tuple[int, int]]:
         """Yield (write or delete, read) where the read causally follows the former, but returns a value it replaced."""
@@ -59,7 +59,7 @@ class CausalPast:
             if each.f != "read":
                 continue
             changes = self._changes.get(canonical(each.key), {})
-            known = ((own, bisect_right(own, self._seen(read, process))) for process, own in changes.items())
+            known = ((own, bisect_right(own, self._last_seen(read, process))) for process, own in changes.items())
             latest = [own[count - 1] for own, count in known if count]
             sources = [
                 position for position in self._writers.get(_version(each), ()) if not self.precedes(read, position)
@@ -70,10 +70,10 @@ class CausalPast:
             if None not in newer and newer[0] is not None:
                 yield newer[0], read
 
-    def _seen(self, position: int, process: int) -> int:
+    def _last_seen(self, position: int, process: int) -> int:
         return position if self._lane_of[position] == process else self._clocks[position].get(process, -1)
 
-    def _pass_on(self, position: int, after: int) -> None:
+    def _propagate_clock(self, position: int, after: int) -> None:
         process, clock = self._lane_of[position], self._clocks[after]
         if not clock and process == self._lane_of[after]:
             self._clocks[after] = self._clocks[position]

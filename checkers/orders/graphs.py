@@ -72,7 +72,7 @@ def shortest_path(start: int, end: int, successors: Callable[[int], Iterable[int
     return None
 
 
-def shortest_cycle(after: Sequence[Sequence[int]], most_steps: int) -> list[int]:
+def shortest_cycle(after: Sequence[Sequence[int]], max_steps: int) -> list[int]:
     """The nodes of a shortest cycle, in a graph without edges from a node to itself; empty if there is none.
 
     After `max_steps` edges the search stops with the shortest cycle so far.
@@ -101,7 +101,7 @@ def shortest_cycle(after: Sequence[Sequence[int]], most_steps: int) -> list[int]
 
     for start in sorted(component):
         best = shorter_through(start) or best
-        if len(best) == 2 or steps > most_steps:
+        if len(best) == 2 or steps > max_steps:
             break
     return best
 

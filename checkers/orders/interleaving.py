@@ -21,14 +21,14 @@ from ..models.model import ANY, Access, Model
 from ..models.values import canonical
 from .process_order import ProcessOrder
 
-HELD: Final = 20_000_000
+MAX_STORED_INTEGERS: Final = 20_000_000
 """The memory limit: the total number of integers in all stored configurations."""
 
-STATES: Final = 1_000_000
+MAX_STATES: Final = 1_000_000
 """The maximum number of distinct model states."""
 
 
-class Found(Struct, frozen=True):
+class InterleavingResult(Struct, frozen=True):
     """An `order` of operation indexes, or the `reason` why the search gave up. With neither, no order exists."""
 
     order: tuple[int, ...] | None = None
@@ -41,19 +41,19 @@ def interleave(
     links: Iterable[tuple[int, int]] = (),
     deadline: float | None = None,
     configurations: int | None = None,
-) -> Found:
+) -> InterleavingResult:
     """Search for a sequential order. Failed operations are excluded, and indeterminate ones are optional.
 
     `links` are known precedences, as pairs of operation indexes. `deadline` is a `monotonic` time.
     """
     search = _Search(model, [operation for operation in operations if operation.outcome != "fail"], links)
-    limit = HELD // (len(search.start) + 1)
+    limit = MAX_STORED_INTEGERS // (len(search.start) + 1)
     if configurations is not None:
         limit = min(limit, configurations)
     try:
         return search.run(deadline, limit)
     except TooManyStatesError:
-        return Found(reason=f"the model has more than {STATES} states")
+        return InterleavingResult(reason=f"the model has more than {MAX_STATES} states")
 
 
 _Order: TypeAlias = "tuple[int, _Order] | None"
@@ -85,69 +85,71 @@ class _Search:
                 self.goals[self.process[number]] = number + 1
         objects: dict[Value, int] = {}
         self.object = [objects.setdefault(model.partition(each), len(objects)) for each in self.operations]
-        self.table = Table(model, STATES)
+        self.table = Table(model, MAX_STATES)
         self.code = [self.table.code(operation) for operation in self.operations]
-        self.turn = [(operation.call, -number) for number, operation in enumerate(self.operations)]
+        self.priority = [(operation.call, -number) for number, operation in enumerate(self.operations)]
         self.pure = [model.is_read(operation) for operation in self.operations]
         self.start = (*starts, *[self.table.state((model.initial,))] * len(objects))
         number_of = {operation.index: number for number, operation in enumerate(self.operations)}
-        self.before: dict[int, list[int]] = {}
+        self.predecessors: dict[int, list[int]] = {}
         forks = [(operations[before].index, operations[after].index) for before, after in process_order.forks]
         for before, after in (*links, *forks):
             if before in number_of and after in number_of:
-                self.before.setdefault(number_of[after], []).append(number_of[before])
+                self.predecessors.setdefault(number_of[after], []).append(number_of[before])
         self.steps: dict[tuple[int, int], int] = {}
-        self.needs = None if model.access is None else _Needs(self, model.access)
+        self.lookahead = None if model.access is None else _Lookahead(self, model.access)
 
-    def run(self, deadline: float | None, limit: int) -> Found:
+    def run(self, deadline: float | None, limit: int) -> InterleavingResult:
         seen: set[tuple[int, ...]] = set()
         stack: list[Iterator[tuple[tuple[int, ...], _Order]]] = [iter([(self.start, None)])]
         while stack:
             if (chosen := next(stack[-1], None)) is None:
                 stack.pop()
                 continue
-            configuration, order = self.settled(*chosen)
+            configuration, order = self.apply_forced(*chosen)
             if configuration in seen:
                 continue
             if all(map(int.__ge__, configuration, self.goals)):
-                return Found(self.indexes(order))
+                return InterleavingResult(self.indexes(order))
             if len(seen) >= limit:
-                return Found(reason=f"no order was found within {limit:,} states")
+                return InterleavingResult(reason=f"no order was found within {limit:,} states")
             if deadline is not None and monotonic() > deadline:
-                return Found(reason="the time limit was reached")
+                return InterleavingResult(reason="the time limit was reached")
             seen.add(configuration)
             stack.append(self.choices(configuration, order))
-        return Found()
+        return InterleavingResult()
 
-    def settled(self, configuration: tuple[int, ...], order: _Order) -> tuple[tuple[int, ...], _Order]:
+    def apply_forced(self, configuration: tuple[int, ...], order: _Order) -> tuple[tuple[int, ...], _Order]:
         """Apply all operations that require no branching, and return the new configuration and order."""
         now = list(configuration)
         waiting = list(range(self.processes))
         while waiting:
             process = waiting.pop()
             number = now[process]
-            if number < self.ends[process] and self.comes_at_once(now, number):
+            if number < self.ends[process] and self.is_forced(now, number):
                 now[self.processes + self.object[number]] = self.step(now, number)
                 now[process] += 1
                 order = number, order
                 waiting = list(range(self.processes))
         return tuple(now), order
 
-    def comes_at_once(self, now: Sequence[int], number: int) -> bool:
-        if not self.pure[number] and not (self.needs and self.needs.nobodys(now, number)):
+    def is_forced(self, now: Sequence[int], number: int) -> bool:
+        if not self.pure[number] and not (self.lookahead and self.lookahead.is_unobserved_write(now, number)):
             return False
         return self.enabled(now, number) and self.step(now, number) != NOWHERE
 
     def choices(self, now: Sequence[int], order: _Order) -> Iterator[tuple[tuple[int, ...], _Order]]:
         """Lazily yield the successor configurations with their orders, earliest call first."""
         heads = [head for head, end in zip(now, self.ends, strict=False) if head < end]
-        for number in sorted(heads, key=self.turn.__getitem__):
+        for number in sorted(heads, key=self.priority.__getitem__):
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE
-            if possible and not (self.needs and self.needs.takes_away(now, number)):
+            if possible and not (self.lookahead and self.lookahead.destroys_needed_value(now, number)):
                 yield self.after(now, number), (number, order)
 
     def enabled(self, now: Sequence[int], number: int) -> bool:
-        return number not in self.before or all(now[self.process[each]] > each for each in self.before[number])
+        return number not in self.predecessors or all(
+            now[self.process[each]] > each for each in self.predecessors[number]
+        )
 
     def step(self, now: Sequence[int], number: int) -> int:
         state, code = now[self.processes + self.object[number]], self.code[number]
@@ -173,14 +175,14 @@ _Value: TypeAlias = "tuple[int, Hashable]"
 """(object number, value)."""
 
 
-class _Needs:
+class _Lookahead:
     """Maps each register value to the last operation of each process that reads or writes it."""
 
     def __init__(self, search: _Search, access: Callable[[Operation], Access]) -> None:
         self.search = search
         self.needed: dict[_Value, dict[int, int]] = {}
         """Reads by successful operations."""
-        self.found: dict[_Value, dict[int, int]] = {}
+        self.read: dict[_Value, dict[int, int]] = {}
         """Reads by operations with any outcome."""
         self.written: dict[_Value, dict[int, int]] = {}
         self.writes: list[Hashable] = []
@@ -192,7 +194,7 @@ class _Needs:
             effect = access(operation)
             object_id, process = search.object[number], search.process[number]
             if effect.reads is not ANY:
-                self.found.setdefault((object_id, effect.reads), {})[process] = number
+                self.read.setdefault((object_id, effect.reads), {})[process] = number
                 if operation.outcome == "ok":
                     self.needed.setdefault((object_id, effect.reads), {})[process] = number
             if effect.writes is not ANY:
@@ -202,29 +204,31 @@ class _Needs:
             self.writes.append(effect.writes)
             self.swaps.append(effect.reads is not ANY)
 
-    def takes_away(self, now: Sequence[int], number: int) -> bool:
+    def destroys_needed_value(self, now: Sequence[int], number: int) -> bool:
         """Return whether the operation overwrites a value that is still needed and will not be written again."""
         if self.writes[number] is ANY:
             return False
-        value = self._held(now, number)
+        value = self._current_value(now, number)
         if value == (self.search.object[number], self.writes[number]):
             return False
-        return self._to_come(self.needed, value, now, number) and not self._to_come(self.written, value, now, number)
+        return self._has_future_use(self.needed, value, now, number) and not self._has_future_use(
+            self.written, value, now, number
+        )
 
-    def nobodys(self, now: Sequence[int], number: int) -> bool:
+    def is_unobserved_write(self, now: Sequence[int], number: int) -> bool:
         """Return whether this is a plain write, and neither the old nor the new value will be read."""
         object_id = self.search.object[number]
         if self.writes[number] is ANY or self.swaps[number] or object_id in self.differs:
             return False
-        values = self._held(now, number), (object_id, self.writes[number])
-        return not any(self._to_come(self.found, value, now, number) for value in values)
+        values = self._current_value(now, number), (object_id, self.writes[number])
+        return not any(self._has_future_use(self.read, value, now, number) for value in values)
 
-    def _held(self, now: Sequence[int], number: int) -> _Value:
+    def _current_value(self, now: Sequence[int], number: int) -> _Value:
         object_id = self.search.object[number]
         (state,) = self.search.table.states[now[self.search.processes + object_id]]
         return object_id, canonical(state)
 
-    def _to_come(
+    def _has_future_use(
         self, last_uses: dict[_Value, dict[int, int]], value: _Value, now: Sequence[int], excluded: int
     ) -> bool:
         return any(last >= now[process] and last != excluded for process, last in last_uses.get(value, {}).items())

@@ -29,10 +29,10 @@ from .versions import Versions
 Reason = Literal["process", "read", "found-later", "overwritten-later"]
 """Why one operation precedes another: process order, a read of its value, or one of the two rules above."""
 
-CELLS: Final = 20_000_000
+MAX_CLOCK_CELLS: Final = 20_000_000
 """The maximum total size of the vector clocks: operations times processes."""
 
-_STARTS: Final = 50
+_MAX_CYCLE_STARTS: Final = 50
 """The number of start operations to try when looking for a short cycle."""
 
 
@@ -66,7 +66,7 @@ class Saturation(Struct, frozen=True):
     complete: bool = True
 
 
-def saturate(registers: Sequence[Versions], deadline: float | None = None, cells: int = CELLS) -> Saturation:
+def saturate(registers: Sequence[Versions], deadline: float | None = None, cells: int = MAX_CLOCK_CELLS) -> Saturation:
     """Apply the rules until they reach a fixed point or a cycle.
 
     `deadline` is a `monotonic` time in seconds, and `cells` limits the size of the vector clocks.
@@ -79,10 +79,10 @@ def saturate(registers: Sequence[Versions], deadline: float | None = None, cells
         return Saturation(complete=False)
     complete = True
     while complete:
-        order = relation.in_order()
+        order = relation.topological_order()
         if order is None:
             cycle = relation.cycle()
-            return Saturation(cycle=relation.told(cycle), involved=relation.involved(cycle))
+            return Saturation(cycle=relation.to_links(cycle), involved=relation.involved(cycle))
         if deadline is not None and monotonic() > deadline:
             complete = False
         elif not relation.extend(order):
@@ -152,7 +152,7 @@ class _Relation:
 
     def _add(self, versions: Versions, register_index: int, number: dict[int, int], operation: Operation) -> None:
         this, register = number[operation.index], self.register[register_index]
-        observed: Hashable = versions.found(operation)
+        observed: Hashable = versions.value_read(operation)
         if observed is not ANY:
             writer = versions.writers[observed]
             write = 0 if writer is None else number[writer.index]
@@ -172,7 +172,7 @@ class _Relation:
             yield sequence[next_position]
         yield from self.after[number]
 
-    def in_order(self) -> list[int] | None:
+    def topological_order(self) -> list[int] | None:
         """Return the operation numbers in topological order, or None if there is a cycle."""
         in_degree = [0] * len(self.operations)
         for number in range(len(in_degree)):
@@ -201,14 +201,14 @@ class _Relation:
     def _found_later(self) -> Iterator[tuple[int, int, Reason, int]]:
         for read, source, register in self.reads:
             for write in self._written_before(read, register):
-                if write not in (source, read) and not self._known(write, source):
+                if write not in (source, read) and not self._precedes(write, source):
                     yield write, source, "found-later", read
 
     def _overwritten_later(self) -> Iterator[tuple[int, int, Reason, int]]:
         for write, register in self.written:
             for overwritten in self._written_before(write, register):
                 for read in self.readers.get((overwritten, id(register)), {}).values():
-                    if read != write and not self._known(read, write):
+                    if read != write and not self._precedes(read, write):
                         yield read, write, "overwritten-later", overwritten
 
     def _set_clocks(self, order: Sequence[int]) -> None:
@@ -219,7 +219,7 @@ class _Relation:
             for following in self.successors(number):
                 self.clocks[following] = list(map(max, self.clocks[following], clock))
 
-    def _known(self, before: int, after: int) -> bool:
+    def _precedes(self, before: int, after: int) -> bool:
         return self.clocks[after][self.process[before]] > self.position[before]
 
     def _written_before(self, number: int, register: _Register) -> Iterator[int]:
@@ -254,7 +254,7 @@ class _Relation:
         paths: list[Sequence[int]] = []
         for component in components(range(len(self.operations)), self.successors):
             within = self._within(frozenset(component))
-            for start in component[: _STARTS - len(paths)]:
+            for start in component[: _MAX_CYCLE_STARTS - len(paths)]:
                 path = shortest_path(start, start, within)
                 assert path is not None
                 paths.append(path)
@@ -263,20 +263,20 @@ class _Relation:
     def _within(self, inside: frozenset[int]) -> Callable[[int], Iterator[int]]:
         return lambda number: (each for each in self.successors(number) if each in inside)
 
-    def told(self, cycle: Sequence[int]) -> tuple[Link, ...]:
+    def to_links(self, cycle: Sequence[int]) -> tuple[Link, ...]:
         """Convert the cycle to links, merging consecutive process order edges."""
         links: list[Link] = []
         for before, after in pairwise(cycle):
             via = self.via.get((before, after))
             this = self.operations[before], self.operations[after]
-            why = self._why(before, after)
+            why = self._edge_reason(before, after)
             if why == "process" and links and links[-1].because == "process":
                 links[-1] = Link(links[-1].before, this[1], why)
             else:
                 links.append(Link(*this, why, None if via is None else self.operations[via]))
         return tuple(links)
 
-    def _why(self, before: int, after: int) -> Reason:
+    def _edge_reason(self, before: int, after: int) -> Reason:
         follows = self.process[before] == self.process[after] and self.position[before] < self.position[after]
         return "process" if follows else self.after[before].get(after, "process")
 
@@ -286,7 +286,7 @@ class _Relation:
         work, done = list(pairwise(cycle)), set()
         while work:
             before, after = work.pop()
-            why = self._why(before, after)
+            why = self._edge_reason(before, after)
             if why == "process" or (before, after) in done:
                 continue
             done.add((before, after))
@@ -299,9 +299,9 @@ class _Relation:
             path = shortest_path(*ends, self._known_before(self.round[before, after]))
             assert path is not None
             work += pairwise(path)
-        return self._explained(numbers)
+        return self._with_sources(numbers)
 
-    def _explained(self, numbers: set[int]) -> tuple[Operation, ...]:
+    def _with_sources(self, numbers: set[int]) -> tuple[Operation, ...]:
         """Return the operations and, transitively, the writes that they read and their `_reader` witnesses."""
         source_of = {read: write for read, write, _ in self.reads}
         work = list(numbers)

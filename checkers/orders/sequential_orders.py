@@ -15,7 +15,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..models.model import ANY, Model, State
 from ..models.values import canonical
 from .process_order import ProcessOrder
-from .version_graph import ALL, ALWAYS, KNOWN, REAL_TIME, VersionGraph
+from .version_graph import ALL_GUARANTEES, ALWAYS, KNOWN, REAL_TIME, VersionGraph
 from .versions import Versions
 
 
@@ -78,9 +78,9 @@ def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation]
     if blocks is None:
         return None
     begins = [_begin_of_zone(register, value) for value in register.writers]
-    order = graph.sorted(ALWAYS | ALL | KNOWN | REAL_TIME, begins)
+    order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN | REAL_TIME, begins)
     if order is None:
-        order = graph.sorted(ALWAYS | ALL | KNOWN, begins)
+        order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN, begins)
     if order is None:
         return None
     order = [version for head in order for version in blocks.get(head, ())]
@@ -94,7 +94,9 @@ def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation]
     writes += [
         (each.return_, each)
         for each in register.operations
-        if each.return_ is not None and register.access[each.index].writes is not ANY and register.left(each) is ANY
+        if each.return_ is not None
+        and register.access[each.index].writes is not ANY
+        and register.value_written(each) is ANY
     ]
     return [writer for _, writer in sorted(writes, key=itemgetter(0))]
 
@@ -108,7 +110,7 @@ def _blocks(register: Versions) -> dict[int, list[int]] | None:
             older = version_of[register.access[writer.index].reads]
             if older in swapped:
                 return None
-            swapped[older] = version_of[register.left(writer)]
+            swapped[older] = version_of[register.value_written(writer)]
     newer = set(swapped.values())
     blocks = {version: [version] for version in range(len(version_of)) if version not in newer}
     for block in blocks.values():
@@ -141,13 +143,13 @@ class _Object:
         self.value = register.initial
         self.waiting: list[int] = []
         """The lanes (process_order.py) that are blocked on this register."""
-        self.to_find = dict.fromkeys(register.writers, 0)
+        self.remaining_reads = dict.fromkeys(register.writers, 0)
         """For each value, the number of operations that must still read it before it is overwritten."""
         for operation in self.operations:
-            if self.access[operation.index].reads in self.to_find:
-                self.to_find[self.access[operation.index].reads] += 1
+            if self.access[operation.index].reads in self.remaining_reads:
+                self.remaining_reads[self.access[operation.index].reads] += 1
 
-    def ready(self, operation: Operation) -> bool:
+    def is_ready(self, operation: Operation) -> bool:
         """Return whether the operation can be applied now."""
         effect = self.access[operation.index]
         if effect.reads is not ANY and effect.reads != self.value:
@@ -156,15 +158,15 @@ class _Object:
             return effect.differs is ANY or effect.differs != self.value
         if self.written == len(self.writes) or self.writes[self.written] is not operation:
             return False
-        return self.to_find.get(self.value, 0) == (effect.reads in self.to_find)
+        return self.remaining_reads.get(self.value, 0) == (effect.reads in self.remaining_reads)
 
-    def do(self, operation: Operation) -> bool:
+    def apply(self, operation: Operation) -> bool:
         """Apply the operation, and return whether that may unblock other processes."""
         effect = self.access[operation.index]
-        if effect.reads in self.to_find:
-            self.to_find[effect.reads] -= 1
+        if effect.reads in self.remaining_reads:
+            self.remaining_reads[effect.reads] -= 1
         if effect.writes is ANY:
-            return self.to_find.get(self.value, 0) <= 1  # A compare-and-set must be the value's last reader.
+            return self.remaining_reads.get(self.value, 0) <= 1  # A compare-and-set must be the value's last reader.
         self.written += 1
         self.value = effect.writes
         return True
@@ -190,13 +192,13 @@ def _run(objects: Sequence[_Object]) -> tuple[int, ...] | None:
         while progress[lane] < len(positions):
             position = positions[progress[lane]]
             operation, register = steps[position]
-            if not register.ready(operation):
+            if not register.is_ready(operation):
                 register.waiting.append(lane)
                 break
             progress[lane] += 1
             work += lanes_after.get(position, ())
             order.append(operation.index)
-            if register.do(operation) and register.waiting:
+            if register.apply(operation) and register.waiting:
                 work += register.waiting
                 register.waiting = []
     return tuple(order) if len(order) == len(steps) else None

@@ -29,7 +29,7 @@ class Guarantee(IntFlag):
         return str(self.name).lower().replace("_", "-")
 
 
-ALL: Final = 15
+ALL_GUARANTEES: Final = 15
 """All four guarantees."""
 
 REAL_TIME: Final = 16
@@ -59,7 +59,7 @@ class VersionGraph(Struct, dict=True):
     def __post_init__(self) -> None:
         self.edges += [[] for _ in range(self.versions)]
 
-    def joint(self) -> int:
+    def add_joint(self) -> int:
         """Add a joint, and return its number."""
         self.edges.append([])
         return len(self.edges) - 1
@@ -96,7 +96,7 @@ class VersionGraph(Struct, dict=True):
     @cached_property
     def cyclic(self) -> list[list[int]]:
         """The `cycles` under all four guarantees and real time. It is cached, so the graph must be complete."""
-        return self.cycles(ALWAYS | ALL | REAL_TIME)
+        return self.cycles(ALWAYS | ALL_GUARANTEES | REAL_TIME)
 
     def sorted(self, mask: int, ranks: Sequence[float]) -> list[int] | None:
         """Sort the versions topologically under `mask`, preferring lower ranks. Return None if a cycle prevents it."""
@@ -110,8 +110,8 @@ def version_graph(register: Versions) -> VersionGraph:
     """Build the constraints of all four guarantees and real time on a register's versions."""
     number = {value: version for version, value in enumerate(register.writers)}
     graph = VersionGraph(len(number))
-    read = {each.index: number.get(register.found(each)) for each in register.operations}
-    written = {each.index: number.get(register.left(each)) for each in register.operations}
+    read = {each.index: number.get(register.value_read(each)) for each in register.operations}
+    written = {each.index: number.get(register.value_written(each)) for each in register.operations}
     initial = number.get(register.initial)
     processes: dict[int, list[Operation]] = {}
     for operation in register.operations:
@@ -122,15 +122,15 @@ def version_graph(register: Versions) -> VersionGraph:
         if newer is not None and initial is not None:
             graph.edges[initial].append((newer, INITIAL, operation))
     for session in processes.values():
-        _in_sequence(graph, session, written, read, Guarantee.READ_YOUR_WRITES.value)
-        _in_sequence(graph, session, read, read, Guarantee.MONOTONIC_READS.value)
-        _in_sequence(graph, session, written, written, Guarantee.MONOTONIC_WRITES.value)
-        _in_sequence(graph, session, read, written, Guarantee.WRITES_FOLLOW_READS.value)
-    _in_real_time(graph, register.operations, written)
+        _add_session_edges(graph, session, written, read, Guarantee.READ_YOUR_WRITES.value)
+        _add_session_edges(graph, session, read, read, Guarantee.MONOTONIC_READS.value)
+        _add_session_edges(graph, session, written, written, Guarantee.MONOTONIC_WRITES.value)
+        _add_session_edges(graph, session, read, written, Guarantee.WRITES_FOLLOW_READS.value)
+    _add_real_time_edges(graph, register.operations, written)
     return graph
 
 
-def _in_sequence(
+def _add_session_edges(
     graph: VersionGraph,
     session: Sequence[Operation],
     before: Mapping[int, int | None],
@@ -155,7 +155,9 @@ def _in_sequence(
             joint = _joint_after(graph, joint, older, label, operation)
 
 
-def _in_real_time(graph: VersionGraph, operations: Sequence[Operation], written: Mapping[int, int | None]) -> None:
+def _add_real_time_edges(
+    graph: VersionGraph, operations: Sequence[Operation], written: Mapping[int, int | None]
+) -> None:
     """Order each write's version ahead of the versions of the writes that were called after it returned."""
     writers = [operation for operation in operations if written[operation.index] is not None]
     events = [(operation.call, False, operation) for operation in writers]
@@ -172,7 +174,7 @@ def _in_real_time(graph: VersionGraph, operations: Sequence[Operation], written:
 
 def _joint_after(graph: VersionGraph, last: int | None, version: int, label: int, operation: Operation) -> int:
     """Add a joint that follows both `version` and the joint `last`."""
-    joint = graph.joint()
+    joint = graph.add_joint()
     if last is not None:
         graph.edges[last].append((joint, label, None))
     graph.edges[version].append((joint, label, operation))

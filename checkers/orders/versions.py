@@ -39,20 +39,20 @@ class Versions(Struct, frozen=True):
     ambiguous: tuple[Operation, ...]
     seen: frozenset[int] = frozenset()
 
-    def found(self, operation: Operation) -> Hashable:
+    def value_read(self, operation: Operation) -> Hashable:
         """Return the traceable value that the operation certainly read, or ANY."""
         has_read = operation.outcome == "ok" or operation.index in self.seen
         value = self.access[operation.index].reads if has_read else ANY
         return value if value in self.writers else ANY
 
-    def left(self, operation: Operation) -> Hashable:
+    def value_written(self, operation: Operation) -> Hashable:
         """The traceable value that the operation wrote, if it took effect, or ANY."""
         value = self.access[operation.index].writes
         return value if self.writers.get(value) is not None else ANY
 
     def happened(self, operation: Operation) -> bool:
         """Return whether the operation certainly took effect: it was acknowledged, or its value was read."""
-        return operation.outcome == "ok" or bool(self.readers.get(self.left(operation)))
+        return operation.outcome == "ok" or bool(self.readers.get(self.value_written(operation)))
 
 
 def versions(model: Model, history: History) -> tuple[Versions, ...]:

@@ -60,7 +60,7 @@ def by_need(writes: Sequence[Write]) -> Order:
 
     When a write is placed, each remaining write whose value was read after it ended starts to wait.
     """
-    live = _Live(writes)
+    live = _UnplacedWrites(writes)
     waiting: deque[int] = deque()
     placed: list[int] = []
     while len(placed) < len(writes):
@@ -92,7 +92,7 @@ def no_older_than_one(writes: Sequence[Write]) -> Order | None:
 
     Candidates are tried in turn, with a step limit that doubles each round.
     """
-    live = _Live(writes)
+    live = _UnplacedWrites(writes)
     placed: list[int] = []
     while len(placed) < len(writes):
         candidates, steps = live.candidates(), 1
@@ -112,7 +112,7 @@ def no_older_than_one(writes: Sequence[Write]) -> Order | None:
     return placed[::-1]
 
 
-def _chain(live: "_Live", last: int, steps: int) -> tuple[bool, list[int] | None]:
+def _chain(live: "_UnplacedWrites", last: int, steps: int) -> tuple[bool, list[int] | None]:
     """Place `last` and the writes that it forces, and remove them from `live`. Return (decided, chain).
 
     The chain is in reverse order. On a conflict or after `steps` steps, it is None and `live` is unchanged.
@@ -133,7 +133,7 @@ def _chain(live: "_Live", last: int, steps: int) -> tuple[bool, list[int] | None
     return True, chain
 
 
-class _Line:
+class _SortedList:
     """A doubly linked list of indexes, by descending key. Removals can be undone in reverse order."""
 
     def __init__(self, keys: Sequence[int]) -> None:
@@ -143,10 +143,10 @@ class _Line:
         self._before = [0] * len(order)
         for this, following in zip(order, order[1:] + order[:1], strict=True):
             self._after[this], self._before[following] = following, this
-        self._in = bytearray(b"\1" * len(keys))
+        self._is_member = bytearray(b"\1" * len(keys))
 
     def __contains__(self, number: int) -> bool:
-        return bool(self._in[number])
+        return bool(self._is_member[number])
 
     def __iter__(self) -> Iterator[int]:
         number = self._after[self._head]
@@ -158,23 +158,23 @@ class _Line:
         return self._after[self._head]
 
     def remove(self, number: int) -> None:
-        self._in[number] = 0
+        self._is_member[number] = 0
         before, after = self._before[number], self._after[number]
         self._after[before], self._before[after] = after, before
 
     def restore(self, number: int) -> None:
-        self._in[number] = 1
+        self._is_member[number] = 1
         self._after[self._before[number]] = self._before[self._after[number]] = number
 
 
-class _Live:
+class _UnplacedWrites:
     """The writes that have not been placed yet."""
 
     def __init__(self, writes: Sequence[Write]) -> None:
         self.writes = writes
-        self.by_call = _Line([write.call for write in writes])
-        self.by_end = _Line([write.end for write in writes])
-        self.by_seen = _Line([write.seen for write in writes])
+        self.by_call = _SortedList([write.call for write in writes])
+        self.by_end = _SortedList([write.end for write in writes])
+        self.by_seen = _SortedList([write.seen for write in writes])
 
     def remove(self, write: int) -> None:
         for line in (self.by_call, self.by_end, self.by_seen):

@@ -28,15 +28,15 @@ class _CausalOrder:
         anomalies = []
         count = 0
         for operations in history.by_key().values():
-            before = causes(operations)
+            before = causal_predecessors(operations)
             reads = [each for each in operations if each.f == "read" and isinstance(each.output, tuple)]
-            anomalies += [finding for read in reads for finding in _too_early(read, before)]
+            anomalies += [finding for read in reads for finding in _early_deliveries(read, before)]
             count += len(reads)
         summary = f"{count} reads list every value after the values that caused it"
-        return verdict(self.name, anomalies, summary, unknown="" if count else "no read succeeded")
+        return verdict(self.name, anomalies, summary, unknown_reason="" if count else "no read succeeded")
 
 
-def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Operation]]:
+def causal_predecessors(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Operation]]:
     """Map each broadcast value to the values that its process already knew, each with the operation that revealed it.
 
     An unacknowledged broadcast may have had no effect, so it does not make its value known. A value that was broadcast
@@ -57,7 +57,7 @@ def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Ope
     return before
 
 
-def _too_early(read: Operation, before: dict[Hashable, dict[Hashable, Operation]]) -> list[ValueAnomaly]:
+def _early_deliveries(read: Operation, before: dict[Hashable, dict[Hashable, Operation]]) -> list[ValueAnomaly]:
     """Find the values that the read lists before, or without, one of their causes."""
     assert isinstance(read.output, tuple)
     seen: set[Hashable] = set()

@@ -19,17 +19,17 @@ Log: TypeAlias = list[tuple[Value, Operation]]
 SIGNATURES: Final = dict.fromkeys(("write", "watch", "final-watch"), Signature())
 
 
-def fits(operations: Sequence[Operation]) -> bool:
+def is_jepsen_format(operations: Sequence[Operation]) -> bool:
     return any(each.f in ("write", "final-watch") for each in operations)
 
 
-def client(operation: Operation) -> str:
+def client_name(operation: Operation) -> str:
     """Return the display name of the operation's client. In a run, this name survives a change of process."""
     node = operation.node or ""
     return f"client {node[1:]}" if node[:1] == "c" and node[1:].isdigit() else f"process {operation.process}"
 
 
-def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
+def check(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
     """Return the anomalies, the number of delivered changes, and the reason if the check is inconclusive."""
     possible = [write for write in operations if write.f == "write" and write.outcome != "fail"]
     writes = {write.input: write for write in possible}
@@ -40,10 +40,10 @@ def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
     anomalies = []
     for operation in operations:
         if "nonmonotonic-watch" in (operation.error or ""):
-            sentence = f"{client(operation)} received an old revision"
+            sentence = f"{client_name(operation)} received an old revision"
             anomalies.append(ValueAnomaly("repeated or reordered change", sentence, (operation,)))
         if operation.f in ("watch", "final-watch") and operation.outcome == "ok":
-            values = _logged(operation.output)
+            values = _logged_values(operation.output)
             if values is None:
                 return (
                     [],
@@ -54,10 +54,10 @@ def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
 
     acknowledged = sorted((write for write in possible if write.outcome == "ok"), key=lambda write: write.return_ or 0)
     for log in logs.values():
-        anomalies += _against_writes(log, writes, acknowledged)
+        anomalies += _check_against_writes(log, writes, acknowledged)
     if not anomalies:
         longest = max(logs.values(), key=len, default=[])
-        anomalies = [anomaly for log in logs.values() for anomaly in _against_log(log, longest)]
+        anomalies = [anomaly for log in logs.values() for anomaly in _check_prefix(log, longest)]
 
     final_watches = [operation for operation in operations if operation.f == "final-watch"]
     return anomalies, sum(map(len, logs.values())), _inconclusive_reason(final_watches, logs, acknowledged)
@@ -70,11 +70,11 @@ def _inconclusive_reason(
         expected = {write.input for write in acknowledged if write.precedes(watch)}
         received = {value for value, _ in logs.get(watch.process, ())}
         if expected - received:
-            return f"{client(watch)} had not received the last writes when its final watch ended"
+            return f"{client_name(watch)} had not received the last writes when its final watch ended"
     return ""
 
 
-def _logged(output: Value) -> tuple[Value, ...] | None:
+def _logged_values(output: Value) -> tuple[Value, ...] | None:
     if not isinstance(output, tuple):
         return None
     for pair in output:
@@ -83,7 +83,7 @@ def _logged(output: Value) -> tuple[Value, ...] | None:
     return None
 
 
-def _against_writes(
+def _check_against_writes(
     log: Log, writes: Mapping[Value, Operation], acknowledged: Sequence[Operation]
 ) -> Iterator[ValueAnomaly]:
     """Check that each value was written, arrives once, and follows all writes acknowledged before its write began."""
@@ -92,7 +92,7 @@ def _against_writes(
     due = 0  # The number of acknowledged writes that must have arrived by now.
     for value, watch in log:
         write = writes.get(value)
-        who = client(watch)
+        who = client_name(watch)
         if write is None or watch.precedes(write):
             yield ValueAnomaly(
                 "invented change", f"{who} received {format_model_value(value)}, which no client had written", (watch,)
@@ -116,11 +116,11 @@ def _against_writes(
                 yield ValueAnomaly("repeated or reordered change", sentence, (earlier, write, watch))
 
 
-def _against_log(log: Log, longest: Log) -> Iterator[ValueAnomaly]:
+def _check_prefix(log: Log, longest: Log) -> Iterator[ValueAnomaly]:
     for (value, watch), (expected, other) in zip(log, longest, strict=False):
         if value != expected:
             sentence = (
-                f"{client(watch)} received {format_model_value(value)} where {client(other)} received "
+                f"{client_name(watch)} received {format_model_value(value)} where {client_name(other)} received "
                 f"{format_model_value(expected)}"
             )
             yield ValueAnomaly("streams differ", sentence, (watch, other))

@@ -21,8 +21,8 @@ from ..findings import ValueAnomaly, verdict
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Verdict
-from .logs import Entries, entries, offsets_given_twice, placed, polled
-from .logs_in_parts import backwards, never_shown, skipped
+from .logs import Entries, entries, is_successful_poll, observed_offsets, offset_conflicts
+from .logs_in_parts import decreasing_offsets, never_delivered, skipped_messages
 
 
 class _Steps(Shape):
@@ -34,18 +34,18 @@ class _Steps(Shape):
 
 _SEND: TypeAlias = Literal["send"]
 _POLL: TypeAlias = Literal["poll"]
-_OF_STEPS: Final = Signature(
+_STEPS_SIGNATURE: Final = Signature(
     _Steps("a list of [:send log message] and [:poll]", tuple[_SEND, Any, Any], tuple[_POLL], tuple[_POLL, None]),
     Shape("a list of steps", tuple, None),
 )
-_ANSWERED: Final = _Steps(
+_RESPONSE_STEPS: Final = _Steps(
     "",
     tuple[_SEND, Any, tuple[int | None, Any]],
     tuple[_POLL, tuple[tuple[Any, Entries], ...] | None],
     tuple[_POLL],
 )
 SIGNATURES: Final[Signatures] = {
-    **dict.fromkeys(("send", "poll", "txn"), _OF_STEPS),
+    **dict.fromkeys(("send", "poll", "txn"), _STEPS_SIGNATURE),
     **dict.fromkeys(("assign", "subscribe"), Signature(Shape("a list of logs", tuple), judged=False)),
     **dict.fromkeys(("crash", "debug-topic-partitions"), Signature(judged=False)),
 }
@@ -59,7 +59,7 @@ class _Kafka:
         return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        malformed = filter(_is_misfit, history)
+        malformed = filter(_is_malformed, history)
         anomalies = [ValueAnomaly("malformed answer", operation.output, (operation,)) for operation in malformed]
         if anomalies:
             return verdict(self.name, anomalies, "")
@@ -70,7 +70,7 @@ class _Kafka:
 
         # A message that no poll returned is lost, possibly lost, or was sent too late to be polled.
         unpolled = [send for operations in logs.values() for send in _unpolled(operations)]
-        undelivered = _in_each_log(never_shown, logs)
+        undelivered = _in_each_log(never_delivered, logs)
         if polls and _is_unrecorded(polls[-1]):  # The unrecorded polls may have returned the missing messages.
             possibly_lost = [anomaly.operations[0] for anomaly in undelivered]
             why = "the responses to the last polls are not recorded"
@@ -83,7 +83,9 @@ class _Kafka:
         unpolled_note = f"acknowledged messages that no poll returned: {len(unpolled):,}, but {why}"
 
         poll_count = sum(poll.outcome == "ok" and not _is_unrecorded(poll) for poll in polls)
-        message_count = sum(len(entries(poll)) for operations in logs.values() for poll in filter(polled, operations))
+        message_count = sum(
+            len(entries(poll)) for operations in logs.values() for poll in filter(is_successful_poll, operations)
+        )
         summary = f"{poll_count:,} polls with {message_count:,} messages agree with the messages that were sent"
         if unpolled:
             summary += f"; {unpolled_note}"
@@ -95,7 +97,7 @@ class _Kafka:
             send = possibly_lost[0]
             example = f"{format_model_value(send.input)} in log {format_model_value(send.key)}"
             unknown = f"{unpolled_note}; one is {example} (operation {send.index})"
-        return verdict(self.name, anomalies, summary, unknown=unknown)
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown)
 
 
 kafka: Checker = _Kafka()
@@ -118,7 +120,7 @@ def _by_log(history: History) -> dict[Value, list[Operation]]:
 class _Consumer:
     """The state of one client, as far as the history shows it."""
 
-    first: dict[Value, int]
+    first_offsets: dict[Value, int]
     """The smallest known offset of each log."""
     logs: Sequence[Value] = ()
     positions: dict[Value, int] = field(default_factory=dict)
@@ -153,12 +155,12 @@ class _Consumer:
             if pairs:
                 first_offset, _ = pairs[0]
                 last_offset, _ = pairs[-1]
-                has_rewound = log in self.may_rewind and first_offset == self.first[log]
+                has_rewound = log in self.may_rewind and first_offset == self.first_offsets[log]
                 start = first_offset if has_rewound else self.positions.get(log, first_offset)
                 self.positions[log] = last_offset + 1
                 self.may_rewind.discard(log)
             else:
-                start = self.positions.get(log, self.first.get(log, 0))
+                start = self.positions.get(log, self.first_offsets.get(log, 0))
             yield replace(operation, f="poll", key=log, input=start, output=pairs)
 
 
@@ -188,12 +190,12 @@ def _is_unrecorded(operation: Operation) -> bool:
     return operation.outcome == "ok" and ("poll",) in _steps(operation)
 
 
-def _is_misfit(operation: Operation) -> bool:
+def _is_malformed(operation: Operation) -> bool:
     """Return whether the response is malformed, or its steps differ from the request."""
     steps = _steps(operation)
     if operation.outcome != "ok" or not steps:
         return False
-    if not _ANSWERED.fits(steps):
+    if not _RESPONSE_STEPS.fits(steps):
         return True
     requested: Any = operation.input
     # Reduce both sides to ("send", log, message) and ("poll",).
@@ -214,16 +216,16 @@ def _in_each_log(
 
 def _unpolled(operations: Sequence[Operation]) -> list[Operation]:
     """Return the acknowledged sends whose message no poll returned."""
-    received = {canonical(message) for poll in filter(polled, operations) for _, message in entries(poll)}
+    received = {canonical(message) for poll in filter(is_successful_poll, operations) for _, message in entries(poll)}
     sends = (each for each in operations if each.f == "send" and each.outcome == "ok")
     return [send for send in sends if canonical(send.input) not in received]
 
 
 def _lost(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find messages that a consumer skipped, or that were never polled although a later one was."""
-    anomalies = skipped(operations)
+    anomalies = skipped_messages(operations)
     reported = {canonical(each.value) for each in anomalies}
-    received = [(offset, operation) for operation, offset, _ in placed(operations) if operation.f == "poll"]
+    received = [(offset, operation) for operation, offset, _ in observed_offsets(operations) if operation.f == "poll"]
     if received:
         last, poll = max(received, key=lambda each: each[0])
         passed = [send for send in _unpolled(operations) if isinstance(send.output, int) and send.output < last]
@@ -238,10 +240,10 @@ def _uncommitted(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     sent = {(each.index, canonical(each.input)) for each in operations if each.f == "send"}
     return [
         ValueAnomaly("polled before its commit", message, (poll,))
-        for poll in filter(polled, operations)
+        for poll in filter(is_successful_poll, operations)
         for _, message in entries(poll)
         if (poll.index, canonical(message)) in sent
     ]
 
 
-_RULES: Final = (offsets_given_twice, _lost, backwards, _uncommitted)
+_RULES: Final = (offset_conflicts, _lost, decreasing_offsets, _uncommitted)

@@ -45,38 +45,40 @@ class _Log:
                 by_key.setdefault(operation.key, []).append(operation)
         anomalies: list[ValueAnomaly] = []
         for operations in by_key.values():
-            anomalies += offsets_given_twice(operations)
-            anomalies += lost(operations)
+            anomalies += offset_conflicts(operations)
+            anomalies += lost_messages(operations)
             anomalies += out_of_order(operations)
-            anomalies += commits_that_go_back(operations)
+            anomalies += commit_anomalies(operations)
         polls = sum(each.f == "poll" and each.outcome == "ok" for each in history.operations)
-        unknown = unread(by_key.values())
-        for each in filter(polled, history.operations):
+        unknown = inconclusive_reason(by_key.values())
+        for each in filter(is_successful_poll, history.operations):
             if isinstance(each.output, tuple) and len(entries(each)) < len(each.output):
                 unknown = f"operation {each.index}: a poll must return [offset, message] pairs for one key"
                 break
-        return verdict(self.name, anomalies, f"{polls} polls agree with the messages that were sent", unknown=unknown)
+        return verdict(
+            self.name, anomalies, f"{polls} polls agree with the messages that were sent", unknown_reason=unknown
+        )
 
 
 log: Checker = _Log()
 """Checks logs whose polls return all messages from their offset on."""
 
 
-def unread(logs: Collection[Sequence[Operation]]) -> str:
+def inconclusive_reason(logs: Collection[Sequence[Operation]]) -> str:
     """Return why the check is inconclusive, or "" if some poll returned a message."""
-    polls = [each for operations in logs for each in operations if polled(each)]
+    polls = [each for operations in logs for each in operations if is_successful_poll(each)]
     if any(map(entries, polls)):
         return ""
     return f"no poll {'returned a message' if polls else 'succeeded'}, so the logs were not checked"
 
 
-def offsets_given_twice(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def offset_conflicts(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find offsets with two messages, and messages with two offsets, no send or a failed send."""
     sent = {canonical(each.input): each for each in operations if each.f == "send"}
     by_offset: dict[int, tuple[object, Operation]] = {}
     offset_of: dict[object, tuple[int, Operation]] = {}
     anomalies: list[ValueAnomaly] = []
-    for operation, offset, value in placed(operations):
+    for operation, offset, value in observed_offsets(operations):
         message = canonical(value)
         send = sent.get(message)
         if send is None or operation.precedes(send):
@@ -93,13 +95,13 @@ def offsets_given_twice(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     return anomalies
 
 
-def lost(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def lost_messages(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find messages that a poll omits, although their offset is in its range and was known before its call."""
-    sightings = sorted(placed(operations), key=lambda sighting: sighting[0].return_ or 0)
+    sightings = sorted(observed_offsets(operations), key=lambda sighting: sighting[0].return_ or 0)
     known: dict[int, tuple[Operation, Value]] = {}
     anomalies: dict[int, ValueAnomaly] = {}
     sighting_count = 0
-    polls = sorted(filter(polled, operations), key=lambda poll: poll.call)
+    polls = sorted(filter(is_successful_poll, operations), key=lambda poll: poll.call)
     for poll in polls:
         while sighting_count < len(sightings) and sightings[sighting_count][0].precedes(poll):
             operation, offset, value = sightings[sighting_count]
@@ -130,7 +132,7 @@ def out_of_order(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     return anomalies
 
 
-def commits_that_go_back(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def commit_anomalies(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find `committed` results that are below an earlier commit or result, or above every possible commit."""
     anomalies = []
     commits = [
@@ -154,18 +156,18 @@ def commits_that_go_back(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     return anomalies
 
 
-def placed(operations: Sequence[Operation]) -> list[tuple[Operation, int, Value]]:
+def observed_offsets(operations: Sequence[Operation]) -> list[tuple[Operation, int, Value]]:
     """Return (operation, offset, message) for each message whose offset a send or poll returned."""
     sightings = []
     for operation in operations:
         if operation.f == "send" and operation.outcome == "ok" and isinstance(operation.output, int):
             sightings.append((operation, operation.output, operation.input))
-        elif polled(operation):
+        elif is_successful_poll(operation):
             sightings += [(operation, offset, value) for offset, value in entries(operation)]
     return sightings
 
 
-def polled(operation: Operation) -> bool:
+def is_successful_poll(operation: Operation) -> bool:
     """Return whether the operation is a successful poll."""
     return operation.f == "poll" and operation.outcome == "ok"
 

@@ -20,9 +20,18 @@ from ..findings import ValueAnomaly, verdict
 from ..models.values import format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Verdict
-from .logs import FUNCTIONS, SIGNATURES, Entries, entries, offsets_given_twice, placed, polled, unread
+from .logs import (
+    FUNCTIONS,
+    SIGNATURES,
+    Entries,
+    entries,
+    inconclusive_reason,
+    is_successful_poll,
+    observed_offsets,
+    offset_conflicts,
+)
 
-IN_VAIN: Final = 2
+MIN_EMPTY_POLLS: Final = 2
 """The number of empty polls needed to report a message as never shown. A single poll may have come too early."""
 
 OFFSETS: Final = Shape("a list of [log, offset]", tuple[tuple[Any, int | None], ...])
@@ -36,9 +45,9 @@ class _LogInParts:
     def signatures(self, history: History) -> Signatures:
         multi_log_functions = {each.f for each in history if each.key is None and isinstance(each.input, tuple)}
         multi_log_signatures = {
-            "poll": Signature(OFFSETS, MESSAGES, mismatch=_other_log),
+            "poll": Signature(OFFSETS, MESSAGES, mismatch=_unrequested_log),
             "commit": Signature(OFFSETS),
-            "committed": Signature(Shape("a list of logs", tuple), OFFSETS, mismatch=_other_log),
+            "committed": Signature(Shape("a list of logs", tuple), OFFSETS, mismatch=_unrequested_log),
         }
         return SIGNATURES | {f: multi_log_signatures[f] for f in multi_log_functions & multi_log_signatures.keys()}
 
@@ -46,25 +55,27 @@ class _LogInParts:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
             if operation.f in FUNCTIONS:
-                for each in of_each_log(operation):
+                for each in split_by_log(operation):
                     by_key.setdefault(each.key, []).append(each)
         anomalies: list[ValueAnomaly] = []
         for operations in by_key.values():
-            anomalies += offsets_given_twice(operations)
-            anomalies += skipped(operations)
-            anomalies += never_shown(operations)
-            anomalies += backwards(operations)
+            anomalies += offset_conflicts(operations)
+            anomalies += skipped_messages(operations)
+            anomalies += never_delivered(operations)
+            anomalies += decreasing_offsets(operations)
             anomalies += never_committed(operations)
-        polls = sum(map(polled, history.operations))
-        unknown = unread(by_key.values())
-        return verdict(self.name, anomalies, f"{polls} polls agree with the messages that were sent", unknown=unknown)
+        polls = sum(map(is_successful_poll, history.operations))
+        unknown = inconclusive_reason(by_key.values())
+        return verdict(
+            self.name, anomalies, f"{polls} polls agree with the messages that were sent", unknown_reason=unknown
+        )
 
 
 log_in_parts: Checker = _LogInParts()
 """Checks logs whose polls may return only some of the messages."""
 
 
-def of_each_log(operation: Operation) -> Iterator[Operation]:
+def split_by_log(operation: Operation) -> Iterator[Operation]:
     """Split an operation on several logs into one operation per log."""
     if operation.key is not None or not isinstance(operation.input, tuple):
         yield operation
@@ -82,7 +93,7 @@ def _pairs(logs: Value) -> Iterator[tuple[Value, Value]]:
         yield (entry[0], entry[1]) if isinstance(entry, tuple) and len(entry) == 2 else (entry, None)
 
 
-def _other_log(request: Value, response: Value) -> str:
+def _unrequested_log(request: Value, response: Value) -> str:
     requested = dict(_pairs(request))
     for key, _ in _pairs(response):
         if key not in requested:
@@ -90,15 +101,15 @@ def _other_log(request: Value, response: Value) -> str:
     return ""
 
 
-def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def skipped_messages(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find messages that a poll skipped while returning later ones, so that its consumer would never see them.
 
     This is a violation even if the message received its offset after the poll.
     """
-    known = {offset: (operation, value) for operation, offset, value in reversed(placed(operations))}
+    known = {offset: (operation, value) for operation, offset, value in reversed(observed_offsets(operations))}
     offsets = sorted(known)
     anomalies: dict[int, ValueAnomaly] = {}
-    for poll in filter(polled, operations):
+    for poll in filter(is_successful_poll, operations):
         returned = {offset for offset, _ in entries(poll)}
         start = poll.input if isinstance(poll.input, int) else 0
         between = offsets[bisect_left(offsets, start) : bisect_left(offsets, max(returned, default=start))]
@@ -108,9 +119,9 @@ def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     return [anomalies[offset] for offset in sorted(anomalies)]
 
 
-def never_shown(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def never_delivered(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find acknowledged messages that no poll returned, although enough later polls that cover them were empty."""
-    polls = [each for each in operations if polled(each)]
+    polls = [each for each in operations if is_successful_poll(each)]
     returned = {offset for poll in polls for offset, _ in entries(poll)}
     empty = [(poll.input if isinstance(poll.input, int) else 0, poll) for poll in polls if not entries(poll)]
     anomalies = []
@@ -118,17 +129,17 @@ def never_shown(operations: Sequence[Operation]) -> list[ValueAnomaly]:
         if send.f != "send" or send.outcome != "ok" or not isinstance(send.output, int) or send.output in returned:
             continue
         empty_polls = [poll for start, poll in empty if start <= send.output and send.precedes(poll)]
-        if len(empty_polls) >= IN_VAIN:
+        if len(empty_polls) >= MIN_EMPTY_POLLS:
             anomalies.append(ValueAnomaly("never shown", send.input, (send, empty_polls[-1])))
     return anomalies
 
 
-def backwards(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def decreasing_offsets(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find offsets that are out of order within a poll, below its start, or decreasing across a process's sends."""
     anomalies = []
     last_send: dict[Value, Operation] = {}
     for operation in operations:
-        if polled(operation):
+        if is_successful_poll(operation):
             previous_offset = (operation.input if isinstance(operation.input, int) else 0) - 1
             for offset, value in entries(operation):
                 if offset <= previous_offset:

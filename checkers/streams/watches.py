@@ -57,15 +57,17 @@ class _Watches:
     name: str = "watch"
 
     def signatures(self, history: History) -> Signatures:
-        return jepsen_watches.SIGNATURES if jepsen_watches.fits(history.operations) else SIGNATURES
+        return jepsen_watches.SIGNATURES if jepsen_watches.is_jepsen_format(history.operations) else SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        check_streams = jepsen_watches.judge if jepsen_watches.fits(history.operations) else _judge
+        check_streams = jepsen_watches.check if jepsen_watches.is_jepsen_format(history.operations) else _check_streams
         anomalies, received, unknown = check_streams(history.operations)
         if not unknown and not received:
             unknown = "no change was delivered"
         changes = "1 change was" if received == 1 else f"{received:,} changes were"
-        result = verdict(self.name, anomalies, f"{changes} delivered once, in order and without a gap", unknown=unknown)
+        result = verdict(
+            self.name, anomalies, f"{changes} delivered once, in order and without a gap", unknown_reason=unknown
+        )
         if not anomalies:
             return result
 
@@ -76,9 +78,9 @@ class _Watches:
         return replace(result, reason=f"{anomaly_name(first.anomaly)}: {first.value} ({noun} {indexes}){more}")
 
 
-def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
+def _check_streams(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
     """Return the anomalies, the number of delivered changes, and the reason if the check is inconclusive."""
-    if malformed := next((each for each in operations if not _well_formed(each)), None):
+    if malformed := next((each for each in operations if not _is_well_formed(each)), None):
         return (
             [],
             0,
@@ -88,26 +90,30 @@ def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, st
     if len(set(values)) < len(values):
         return [], 0, "a value was put twice under one key, so changes cannot be told apart: write unique values"
     reads = [each for each in operations if each.f in READS and each.outcome == "ok"]
-    log = _Log(operations, reads)
-    anomalies = [*log.conflicts, *log.out_of_time(), *(finding for read in reads for finding in log.judge(read))]
-    drains = {jepsen_watches.client(each): each.outcome for each in operations if each.f == "drain"}
+    log = _ChangeLog(operations, reads)
+    anomalies = [
+        *log.conflicts,
+        *log.real_time_violations(),
+        *(finding for read in reads for finding in log.check_read(read)),
+    ]
+    drains = {jepsen_watches.client_name(each): each.outcome for each in operations if each.f == "drain"}
     unknown = next((f"{who} could not read its stream to the end" for who, last in drains.items() if last != "ok"), "")
     anomalies.sort(key=lambda finding: max(each.call for each in finding.operations))
     return anomalies, sum(len(_changes(read)) for read in reads), unknown
 
 
-class _Log:
+class _ChangeLog:
     """All changes that were acknowledged or delivered, each with the first operation that shows it."""
 
     def __init__(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> None:
         possible = [each for each in operations if each.outcome != "fail"]
         self._puts = {(each.key, each.input): each for each in possible if each.f == "put"}
         self._compactions = [each for each in possible if each.f == "compact"]
-        self._unanswered = [each for each in possible if each.f == "delete" and each.outcome == "info"]
+        self._unacknowledged_deletes = [each for each in possible if each.f == "delete" and each.outcome == "info"]
         self._writers: dict[Change, Operation] = {}
-        self._known: dict[int, tuple[Change, Operation]] = {}
+        self._by_revision: dict[int, tuple[Change, Operation]] = {}
         self._seen: set[Change] = set()
-        self._first: dict[int, Change] = {}
+        self._first_change_by_writer: dict[int, Change] = {}
         self.conflicts: list[ValueAnomaly] = []
         for each in possible:
             if each.f in ("put", "delete") and isinstance(each.output, int):
@@ -115,10 +121,10 @@ class _Log:
         for read in sorted(reads, key=lambda read: read.return_ or 0):
             for change in _changes(read):
                 if change not in self._seen:
-                    self._add(change, read, self._writer(change))
-        self._revisions = sorted(self._known)
+                    self._add(change, read, self._match_writer(change))
+        self._revisions = sorted(self._by_revision)
 
-    def judge(self, read: Operation) -> Iterator[ValueAnomaly]:
+    def check_read(self, read: Operation) -> Iterator[ValueAnomaly]:
         """Yield the anomalies in one read's response."""
         start = read.input
         assert isinstance(start, int)
@@ -136,11 +142,11 @@ class _Log:
         later = self._revisions[bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, reported)]
         falsely_compacted = [start] if first_retained <= start else later[:1]
         for revision in falsely_compacted:
-            sentence = f"{jepsen_watches.client(read)} was told that revision {revision} was compacted"
+            sentence = f"{jepsen_watches.client_name(read)} was told that revision {revision} was compacted"
             yield ValueAnomaly("false compaction", sentence, (read,))
 
     def _unexpected_changes(self, read: Operation, start: int, changes: Sequence[Change]) -> Iterator[ValueAnomaly]:
-        who = jepsen_watches.client(read)
+        who = jepsen_watches.client_name(read)
         for before, change in pairwise((Change(start - 1, None, None), *changes)):
             writer = self._writers.get(change)
             if writer is None or read.precedes(writer):
@@ -155,13 +161,13 @@ class _Log:
         is_end = read.f == "drain" and not changes
         stop = None if is_end else bisect_right(self._revisions, max(delivered, default=start - 1))
         for revision in self._revisions[bisect_left(self._revisions, start) : stop]:
-            change, witness = self._known[revision]
+            change, witness = self._by_revision[revision]
             is_due = not is_end or (witness.f not in READS and witness.precedes(read))
             if is_due and revision not in delivered and read.key in (None, change.key):
-                sentence = f"{jepsen_watches.client(read)} was never told that {change}"
+                sentence = f"{jepsen_watches.client_name(read)} was never told that {change}"
                 yield ValueAnomaly("missed change", sentence, (witness, read))
 
-    def out_of_time(self) -> Iterator[ValueAnomaly]:
+    def real_time_violations(self) -> Iterator[ValueAnomaly]:
         """Find changes that were acknowledged before a change with a lower revision was requested."""
         latest: tuple[Change, Operation] | None = None  # The lower revision whose writer was called last.
         for change, writer in sorted(self._writers.items(), key=lambda item: item[0].revision):
@@ -171,22 +177,22 @@ class _Log:
             if certain and (latest is None or writer.call > latest[1].call):
                 latest = change, writer
 
-    def _writer(self, change: Change) -> Operation | None:
+    def _match_writer(self, change: Change) -> Operation | None:
         """Return the write behind a change with an unacknowledged revision, if any. A delete matches only once."""
         if change.value is not None:
             return self._puts.get((change.key, change.value))
-        index = next((index for index, each in enumerate(self._unanswered) if each.key == change.key), None)
-        return None if index is None else self._unanswered.pop(index)
+        index = next((index for index, each in enumerate(self._unacknowledged_deletes) if each.key == change.key), None)
+        return None if index is None else self._unacknowledged_deletes.pop(index)
 
     def _add(self, change: Change, witness: Operation, writer: Operation | None) -> None:
         self._seen.add(change)
         if writer is None:
             return
         self._writers[change] = writer
-        other, earlier = self._known.setdefault(change.revision, (change, witness))
+        other, earlier = self._by_revision.setdefault(change.revision, (change, witness))
         if other != change or earlier is not witness:
             self.conflicts.append(ValueAnomaly("revision used twice", f"{other}, and {change}", (earlier, witness)))
-        if (first := self._first.setdefault(writer.index, change)) != change:
+        if (first := self._first_change_by_writer.setdefault(writer.index, change)) != change:
             sentence = f"{first}, and again at revision {change.revision}"
             self.conflicts.append(ValueAnomaly("change applied twice", sentence, (writer, witness)))
 
@@ -196,7 +202,7 @@ def _changes(read: Operation) -> list[Change]:
     return [Change(*row) for row in rows] if isinstance(rows, tuple) else []
 
 
-def _well_formed(operation: Operation) -> bool:
+def _is_well_formed(operation: Operation) -> bool:
     signature = SIGNATURES.get(operation.f)
     if signature is None or operation.outcome != "ok":
         return True

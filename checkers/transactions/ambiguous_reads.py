@@ -16,8 +16,8 @@ from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead
 from ..models.values import canonical
 from .anomalies import Anomaly, flattened
 
-CASES: Final = 500
-STEPS: Final = 300_000
+MAX_CASES: Final = 500
+MAX_STEPS: Final = 300_000
 """How many cases are tried at most, and how many steps they may have together. The first is always tried."""
 
 
@@ -29,7 +29,7 @@ class Cases:
 
     def __init__(self, transactions: Transactions) -> None:
         self.transactions = transactions
-        self.limit = max(1, min(CASES, STEPS // len(transactions.key)))
+        self.limit = max(1, min(MAX_CASES, MAX_STEPS // len(transactions.key)))
         self.keys = {(t, read): transactions.key[step] for t, step, read in transactions.open}
         self.writers = {each: self._likeliest(*each) for each in self.keys}
         self.complete = len(self.keys) <= self.limit and prod(map(len, self.writers.values())) <= self.limit
@@ -39,12 +39,12 @@ class Cases:
         """Yield the transactions with their open reads resolved, likeliest case first."""
         if self.complete:
             for writers in product(*self.writers.values()):
-                yield self._closed(dict(zip(self.writers, writers, strict=True)))
+                yield self._resolved(dict(zip(self.writers, writers, strict=True)))
             return
         for number in range(self.limit):
             if self.changes.total() < number:  # nothing was left to change
                 return
-            yield self._closed(
+            yield self._resolved(
                 {read: candidates[self.changes[read] % len(candidates)] for read, candidates in self.writers.items()}
             )
 
@@ -72,7 +72,7 @@ class Cases:
 
         return sorted(read.writers.keys() - {t}, key=distance)
 
-    def _closed(self, chosen: Mapping[tuple[int, AmbiguousRead], int]) -> Transactions:
+    def _resolved(self, chosen: Mapping[tuple[int, AmbiguousRead], int]) -> Transactions:
         transactions = self.transactions
 
         @cache

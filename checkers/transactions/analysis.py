@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.transactions.columns import OK, UNORDERED, Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL
-from splitbrain.histories.transactions.problems import OF_LEVEL, Problem
+from splitbrain.histories.transactions.problems import WEAKEST_FORBIDDING_LEVEL, Problem
 
 from ..orders.graphs import shortest_path
 from .dependencies import Dependencies, Edges
@@ -24,8 +24,8 @@ from .levels import (
     STRICT,
     UNCOMMITTED,
     VISIBILITY,
-    keeps_sessions,
-    keeps_time,
+    respects_sessions,
+    respects_time,
     stronger,
     weaker,
 )
@@ -37,15 +37,15 @@ if TYPE_CHECKING:
     from .anomalies import Anomaly
     from .registers import Implied, Registers
 
-STEPS: Final = 200
+STEPS_PER_TRANSACTION: Final = 200
 """The step budget of the write order search, per transaction. Unlike a time limit, it is deterministic."""
-SMALL: Final = 2_000
+SMALL_HISTORY_TRANSACTIONS: Final = 2_000
 """A shorter history gets as many steps as one of this length."""
-EFFORT: Final = 20
+REQUIRED_LEVEL_FACTOR: Final = 20
 """The factor by which the level that decides the verdict gets more steps than the others."""
 
 NO_TIMES: Final = array("i")
-NOTHING: Final = Edges(array("i"), array("i"))
+NO_EDGES: Final = Edges(array("i"), array("i"))
 
 
 class IsolationAnalysis:
@@ -54,7 +54,7 @@ class IsolationAnalysis:
     def __init__(self, transactions: Transactions, spent: Callable[[], bool] = lambda: False) -> None:
         self.transactions = transactions
         self.spent = spent
-        self.steps = STEPS * max(SMALL, len(transactions))
+        self.steps = STEPS_PER_TRANSACTION * max(SMALL_HISTORY_TRANSACTIONS, len(transactions))
         self.holds: dict[str, bool] = {}
         self.unknown: dict[str, str] = {}
         self.graphs: dict[str, Graph] = {}
@@ -68,15 +68,15 @@ class IsolationAnalysis:
         self.ordered: set[str] = set()
         """The levels proven by a complete write order, which also explains the open reads."""
 
-    def judge(self, wanted: Sequence[str] = LEVELS, needed: str = "") -> None:
+    def check(self, levels: Sequence[str] = LEVELS, needed: str = "") -> None:
         """Decide these levels and any that follow from them. The `needed` level gets a larger step budget."""
         for level in self.forbidden:
-            self._violated(level)
+            self._record_violated(level)
         for level in reversed(EVERY):
-            if level in wanted:
+            if level in levels:
                 self._decide(level)
         if needed:
-            self.steps *= EFFORT
+            self.steps *= REQUIRED_LEVEL_FACTOR
             self._decide(needed)
 
     def ignores_open_reads(self, level: str) -> bool:
@@ -85,32 +85,32 @@ class IsolationAnalysis:
             return False
         return any("committed" not in level or INITIAL not in read.writers for _, _, read in self.transactions.open)
 
-    def causes(self, level: str) -> list[str]:
+    def directly_violated(self, level: str) -> list[str]:
         """Return the levels, among this one and the weaker ones, that have their own violation, weakest first."""
         own = {level, *weaker(level)}
-        return [each for each in EVERY if each in own and self._speaks_against(each)]
+        return [each for each in EVERY if each in own and self._has_own_violation(each)]
 
-    def _speaks_against(self, level: str) -> bool:
+    def _has_own_violation(self, level: str) -> bool:
         return any(
             level in violations
             for violations in (self.forbidden, self.paths, self.graphs, self.tangles, self.anomalies)
         )
 
-    def against(self, level: str) -> Violation:
+    def violation_of(self, level: str) -> Violation:
         """Return the violation that was recorded for a directly violated level."""
         if level in self.forbidden:
             return Violation(self.forbidden[level])
         if level in self.anomalies:
             return Violation(anomaly=self.anomalies[level])
         if level in self.paths:
-            return _unseen(self.paths[level])
+            return _visibility_violation(self.paths[level])
         if level in self.tangles:
             return Violation(tangle=self.tangles[level], level=level)
-        violation = _found(self.graphs[level])
-        return self._with_ways(level, violation.cycle) if level in self.implied else violation
+        violation = _cycle_violation(self.graphs[level])
+        return self._with_proof_paths(level, violation.cycle) if level in self.implied else violation
 
     @cached_property
-    def found(self) -> Dependencies:
+    def edges(self) -> Dependencies:
         """The dependencies between the transactions."""
         if not self.transactions.open:
             return dependencies(self.transactions)
@@ -121,37 +121,37 @@ class IsolationAnalysis:
                 outcome[writer] = OK
         return dependencies(replace(self.transactions, outcome=outcome))
 
-    def further(self, level: str) -> Iterator[tuple[str, Violation]]:
+    def further_violations(self, level: str) -> Iterator[tuple[str, Violation]]:
         """If problems violate the level, yield (level, violation) for each kind, and for a cycle that they hide."""
         own = {level, *weaker(level)}
         if own.isdisjoint(self.forbidden):
             return
         for kind, t, step in self.problems:
-            if OF_LEVEL[kind] in own:
-                yield OF_LEVEL[kind], Violation((kind, t, step))
+            if WEAKEST_FORBIDDING_LEVEL[kind] in own:
+                yield WEAKEST_FORBIDDING_LEVEL[kind], Violation((kind, t, step))
         for each in ("read-committed", "snapshot-isolation", "serializable"):
-            if each in own and self._late(each) is None:
-                yield each, _found(self.graph(each))
+            if each in own and self._late_commits(each) is None:
+                yield each, _cycle_violation(self.graph(each))
                 return
 
     @cached_property
     def problems(self) -> list[tuple[Problem, int, int]]:
         """The first problem of each kind, with its transaction and its step."""
-        triples = self.found.problems
-        kinds = self.found.problems[::3]
-        first = ((each, 3 * kinds.index(each)) for each in sorted(OF_LEVEL) if each in kinds)
+        triples = self.edges.problems
+        kinds = self.edges.problems[::3]
+        first = ((each, 3 * kinds.index(each)) for each in sorted(WEAKEST_FORBIDDING_LEVEL) if each in kinds)
         return [(each, triples[offset + 1], triples[offset + 2]) for each, offset in first]
 
     @cached_property
     def forbidden(self) -> dict[str, tuple[Problem, int, int]]:
         """The first problem for each level, filed under the weakest level that forbids it."""
-        return {OF_LEVEL[kind]: (kind, t, step) for kind, t, step in reversed(self.problems)}
+        return {WEAKEST_FORBIDDING_LEVEL[kind]: (kind, t, step) for kind, t, step in reversed(self.problems)}
 
-    def _holds(self, level: str) -> None:
+    def _record_valid(self, level: str) -> None:
         for each in (level, *weaker(level)):
             self.holds[each] = True
 
-    def _violated(self, level: str) -> None:
+    def _record_violated(self, level: str) -> None:
         for each in (level, *stronger(level)):
             self.holds[each] = False
 
@@ -159,7 +159,7 @@ class IsolationAnalysis:
         if level in self.holds:
             return
         try:
-            if self._are_registers and len(self.transactions) > SMALL and self.spent():
+            if self._are_registers and len(self.transactions) > SMALL_HISTORY_TRANSACTIONS and self.spent():
                 raise TooLongError  # their graphs are made in Python, which takes seconds for a long history
             if level in VISIBILITY:
                 self._decide_visibility(level)
@@ -172,15 +172,15 @@ class IsolationAnalysis:
             self.unknown[level] = f"the search for {searched} ran out of {'time' if self.spent() else 'steps'}"
 
     def _decide_graph(self, level: str) -> None:
-        late = self._late(level)
+        late = self._late_commits(level)
         graph = self.graph(level)
         if late is None or late:  # A cycle, or a path that contradicts real time.
             self.graphs[level] = graph
-            self._violated(level)
-        elif "committed" not in level and (self._are_registers or (graph.split and self.found.unread)):
+            self._record_violated(level)
+        elif "committed" not in level and (self._are_registers or (graph.split and self.edges.unread)):
             self._decide_registers(level, graph)
         else:
-            self._holds(level)
+            self._record_valid(level)
 
     def _decide_registers(self, level: str, graph: Graph) -> None:
         """Decide the level by searching for an order of the writes whose order is not recorded."""
@@ -188,20 +188,20 @@ class IsolationAnalysis:
 
         if paths := contradiction(self.registers, graph, self.steps, self.spent):
             self.tangles[level] = tuple(sorted({t for path in paths for t in self._shortened(level, path)}))
-            self._violated(level)
+            self._record_violated(level)
         else:
             self.ordered |= {level, *weaker(level)}
-            self._holds(level)
+            self._record_valid(level)
 
     def _shortened(self, level: str, path: Sequence[int]) -> Iterator[int]:
         """Yield the path's transactions, skipping any that process order or real time makes redundant."""
         transactions = self.transactions
-        timed = keeps_time(level)
+        timed = respects_time(level)
         position = 0
         while position < len(path):
             t = path[position]
             yield t
-            ends = range(len(path) - 1, position, -1) if keeps_sessions(level) else ()
+            ends = range(len(path) - 1, position, -1) if respects_sessions(level) else ()
             position = next(
                 (
                     i
@@ -220,28 +220,28 @@ class IsolationAnalysis:
         """The reads and writes whose order is not recorded."""
         from .registers import Registers  # Most list histories do not need this module.
 
-        return Registers(self.transactions, self.found)
+        return Registers(self.transactions, self.edges)
 
     def _decide_monotonic(self) -> None:
         from .monotonic_view import vanished
 
         self._decide("read-committed")
         if not self.holds["read-committed"]:
-            self._violated("read-committed")
+            self._record_violated("read-committed")
         elif anomaly := vanished(self.transactions, self.graph("read-committed")):
             self.anomalies[MONOTONIC] = anomaly
-            self._violated(MONOTONIC)
+            self._record_violated(MONOTONIC)
         else:
-            self._holds(MONOTONIC)
+            self._record_valid(MONOTONIC)
 
     def _decide_visibility(self, level: str) -> None:
         """Decide whether each transaction sees all writes of the transactions that it sees."""
         below = "read-committed" if level == "read-atomic" else "strong-session-read-committed"
         self._decide(below)
         if not self.holds[below]:
-            self._violated(below)
+            self._record_violated(below)
             return
-        transactions, edges = self.transactions, self.found
+        transactions, edges = self.transactions, self.edges
         previous = NO_TIMES if level == "read-atomic" else self._previous
         order = chronological(self.graph(below), transactions.return_)
         if self._are_registers:
@@ -253,41 +253,41 @@ class IsolationAnalysis:
             if schedule(graph) is None:
                 self.implied[level] = implied
                 self.graphs[level] = graph
-                self._violated(level)
+                self._record_violated(level)
                 return
         if path := missed(transactions, edges, order, previous, closed=level == "causal"):
             self.paths[level] = tuple(path)
-            self._violated(level)
+            self._record_violated(level)
         else:
-            self._holds(level)
+            self._record_valid(level)
 
-    def _late(self, level: str) -> "array[int] | None":
+    def _late_commits(self, level: str) -> "array[int] | None":
         """Return the cached result of `schedule` for the level's graph.
 
         A level that ignores real time can reuse the result of its real-time variant, because both have the same cycles.
         """
         if level not in self._schedules:
             with_time = None if self.transactions.coarse else _WITH_TIME.get(level)
-            late = schedule(self.graph(level)) if with_time is None else self._late(with_time)
+            late = schedule(self.graph(level)) if with_time is None else self._late_commits(with_time)
             self._schedules[level] = late if with_time is None or late is None else array("i")
         return self._schedules[level]
 
     def graph(self, level: str) -> Graph:
         """The graph that has a cycle if the level is violated."""
-        transactions, edges = self.transactions, self.found
+        transactions, edges = self.transactions, self.edges
         before: tuple[Edges, ...] = (edges.writes, edges.reads)
         if level == "read-uncommitted":
             before = (edges.writes,)
-        elif "session" in level or (transactions.coarse and keeps_sessions(level)):
+        elif "session" in level or (transactions.coarse and respects_sessions(level)):
             before = (*before, self._sessions)
         if transactions.revisions:
             before = (*before, Edges.of([(a, b) for _, a, b in self.registers.reported]))
-        timed = keeps_time(level)
+        timed = respects_time(level)
         return Graph(
             transactions=len(transactions),
             nodes=edges.nodes,
             before=before,
-            overwrites=NOTHING if "committed" in level else self._overwrites,
+            overwrites=NO_EDGES if "committed" in level else self._overwrites,
             split=level.endswith("snapshot-isolation"),
             call=transactions.call if timed else NO_TIMES,
             return_=transactions.return_ if timed else NO_TIMES,
@@ -296,16 +296,16 @@ class IsolationAnalysis:
     @cached_property
     def _overwrites(self) -> Edges:
         """The anti-dependencies that hold under every write order."""
-        known = self.found.overwrites
+        known = self.edges.overwrites
         if not self._are_registers:
             return known
         more = self.registers.certain
         return Edges(known.source + more.source, known.target + more.target)
 
-    def _with_ways(self, level: str, cycle: tuple[int, ...]) -> Violation:
+    def _with_proof_paths(self, level: str, cycle: tuple[int, ...]) -> Violation:
         """Return the cycle as a violation, with the visibility path that justifies each implied edge."""
         implied = self.implied[level]
-        seen = (self.found.reads,) if level == "read-atomic" else (self.found.reads, self._sessions)
+        seen = (self.edges.reads,) if level == "read-atomic" else (self.edges.reads, self._sessions)
         before: dict[int, list[int]] = {}
         for edges in seen:
             for source, target in zip(edges.source, edges.target, strict=True):
@@ -318,18 +318,20 @@ class IsolationAnalysis:
             if pair in certain:
                 continue
             if pair[0] == implied[pair]:  # it read the initial value
-                path = self._way(level, before, pair[1], pair[0])
-                return _unseen(path)
-            paths[pair] = self._way(level, before, pair[0], implied[pair])
+                path = self._visibility_path(level, before, pair[1], pair[0])
+                return _visibility_violation(path)
+            paths[pair] = self._visibility_path(level, before, pair[0], implied[pair])
         if len(paths) != 1:
-            return Violation(cycle=cycle, missed=(False,) * len(cycle), ways=paths)
+            return Violation(cycle=cycle, missed=(False,) * len(cycle), proof_paths=paths)
         # With a single implied edge, the violation is simply that its reader missed a write.
         ((first, second), path), *_ = paths.items()
         begin = cycle.index(second)
         rest = cycle[begin:] + cycle[:begin]
-        return replace(_unseen(path), ways={(path[-1], first): rest})
+        return replace(_visibility_violation(path), proof_paths={(path[-1], first): rest})
 
-    def _way(self, level: str, before: Mapping[int, Sequence[int]], begin: int, end: int) -> tuple[int, ...]:
+    def _visibility_path(
+        self, level: str, before: Mapping[int, Sequence[int]], begin: int, end: int
+    ) -> tuple[int, ...]:
         """The transactions through which `end` sees `begin`. Only causal consistency has any between the two."""
         if level != "causal":
             return begin, end
@@ -346,7 +348,7 @@ class IsolationAnalysis:
         """The transaction before each one in its process, -1 where there is none."""
         last: dict[int, int] = {}
         previous = array("i", [-1]) * len(self.transactions)
-        for t, (process, happened) in enumerate(zip(self.transactions.process, self.found.happened, strict=True)):
+        for t, (process, happened) in enumerate(zip(self.transactions.process, self.edges.happened, strict=True)):
             if happened:
                 previous[t] = last.get(process, -1)
                 last[process] = t
@@ -357,7 +359,7 @@ class IsolationAnalysis:
         return Edges.of([(before, t) for t, before in enumerate(self._previous) if before >= 0])
 
 
-def _unseen(path: tuple[int, ...]) -> Violation:
+def _visibility_violation(path: tuple[int, ...]) -> Violation:
     return Violation(cycle=path, missed=(*[False] * (len(path) - 1), True), by_visibility=True)
 
 
@@ -369,7 +371,7 @@ _WITH_TIME: Final = {
 """Maps a level to the variant that also respects real time."""
 
 
-def _found(graph: Graph) -> Violation:
+def _cycle_violation(graph: Graph) -> Violation:
     """Convert a cycle in the graph, or a path that contradicts real time, to a cycle of transactions."""
     late = schedule(graph)
     path = short_cycle(graph) if late is None else overtaking(graph, late)

@@ -41,7 +41,7 @@ REALTIME: Final = "realtime"
 NO_ORDER: Final = "no order"
 """The anomaly name for a tangle that no single cycle explains."""
 
-_OF_SCANS: Final = {"write skew": "write skew through a range", "fractured read": "phantom", "": "phantom"}
+_SCAN_ANOMALIES: Final = {"write skew": "write skew through a range", "fractured read": "phantom", "": "phantom"}
 """The common names of cycles with a predicate anti-dependency, by the names that they have without one."""
 
 
@@ -116,13 +116,15 @@ class Anomaly(Struct, frozen=True):
         return tuple(dict.fromkeys((*self.others, self.reader)))
 
 
-def anomaly_of(transactions: Transactions, found: Violation) -> Anomaly:
+def anomaly_of(transactions: Transactions, violation: Violation) -> Anomaly:
     """Name a violation, and find the reason for each of its edges."""
-    if found.problem is not None:
-        return _problem(transactions, *found.problem)
-    if found.tangle:
+    if violation.problem is not None:
+        return _problem_anomaly(transactions, *violation.problem)
+    if violation.tangle:
         used = {
-            transactions.key[step] for t in found.tangle for step in range(transactions.first[t], transactions.last[t])
+            transactions.key[step]
+            for t in violation.tangle
+            for step in range(transactions.first[t], transactions.last[t])
         }
         sizes = {
             k: transactions.versions[k + 1] - transactions.versions[k]
@@ -131,40 +133,43 @@ def anomaly_of(transactions: Transactions, found: Violation) -> Anomaly:
         }
         first = _readers(transactions, {k: {size} for k, size in sizes.items() if size})
         readers = tuple(dict.fromkeys(first[k] for k in sorted(first)))
-        return Anomaly(NO_ORDER, tangle=found.tangle, level=found.level, others=readers)
-    cycle = found.cycle
-    missed = found.missed or (None,) * len(cycle)
+        return Anomaly(NO_ORDER, tangle=violation.tangle, level=violation.level, others=readers)
+    cycle = violation.cycle
+    missed = violation.missed or (None,) * len(cycle)
     pairs = zip(cycle, (*cycle[1:], cycle[0]), missed, strict=True)
-    reasons = tuple(reason_between(transactions, *pair, found.ways.get(pair[:2], ())) for pair in pairs)
-    return anomaly_in(transactions, _as_seen(reasons) if found.by_visibility else reasons)
+    reasons = tuple(reason_between(transactions, *pair, violation.proof_paths.get(pair[:2], ())) for pair in pairs)
+    return anomaly_in(transactions, _as_visibility_path(reasons) if violation.by_visibility else reasons)
 
 
 def anomaly_in(transactions: Transactions, cycle: Sequence[Reason]) -> Anomaly:
     """Build the anomaly for a cycle, rotated to end with an `rw` edge if it has one."""
     end = max((at for at, each in enumerate(cycle, 1) if each.kind == RW), default=0)
-    reasons = _without_detours((*cycle[end:], *cycle[:end]))
+    reasons = _merge_process_edges((*cycle[end:], *cycle[:end]))
     involved = dict.fromkeys(each.before for each in flattened(reasons))
     name, also = name_of(reasons)
-    if any(reason.kind == RW and is_left_out(transactions, reason.before, reason.key) for reason in reasons):
-        name, also = name.replace("G2-item", "G2"), _OF_SCANS.get(also, also)
+    if any(reason.kind == RW and is_absent_from_scans(transactions, reason.before, reason.key) for reason in reasons):
+        name, also = name.replace("G2-item", "G2"), _SCAN_ANOMALIES.get(also, also)
     return Anomaly(
-        name, also, reasons, tuple((t, _seen(transactions, t)) for t in involved if transactions.outcome[t] != OK)
+        name,
+        also,
+        reasons,
+        tuple((t, _observer_of(transactions, t)) for t in involved if transactions.outcome[t] != OK),
     )
 
 
-def is_left_out(transactions: Transactions, t: int, key: Value) -> bool:
+def is_absent_from_scans(transactions: Transactions, t: int, key: Value) -> bool:
     """Return whether the transaction read the key only by scans that omitted it, so a missed write is a phantom."""
     if transactions.items is None:
         return False
     return {f for f, on, *_ in transactions.steps_of(t) if f in READS and same(on, key)} == {LEFT_OUT}
 
 
-def _as_seen(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
+def _as_visibility_path(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
     """Relabel the `ww` edges of a visibility path as process order, because overwriting does not imply visibility."""
     return tuple(Reason(reason.before, reason.after, PROCESS) if reason.kind == WW else reason for reason in reasons)
 
 
-def _without_detours(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
+def _merge_process_edges(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
     """Merge consecutive process order edges."""
     merged: list[Reason] = []
     for reason in reasons:
@@ -242,7 +247,7 @@ def reason_between(
     `missed` is True to look for an `rw` edge, False to exclude one, and None for any.
     """
     if proof_path:
-        return _implied(transactions, before, after, proof_path)
+        return _inferred_reason(transactions, before, after, proof_path)
     if not missed and (reason := _read_reason(transactions, before, after)):
         return reason
     if reason := _overwrite_reason(transactions, before, after, missed):
@@ -260,7 +265,7 @@ def _read_reason(transactions: Transactions, before: int, after: int) -> Reason 
         base = transactions.versions[k]
         for version in range(read_version, oldest_visible - 1, -1):
             if transactions.writers[base + version - 1] == before:
-                return _of_key(transactions, before, after, WR, k, version, 0)
+                return _versioned_reason(transactions, before, after, WR, k, version, 0)
     return None
 
 
@@ -279,27 +284,27 @@ def _overwrite_reason(transactions: Transactions, before: int, after: int, misse
         if transactions.ordered[k] != UNORDERED:
             if newest[k] > version and (kind == RW or version):
                 later = next(other for other in written[k] if not other or other > version)
-                return _of_key(transactions, before, after, kind, k, version, later)
-        elif reported := _reported(transactions, k, version, last):
+                return _versioned_reason(transactions, before, after, kind, k, version, later)
+        elif reported := _reported_versions(transactions, k, version, last):
             values = transactions.elements_of(k)
             old, new = values[version - 1], values[last - 1]
             return Reason(before, after, kind, transactions.key_named(k), old, new, versions=reported)
         elif kind == RW and (not version or (k, version) in replaced):
             # A register write is known to follow only the initial value and the value that its transaction read.
-            return _of_key(transactions, before, after, kind, k, version, last)
+            return _versioned_reason(transactions, before, after, kind, k, version, last)
     return None
 
 
-def _reported(transactions: Transactions, k: int, earlier: int, later: int) -> tuple[Value, ...]:
+def _reported_versions(transactions: Transactions, k: int, earlier: int, later: int) -> tuple[Value, ...]:
     """The versions that the database gave to two values of a register, if they are in this order."""
     old = transactions.revisions.get((k, earlier))
     new = transactions.revisions.get((k, later))
     return (old, new) if old is not None and new is not None and rank(old) < rank(new) else ()
 
 
-def _implied(transactions: Transactions, before: int, after: int, path: Sequence[int]) -> Reason:
+def _inferred_reason(transactions: Transactions, before: int, after: int, path: Sequence[int]) -> Reason:
     """Build the reason for an inferred edge from the path that proves it (see `Violation.proof_paths`)."""
-    via = _without_detours([reason_between(transactions, *pair, missed=False) for pair in pairwise(path)])
+    via = _merge_process_edges([reason_between(transactions, *pair, missed=False) for pair in pairwise(path)])
     missed = path[-1] == after
     reader, writer, other = (before, path[0], after) if missed else (path[-1], after, before)
     written = _last_writes(transactions, other)
@@ -315,7 +320,7 @@ def _implied(transactions: Transactions, before: int, after: int, path: Sequence
             observed, new = values[version - 1], values[written[k][-1] - 1]
             if missed:
                 return Reason(before, after, RW, transactions.key_named(k), observed, new, via=via)
-            return Reason(before, after, WW, transactions.key_named(k), new, observed, reader, _as_seen(via))
+            return Reason(before, after, WW, transactions.key_named(k), new, observed, reader, _as_visibility_path(via))
     raise AssertionError(path)
 
 
@@ -339,20 +344,22 @@ def _last_writes(transactions: Transactions, t: int) -> dict[int, list[int]]:
     return written
 
 
-def _of_key(transactions: Transactions, before: int, after: int, kind: str, k: int, earlier: int, later: int) -> Reason:
+def _versioned_reason(
+    transactions: Transactions, before: int, after: int, kind: str, k: int, earlier: int, later: int
+) -> Reason:
     """Build the reason for an edge from two versions of a key. A `ww` edge also gets a witness."""
     elements = transactions.elements_of(k)
     key = transactions.key_named(k)
     value = elements[earlier - 1] if earlier else None
     if kind == WR:
         return Reason(before, after, WR, key, value)
-    new = elements[later - 1] if later else _unread(transactions, after, key, elements)
+    new = elements[later - 1] if later else _first_unread_append(transactions, after, key, elements)
     if kind == RW:
         return Reason(before, after, RW, key, value, new)
     return Reason(before, after, WW, key, value, new, _reader(transactions, k, later or earlier))
 
 
-def _unread(transactions: Transactions, t: int, key: Value, elements: Sequence[Value]) -> Value:
+def _first_unread_append(transactions: Transactions, t: int, key: Value, elements: Sequence[Value]) -> Value:
     """Return the first element that the transaction appended to the key and that was never read."""
     written = (value for f, on, value, *_ in transactions.steps_of(t) if f not in READS and same(on, key))
     seen = {*map(canonical, elements)}
@@ -380,14 +387,14 @@ def _readers(transactions: Transactions, versions: Mapping[int, Set[int]]) -> di
     return readers
 
 
-def _seen(transactions: Transactions, t: int) -> int:
+def _observer_of(transactions: Transactions, t: int) -> int:
     """Return a transaction that read one of the writes of `t`."""
     written = {k: {*versions} - {0} for k, versions in _last_writes(transactions, t).items()}
     readers = _readers(transactions, written)
     return next(readers[k] for k in written if k in readers)
 
 
-def _problem(transactions: Transactions, problem: Problem, t: int, step: int) -> Anomaly:
+def _problem_anomaly(transactions: Transactions, problem: Problem, t: int, step: int) -> Anomaly:
     """Build the anomaly for a problem. For DUPLICATE, `step` is a key number instead of a step."""
     if problem == Problem.DUPLICATE:
         elements = transactions.elements_of(step)

@@ -12,16 +12,28 @@ from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget, Checker
 from ..linearizability.remaining_budget import Deadline
-from ..models.transaction_responses import invented
+from ..models.transaction_responses import unrequested_step
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, keeps_time, level_named, weaker, without_time
+from .levels import (
+    ITEM_LEVELS,
+    LEVELS,
+    STRICT,
+    UNCOMMITTED,
+    display_name,
+    level_named,
+    respects_time,
+    weaker,
+    without_time,
+)
 from .limits import TooLongError
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, judge
 
-_NO_TIME: Final = "the time ran out before all transactions were read"
-_UNSURE: Final = "it holds without the reads of transactions of unknown outcome, but no order was found with them"
+_TIMEOUT_REASON: Final = "the time ran out before all transactions were read"
+_UNKNOWN_OUTCOMES_REASON: Final = (
+    "it holds without the reads of transactions of unknown outcome, but no order was found with them"
+)
 
 
 @dataclass(frozen=True)
@@ -39,7 +51,7 @@ class Isolation:
 
     def signatures(self, history: History) -> Signatures:
         declared = signatures_in(history)
-        return {**declared, "txn": Signature(mismatch=invented)} if self.echoed else declared
+        return {**declared, "txn": Signature(mismatch=unrequested_step)} if self.echoed else declared
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """Check the history's transactions. The budget limits the searches that registers need."""
@@ -57,7 +69,9 @@ class Isolation:
         try:
             result, verdict = self._with_unknown_outcomes(history, clock)
         except TooLongError:
-            yield Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_NO_TIME}")
+            yield Verdict(
+                self.level, Validity.UNKNOWN, f"{display_name(self.level)} is unknown because {_TIMEOUT_REASON}"
+            )
             return
         yield verdict
         if result.levels[self.level].anomaly:
@@ -70,25 +84,31 @@ class Isolation:
         with without_collector():
             transactions = transactions_of(history, clock.spent)
         if not transactions.unsure or self.level == UNCOMMITTED:
-            return self._decided(history, transactions, clock)
+            return self._decide(history, transactions, clock)
         from .unknown_outcomes import cases, with_seen_commits
 
         history, transactions = with_seen_commits(history, transactions, clock.spent)
-        result, verdict = self._decided(history, transactions, clock)
+        result, verdict = self._decide(history, transactions, clock)
         if verdict.validity is not Validity.VALID:
             return result, verdict
         for case in cases(history, transactions):
-            case_result, case_verdict = self._decided(case, transactions_of(case, clock.spent), clock)
+            case_result, case_verdict = self._decide(case, transactions_of(case, clock.spent), clock)
             if case_verdict.validity is Validity.VALID:
                 return case_result, case_verdict
-            verdict = Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_UNSURE}")
+            verdict = Verdict(
+                self.level,
+                Validity.UNKNOWN,
+                f"{display_name(self.level)} is unknown because {_UNKNOWN_OUTCOMES_REASON}",
+            )
         return result, verdict
 
-    def _decided(
+    def _decide(
         self, history: History, transactions: Transactions, clock: Deadline
     ) -> tuple[IsolationVerdict, Verdict]:
         """Decide by dependency graphs, and fall back to slower methods if needed, as with repeated values."""
-        levels = [level for level in (*LEVELS, self.level) if history.labels.times != "none" or not keeps_time(level)]
+        levels = [
+            level for level in (*LEVELS, self.level) if history.labels.times != "none" or not respects_time(level)
+        ]
         with without_collector():
             result = judge(transactions, levels, self.level, clock.spent)
             verdict = verdict_of(result, self.level)
@@ -131,12 +151,12 @@ def verdict_of(found: IsolationVerdict, level: str, *, limit_reason: str = "") -
     count = transactions.outcome.count(OK)
     validity, reason = own.validity, found.headline
     if validity is Validity.VALID:
-        reason = f"{in_words(level)} holds for {count:,} transactions"
+        reason = f"{display_name(level)} holds for {count:,} transactions"
         if found.strongest and found.strongest != level:
-            reason += f", and so does {in_words(found.strongest)}"
+            reason += f", and so does {display_name(found.strongest)}"
         if found.weakest_violated:
             reason += f"; {found.levels[found.weakest_violated].clause}, but is not required"
-    elif validity is Validity.UNKNOWN or level in OF_ITEMS or found.weakest_violated not in (level, *weaker(level)):
+    elif validity is Validity.UNKNOWN or level in ITEM_LEVELS or found.weakest_violated not in (level, *weaker(level)):
         reason = own.clause + _strongest_suffix(found)
     if not count:
         validity = Validity.UNKNOWN
@@ -149,7 +169,7 @@ def verdict_of(found: IsolationVerdict, level: str, *, limit_reason: str = "") -
 
 
 def _strongest_suffix(result: IsolationVerdict) -> str:
-    return f"; {in_words(result.strongest)} holds" if result.strongest else ""
+    return f"; {display_name(result.strongest)} holds" if result.strongest else ""
 
 
 def _has_reads(transactions: Transactions) -> bool:
@@ -165,7 +185,7 @@ def _with_timed_levels(verdict: Verdict) -> Verdict:
     if not levels:
         return verdict
     unknown = {"verdict": Validity.UNKNOWN, "reason": "the history has no times", "anomaly": None}
-    weak = {name: levels[without_time(name)] for name in LEVELS if keeps_time(name)}
+    weak = {name: levels[without_time(name)] for name in LEVELS if respects_time(name)}
     timed = {name: each if each["verdict"] is Validity.INVALID else unknown for name, each in weak.items()}
     return replace(verdict, details={**verdict.details, "levels": {**levels, **timed}})
 
@@ -196,13 +216,15 @@ def _by_linearizability(history: History, undecided: IsolationVerdict, level: st
         return Verdict(
             level,
             result.validity,
-            f"{in_words(proven)} holds for {transactions.outcome.count(OK):,} transactions",
+            f"{display_name(proven)} holds for {transactions.outcome.count(OK):,} transactions",
             details={"levels": levels},
         )
     if result.validity is Validity.INVALID and level == proven:
         why = undecided.levels[level].reason + _strongest_suffix(undecided)
         return replace(
-            result, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
+            result,
+            checker=proven,
+            reason=f"{display_name(proven)} is violated; weaker levels are unknown because {why}",
         )
     if result.validity is Validity.UNKNOWN and transactions.omitted:
         limit = "the search reached its limit: increase --time or --memory, or write each value only once"

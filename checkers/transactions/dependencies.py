@@ -64,35 +64,36 @@ class Dependencies(Struct, frozen=True):
 
 def dependencies(transactions: Transactions) -> Dependencies:
     """Find the dependencies of transactions in linear time."""
-    return _Search(transactions).found()
+    return _DependencyFinder(transactions).run()
 
 
-class _Search:
+class _DependencyFinder:
     def __init__(self, transactions: Transactions) -> None:
         self.transactions = transactions
         self.problems = array("i", transactions.odd)
         self.happened = _happened(transactions)
-        self.replaced = bytearray(len(transactions.writers))
+        self.is_intermediate = bytearray(len(transactions.writers))
         """For each version, whether the same transaction wrote the key again."""
         self.unread: dict[int, list[int]] = {}
         """For each list, the writers of appends that were never read."""
-        self.full: dict[int, list[int]] = {}
+        self.full_readers: dict[int, list[int]] = {}
         """For each list with unread appends, the readers of its longest version."""
-        self.dirty = [NEVER] * len(transactions.ordered)
+        self.clean_length = [NEVER] * len(transactions.ordered)
         """For each list, the number of elements before the first aborted or unwritten one."""
-        self.before: tuple[list[int], list[int]] = [], []
-        self.seen: tuple[list[int], list[int]] = [], []
-        self.after: tuple[list[int], list[int]] = [], []
+        self.ww_edges: tuple[list[int], list[int]] = [], []
+        self.wr_edges: tuple[list[int], list[int]] = [], []
+        self.rw_edges: tuple[list[int], list[int]] = [], []
 
-    def found(self) -> Dependencies:
+    def run(self) -> Dependencies:
         self._order_writes()
-        self._own_writes()
+        self._check_own_writes()
         self._follow_reads()
         nodes = len(self.transactions)
         for k, writers in self.unread.items():
-            nodes = self._link(self.full.get(k, []), writers, nodes)
+            nodes = self._link(self.full_readers.get(k, []), writers, nodes)
         writes, reads, overwrites = (
-            Edges(array("i", sources), array("i", targets)) for sources, targets in (self.before, self.seen, self.after)
+            Edges(array("i", sources), array("i", targets))
+            for sources, targets in (self.ww_edges, self.wr_edges, self.rw_edges)
         )
         unread = [writers for writers in self.unread.values() if len(writers) > 1]
         return Dependencies(nodes, self.happened, writes, reads, overwrites, _sorted(self.problems), unread)
@@ -100,7 +101,7 @@ class _Search:
     def _order_writes(self) -> None:
         """Add a `ww` edge between the writers of consecutive versions of each list."""
         versions, writers, happened = self.transactions.versions, self.transactions.writers, self.happened
-        source, target = self.before
+        source, target = self.ww_edges
         for k, (first, last) in enumerate(pairwise(versions)):
             if self.transactions.ordered[k] == UNORDERED:
                 continue
@@ -110,14 +111,14 @@ class _Search:
                 writer = writers[index]
                 if writer < 0 or not happened[writer]:
                     if writer != AMBIGUOUS and not has_dirty:
-                        self.dirty[k], has_dirty = index - first, True
+                        self.clean_length[k], has_dirty = index - first, True
                     continue
                 if before != writer and before >= 0:
                     source.append(before)
                     target.append(writer)
                 before = writer
 
-    def _own_writes(self) -> None:
+    def _check_own_writes(self) -> None:
         """Find intermediate versions and misordered appends, and order unread appends after each list's last writer."""
         transactions, happened = self.transactions, self.happened
         kind = transactions.kind
@@ -133,7 +134,7 @@ class _Search:
                 if writer[k] == t:
                     before = latest[k]
                     if before and happened[t]:
-                        self.replaced[versions[k] + before - 1] = 1
+                        self.is_intermediate[versions[k] + before - 1] = 1
                     if (
                         version
                         and (not before or version <= before)
@@ -146,7 +147,7 @@ class _Search:
                     unread_writers = self.unread.setdefault(k, [])
                     if not unread_writers or unread_writers[-1] != t:
                         unread_writers.append(t)
-        source, target = self.before
+        source, target = self.ww_edges
         for k, unread_writers in self.unread.items():
             own = reversed(transactions.writers[versions[k] : versions[k + 1]])
             end = next((writer for writer in own if writer >= 0 and happened[writer]), -1)
@@ -159,12 +160,17 @@ class _Search:
 
     def _follow_reads(self) -> None:
         """Add the `wr` and `rw` edges of each committed read, and record its problems."""
-        transactions, happened, replaced, dirty = self.transactions, self.happened, self.replaced, self.dirty
+        transactions, happened, replaced, dirty = (
+            self.transactions,
+            self.happened,
+            self.is_intermediate,
+            self.clean_length,
+        )
         kind, key, step_versions = transactions.kind, transactions.key, transactions.place
         versions, ordered = transactions.versions, transactions.ordered
         writers, problems = transactions.writers, self.problems
-        wr_source, wr_target = self.seen
-        rw_source, rw_target = self.after
+        wr_source, wr_target = self.wr_edges
+        rw_source, rw_target = self.rw_edges
         keys = len(ordered)
         # Per key, for the transaction in `used_by`: the version that it saw apart from its own writes (or -1), the
         # number of these writes, and their first and last version.
@@ -223,12 +229,12 @@ class _Search:
                         rw_source.append(t)
                         rw_target.append(writer)
                 elif k in self.unread:
-                    self.full.setdefault(k, []).append(t)
+                    self.full_readers.setdefault(k, []).append(t)
 
     def _find_dirty(self, t: int, step: int, k: int, version: int) -> None:
         """Record a problem if the read returned an unwritten or aborted value."""
         base = self.transactions.versions[k]
-        begin = self.dirty[k] if self.transactions.ordered[k] == LIST else version - 1
+        begin = self.clean_length[k] if self.transactions.ordered[k] == LIST else version - 1
         writers = {self.transactions.writers[base + index] for index in range(begin, version)}
         if UNWRITTEN in writers:
             self.problems.extend((Problem.UNWRITTEN, t, step))
@@ -240,7 +246,7 @@ class _Search:
 
         To keep the edge count linear, they pass through a transaction that is in both groups, or through a new hub.
         """
-        source, target = self.after
+        source, target = self.rw_edges
         if len(writers) == 1 or len(readers) <= 1:
             pairs = [(reader, writer) for reader in readers for writer in writers if reader != writer]
         else:

@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 import networkx as nx
 
-from splitbrain.histories.argument_errors import argument_error, as_history
+from splitbrain.histories.argument_errors import argument_error, conversion_advice
 from splitbrain.histories.history import History
 from splitbrain.histories.transactions.columns import LIST, OK, READ, Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL
@@ -34,7 +34,7 @@ def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
     transactions.
     """
     if not isinstance(history, History):
-        raise argument_error("dependency_graph() takes a History", history, as_history(history))
+        raise argument_error("dependency_graph() takes a History", history, conversion_advice(history))
     transactions = transactions_of(history)
     found = dependencies(transactions)
     rows = transactions.rows
@@ -44,7 +44,7 @@ def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
             steps = tuple(transactions.steps_of(t))
             graph.add_node(rows[t], process=operation.process, outcome=str(operation.outcome), steps=steps)
     keys_by_edge: dict[tuple[int, int, str], set[int]] = defaultdict(set)
-    for a, b, kind, k in (*_of_lists(transactions, found), *_of_registers(transactions, found)):
+    for a, b, kind, k in (*_list_edges(transactions, found), *_register_edges(transactions, found)):
         if a != b and min(a, b) >= 0 and found.happened[a] and found.happened[b]:
             keys_by_edge[a, b, kind].add(k)
     for (a, b, kind), keys in sorted(keys_by_edge.items()):
@@ -52,7 +52,7 @@ def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
     return graph
 
 
-def _of_lists(transactions: Transactions, found: Dependencies) -> Iterator[_Edge]:
+def _list_edges(transactions: Transactions, found: Dependencies) -> Iterator[_Edge]:
     """The `wr` edges of all keys, and the other edges of lists.
 
     The checker keeps fewer edges with the same cycles, and does not keep their keys.
@@ -79,7 +79,7 @@ def _of_lists(transactions: Transactions, found: Dependencies) -> Iterator[_Edge
             yield from ((last, later, WW, k) for last in order[-1:] for later in unread[k])
 
 
-def _of_registers(transactions: Transactions, found: Dependencies) -> Iterator[_Edge]:
+def _register_edges(transactions: Transactions, found: Dependencies) -> Iterator[_Edge]:
     """Yield register edges. A write follows the initial value, its transaction's read, and lower reported versions."""
     registers = Registers(transactions, found)
     orders = [*registers.reported]

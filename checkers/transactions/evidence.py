@@ -14,37 +14,39 @@ from ..models.values import canonical
 from ..verdict import Dependency, Evidence
 from .anomalies import RW, Anomaly, flattened
 from .levels import weaker
-from .messages import Explanation, why
+from .messages import Explanation, edge_label
 from .steps import operations_at
 from .verdict import IsolationVerdict
 
-LONG: Final = 4
+MAX_UNFILTERED_STEPS: Final = 4
 """If a transaction has more steps than this, reports show only its scans and its steps on relevant keys."""
 
 
-def evidence_of(found: IsolationVerdict, level: str, history: History) -> tuple[Evidence, ...]:
+def evidence_of(result: IsolationVerdict, level: str, history: History) -> tuple[Evidence, ...]:
     """Return a counterexample for each anomaly that the level forbids."""
     forbidden = {level, *weaker(level)}
     anomalies = {
-        each.anomaly.name: each.anomaly for name, each in found.levels.items() if each.anomaly and name in forbidden
+        each.anomaly.name: each.anomaly for name, each in result.levels.items() if each.anomaly and name in forbidden
     }
-    for each in found.further:
+    for each in result.further:
         anomalies.setdefault(each.name, each)
-    return tuple(_evidence(found.transactions, anomaly, history) for anomaly in anomalies.values())
+    return tuple(_evidence(result.transactions, anomaly, history) for anomaly in anomalies.values())
 
 
 def _evidence(transactions: Transactions, anomaly: Anomaly, history: History) -> Evidence:
     explanation = Explanation(transactions, anomaly)
     rows = transactions.rows
-    reasons = explanation.shown
+    reasons = explanation.edges
     stale_reader = next((reason.before for reason in reasons if reason.kind == RW), next(iter(explanation.names)))
     keys = {canonical(reason.key): reason.key for reason in reasons if reason.key is not None}
-    cycle = [Dependency(rows[reason.before], rows[reason.after], why(reason), reason.kind) for reason in reasons]
-    if explanation.left_out:
-        cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
+    cycle = [Dependency(rows[reason.before], rows[reason.after], edge_label(reason), reason.kind) for reason in reasons]
+    if explanation.omitted_count:
+        cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.omitted_count:,} more steps"))
     operations = operations_at(history, (rows[t] for t in explanation.names))
     relevant_keys = {canonical(anomaly.key), *(canonical(each.key) for each in flattened(reasons))}
-    long_transactions = (each for each in operations if isinstance(each.input, tuple) and len(each.input) > LONG)
+    long_transactions = (
+        each for each in operations if isinstance(each.input, tuple) and len(each.input) > MAX_UNFILTERED_STEPS
+    )
     only_key = next(iter(keys.values())) if len(keys) == 1 else None
     return Evidence(
         key=anomaly.key if anomaly.problem is not None else only_key,

@@ -18,7 +18,7 @@ from msgspec import Struct
 
 from splitbrain.errors import OperationError
 from splitbrain.histories.formats.parsers.forms import key_of
-from splitbrain.histories.initial import of_keys
+from splitbrain.histories.initial import values_by_key
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import APPEND, DELETE, EXISTS, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
 from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead, Impossible, Numbered, recorded
@@ -38,7 +38,7 @@ class _Matched(Struct, frozen=True):
 
 
 _ANY_ROW: Final = _Matched()
-_VAGUE: Final = (Unmatched, _Matched)
+_PLACEHOLDERS: Final = (Unmatched, _Matched)
 
 
 class Expansion:
@@ -59,7 +59,7 @@ class Expansion:
         Raises OperationError, and TooLongError once `spent()`.
         """
         self.initial = initial
-        self.initial_of = of_keys(initial)
+        self.initial_of = values_by_key(initial)
         self.outcomes = outcomes
         self.phantoms = phantoms
         self.omitted = ""
@@ -70,9 +70,11 @@ class Expansion:
         """All writes of each register, with their transactions."""
         self._number_writes(plain)
         keys = self._keys(plain)
-        self.unclear = {key for key, _ in self.repeated} | {key for key in keys if self._first(key) is not None}
+        self.ambiguous_keys = {key for key, _ in self.repeated} | {
+            key for key in keys if self._initial_value(key) is not None
+        }
         """The keys for which a read may not identify its writer."""
-        self.again = {key for key, value in self.repeated if value is not None}
+        self.keys_with_duplicates = {key for key, value in self.repeated if value is not None}
         self.open: dict[tuple[Value, Hashable], AmbiguousRead] = {}
         self.inserted = {key for own in plain for key in _written_blindly(own)}
         scans = Scans(keys, phantoms=phantoms)
@@ -86,7 +88,7 @@ class Expansion:
                     expanded += self._existence(step[1], step[2], rows[t]) if outcomes[t] == OK else ()
                 else:
                     expanded.append(step)
-            self.steps.append(self._identified(t, expanded) if outcomes[t] == OK else expanded)
+            self.steps.append(self._resolve_reads(t, expanded) if outcomes[t] == OK else expanded)
         self.omitted = scans.omitted or self.omitted
 
     def _existence(self, key: Value, where: Value, operation: int) -> list[Any]:
@@ -106,7 +108,7 @@ class Expansion:
             )
         return [("r", key, _NO_ROW if of_key is False else _Matched(predicate.of_value if predicate else ()))]
 
-    def _first(self, key: Value) -> Value:
+    def _initial_value(self, key: Value) -> Value:
         first = self.initial if self.initial_of is None else self.initial_of.get(str(key))
         return None if first == () else first
 
@@ -118,7 +120,9 @@ class Expansion:
             for step in steps
             if step[0] in WRITES and (outcome != FAIL or step[2] is None)
         )
-        return {(k, v) for (k, v), times in written.items() if times > 1 or v in (None, canonical(self._first(k)))}
+        return {
+            (k, v) for (k, v), times in written.items() if times > 1 or v in (None, canonical(self._initial_value(k)))
+        }
 
     def _number_writes(self, plain: Sequence[list[Any]]) -> None:
         numbers = count()
@@ -140,16 +144,20 @@ class Expansion:
         others = (name for name in self.initial_of or () if name not in known)
         return keys | {int(name) if name.removeprefix("-").isdecimal() and not has_texts else name for name in others}
 
-    def _identified(self, t: int, steps: list[Any]) -> list[Any]:
+    def _resolve_reads(self, t: int, steps: list[Any]) -> list[Any]:
         """Resolve each ambiguous read to the value of a single write, or to an open read. A step is (f, key, value)."""
-        ambiguous_keys = self.unclear
+        ambiguous_keys = self.ambiguous_keys
         # The first test is a fast filter, because scans produce millions of steps.
         ambiguous = [
             index
             for index, step in enumerate(steps)
-            if (step[1] in ambiguous_keys if step[2] is None else step[1] in self.again or type(step[2]) in _VAGUE)
+            if (
+                step[1] in ambiguous_keys
+                if step[2] is None
+                else step[1] in self.keys_with_duplicates or type(step[2]) in _PLACEHOLDERS
+            )
             and step[0] in READS
-            and (step[2] is None or self._is_doubtful(step))
+            and (step[2] is None or self._is_ambiguous(step))
         ]
         if not ambiguous:
             return steps
@@ -166,37 +174,39 @@ class Expansion:
             if key in self.lists and result is None:
                 continue
             if len(positions.get(key, ())) <= 1:
-                steps[index] = f, key, self._chosen(t, key, result)
+                steps[index] = f, key, self._external_value(t, key, result)
             else:
                 steps[index] = f, key, self._value_on_reused_key(t, original, positions[key], index)
 
         reads = (original[index] for index in ambiguous)
-        if self.lists and any(type(value) in _VAGUE and key in self.lists for _, key, value, *_ in reads):
+        if self.lists and any(type(value) in _PLACEHOLDERS and key in self.lists for _, key, value, *_ in reads):
             self.omitted = self.omitted or "predicates on lists are not checked"
-            return [new for new, old in zip(steps, original, strict=True) if type(old[2]) not in _VAGUE]
+            return [new for new, old in zip(steps, original, strict=True) if type(old[2]) not in _PLACEHOLDERS]
         return steps
 
     def _value_on_reused_key(self, t: int, steps: Sequence[Any], positions: Sequence[int], index: int) -> Any:
         """Resolve a read of a key that the transaction uses at several `positions`, preferably by its own steps."""
         _, key, result = steps[index][:3]
-        written, read = self._known(steps, positions, index)
+        written, read = self._own_values(steps, positions, index)
         fitting = [value for value in written[::-1] or read if self._explains(value, result)]
         if fitting and type(result) is _Matched and not (written or self.phantoms):
-            return self._chosen(t, key, result)  # Under read committed, an update finds the latest row.
-        value = fitting[0] if fitting else self._chosen(t, key, result)
+            return self._external_value(t, key, result)  # Under read committed, an update finds the latest row.
+        value = fitting[0] if fitting else self._external_value(t, key, result)
         return replace(value, is_internal=True) if type(value) is AmbiguousRead and (written or read) else value
 
-    def _is_doubtful(self, read: Any) -> bool:
+    def _is_ambiguous(self, read: Any) -> bool:
         _, key, result = read[:3]
         if result is None:
-            return key in self.unclear
-        return type(result) in _VAGUE or (key, canonical(result)) in self.repeated
+            return key in self.ambiguous_keys
+        return type(result) in _PLACEHOLDERS or (key, canonical(result)) in self.repeated
 
-    def _known(self, steps: Sequence[Any], positions: Sequence[int], index: int) -> tuple[list[Any], list[Any]]:
+    def _own_values(self, steps: Sequence[Any], positions: Sequence[int], index: int) -> tuple[list[Any], list[Any]]:
         """Return the values that a transaction wrote to a key before this step, and those read before any write."""
         writes = [each for each in positions if steps[each][0] not in READS]
         reads = [steps[each] for each in positions if not writes or each < writes[0]]
-        return [steps[write][2] for write in writes if write < index], [s[2] for s in reads if not self._is_doubtful(s)]
+        return [steps[write][2] for write in writes if write < index], [
+            s[2] for s in reads if not self._is_ambiguous(s)
+        ]
 
     def _explains(self, written: object, observed: object) -> bool:
         """Whether a read of this write gives this result."""
@@ -208,14 +218,14 @@ class Expansion:
             self.omitted = self.omitted or f"a predicate is not checked on the value {format_model_value(value)[:80]}"
         return result is not False if type(observed) is _Matched else not result
 
-    def _chosen(self, t: int, key: Value, observed: Any) -> Any:
+    def _external_value(self, t: int, key: Value, observed: Any) -> Any:
         """Return the value of the only other transaction that explains a read, or an open read if there are several."""
         read = self.open.get((key, canonical(observed)))
         if read is None:
-            last = {INITIAL: self._first(key)} | {w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL}
+            last = {INITIAL: self._initial_value(key)} | {w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL}
             writers = {writer: value for writer, value in last.items() if self._explains(value, observed)}
             read = AmbiguousRead(
-                None if type(observed) in _VAGUE else observed, writers, exists=type(observed) is _Matched
+                None if type(observed) in _PLACEHOLDERS else observed, writers, exists=type(observed) is _Matched
             )
             self.open[key, canonical(observed)] = read
         if len(read.writers) - (t in read.writers) > 1:

@@ -22,13 +22,13 @@ from .registers import Registers, WriteOrder
 
 
 def inferred_cycle(
-    registers: Registers, graph: Graph, some: Sequence[int], spent: Callable[[], bool], *, sessions: bool
+    registers: Registers, graph: Graph, tangle: Sequence[int], spent: Callable[[], bool], *, sessions: bool
 ) -> tuple[Reason, ...]:
     """Return a cycle among the tangle's transactions, or () if the rules do not suffice or time runs out.
 
     With `sessions`, process order is included.
     """
-    inference = _Inference(registers, graph, some, sessions=sessions)
+    inference = _Inference(registers, graph, tangle, sessions=sessions)
     while not spent():
         trees = {node: inference.tree(node) for node in inference.after}
         cycles = [_path(tree, node, node) for node, tree in trees.items() if node in tree]
@@ -63,12 +63,12 @@ _Trees: TypeAlias = dict[int, dict[int, int]]
 
 
 class _Inference:
-    def __init__(self, registers: Registers, graph: Graph, some: Sequence[int], *, sessions: bool) -> None:
+    def __init__(self, registers: Registers, graph: Graph, tangle: Sequence[int], *, sessions: bool) -> None:
         self.registers = registers
         self.graph = graph
         self.commit = graph.commit
         self.after: dict[int, dict[int, _Rule | _Miss | None]] = {
-            node: {} for t in some for node in (t, t + self.commit)
+            node: {} for t in tangle for node in (t, t + self.commit)
         }
         """The successors of each node, with the rule behind the edge; None for a certain edge."""
         certain = successors(graph)
@@ -77,12 +77,12 @@ class _Inference:
             for other in certain[node]:
                 ends = certain[other] if graph.transaction(other) < 0 else (other,)
                 edges.update(dict.fromkeys(end for end in ends if end in self.after))
-        for a, b in permutations(some, 2):
+        for a, b in permutations(tangle, 2):
             if (graph.call and transactions.precedes(a, b)) or (sessions and transactions.in_session(a, b)):
                 self.after[a + self.commit][b] = None
-        keys = sorted({k for t in some for k in registers.keys[t]})
+        keys = sorted({k for t in tangle for k in registers.keys[t]})
         writers = {k: [t for t in registers.writers.get(k, ()) if t in self.after] for k in keys}
-        self.open = dict.fromkeys((k, a, b) for k in keys for a, b in permutations(writers[k], 2))
+        self.undecided_orders = dict.fromkeys((k, a, b) for k in keys for a, b in permutations(writers[k], 2))
         self.reads = [
             (k, reader, writer, rivals)
             for k in keys
@@ -104,12 +104,12 @@ class _Inference:
         return parents
 
     def by_writers(self, trees: _Trees) -> Iterator[_Rule]:
-        for k, a, b in self.open:
+        for k, a, b in self.undecided_orders:
             if b + self.commit in trees[a]:
                 yield _Rule((k, a, b), _path(trees[a], a, b + self.commit))
 
     def by_readers(self, trees: _Trees) -> Iterator[_Rule]:
-        for k, a, b in self.open:
+        for k, a, b in self.undecided_orders:
             for reader in self.registers.readers.get((k, b), ()):
                 if reader in trees[a + self.commit]:
                     yield _Rule((k, a, b), _path(trees[a + self.commit], a + self.commit, reader), reader)
@@ -139,7 +139,7 @@ class _Inference:
         return miss
 
     def apply(self, rule: _Rule) -> None:
-        self.open.pop(rule.order, None)
+        self.undecided_orders.pop(rule.order, None)
         for source, target in self.registers.edges(rule.order, self.commit):
             if source in self.after:
                 self.after[source].setdefault(target, rule)

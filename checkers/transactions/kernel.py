@@ -21,7 +21,7 @@ try:
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = native.WANTED
+    NATIVE = native.ENABLED
 """Whether native code is used."""
 
 
@@ -29,17 +29,17 @@ def dependencies(transactions: Transactions) -> Dependencies:
     """Find the dependency edges between transactions."""
     if not NATIVE:
         return finding.dependencies(transactions)
-    nodes, happened, *edges, problems, unread, ends = _transactions.dependencies(_columns(transactions))
-    writes, reads, overwrites = (Edges(*map(_numbers, edges[offset : offset + 2])) for offset in (0, 2, 4))
-    groups = _numbers(unread)
+    nodes, happened, *edges, problems, unread, ends = _transactions.dependencies(_column_arguments(transactions))
+    writes, reads, overwrites = (Edges(*map(_to_array, edges[offset : offset + 2])) for offset in (0, 2, 4))
+    groups = _to_array(unread)
     return Dependencies(
         nodes,
         array("B", happened),
         writes,
         reads,
         overwrites,
-        problems=_numbers(problems),
-        unread=[list(groups[begin:end]) for begin, end in pairwise((0, *_numbers(ends)))],
+        problems=_to_array(problems),
+        unread=[list(groups[begin:end]) for begin, end in pairwise((0, *_to_array(ends)))],
     )
 
 
@@ -47,27 +47,31 @@ def schedule(graph: Graph) -> "array[int] | None":
     """Return the commit nodes that are forced past their transaction's return, or None if there is a cycle."""
     if not NATIVE:
         return precedence.schedule(graph)
-    late = _transactions.schedule(*_packed(graph))
-    return None if late is None else _numbers(late)
+    late = _transactions.schedule(*_graph_arguments(graph))
+    return None if late is None else _to_array(late)
 
 
 def short_cycle(graph: Graph) -> "array[int]":
     """A short cycle; empty if there is none."""
-    return _numbers(_transactions.cycle(_packed(graph), precedence.STEPS)) if NATIVE else precedence.cycle(graph)
+    return (
+        _to_array(_transactions.cycle(_graph_arguments(graph), precedence.MAX_STEPS))
+        if NATIVE
+        else precedence.cycle(graph)
+    )
 
 
 def overtaking(graph: Graph, late: "array[int]") -> "array[int]":
     """Return a short path that contradicts real time: its last transaction returned before its first was called."""
     if not NATIVE:
         return precedence.overtaking(graph, late)
-    return _numbers(_transactions.overtaking(_packed(graph), late, precedence.STEPS))
+    return _to_array(_transactions.overtaking(_graph_arguments(graph), late, precedence.MAX_STEPS))
 
 
 def chronological(graph: Graph, return_: "array[int]") -> "array[int]":
     """Sort the transactions topologically by the acyclic `before` edges, staying close to return order."""
     if not NATIVE:
         return precedence.chronological(graph, return_)
-    return _numbers(_transactions.chronological(_packed(graph), return_))
+    return _to_array(_transactions.chronological(_graph_arguments(graph), return_))
 
 
 def missed(
@@ -79,13 +83,15 @@ def missed(
     """
     if not NATIVE:
         return array("i", visibility.Visibility(transactions, found, order, previous, closed=closed).missed())
-    path = _transactions.missed(_columns(transactions), found.happened, order, previous, closed, visibility.STEPS)
+    path = _transactions.missed(
+        _column_arguments(transactions), found.happened, order, previous, closed, visibility.MAX_STEPS
+    )
     if path is None:
         raise TooLongError
-    return _numbers(path)
+    return _to_array(path)
 
 
-def _columns(transactions: Transactions) -> tuple[Any, ...]:
+def _column_arguments(transactions: Transactions) -> tuple[Any, ...]:
     return (
         *(
             transactions.process,
@@ -107,11 +113,11 @@ def _columns(transactions: Transactions) -> tuple[Any, ...]:
     )
 
 
-def _packed(graph: Graph) -> tuple[Any, ...]:
+def _graph_arguments(graph: Graph) -> tuple[Any, ...]:
     edges = (graph.overwrites, *graph.before)
     flat = tuple(column for each in edges for column in (each.source, each.target))
     return graph.transactions, graph.nodes, graph.split, graph.call, graph.return_, flat
 
 
-def _numbers(column: bytes) -> "array[int]":
+def _to_array(column: bytes) -> "array[int]":
     return array("i", column)

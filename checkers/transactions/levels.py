@@ -15,7 +15,7 @@ STRICT: Final = "strict-serializable"
 UNCOMMITTED: Final = "read-uncommitted"
 MONOTONIC: Final = "monotonic-atomic-view"
 REPEATABLE: Final = "adya-repeatable-read"
-OF_ITEMS: Final = frozenset((MONOTONIC, REPEATABLE))
+ITEM_LEVELS: Final = frozenset((MONOTONIC, REPEATABLE))
 """The levels that require only read committed for the keys that a scan did not return."""
 
 IMPLIES: Final[Mapping[str, tuple[str, ...]]] = {
@@ -39,7 +39,7 @@ IMPLIES: Final[Mapping[str, tuple[str, ...]]] = {
 
 EVERY: Final = tuple(IMPLIES)
 
-LEVELS: Final = tuple(level for level in EVERY if level not in (UNCOMMITTED, *OF_ITEMS))
+LEVELS: Final = tuple(level for level in EVERY if level not in (UNCOMMITTED, *ITEM_LEVELS))
 """The levels that are checked by default. Few databases guarantee only read uncommitted, and only scans distinguish
 repeatable read from serializable.
 """
@@ -47,7 +47,7 @@ repeatable read from serializable.
 VISIBILITY: Final = ("read-atomic", "strong-session-read-atomic", "causal")
 """The levels that are defined by the writes that a transaction must see."""
 
-MEANINGS: Final[Mapping[str, str]] = {
+DEFINITIONS: Final[Mapping[str, str]] = {
     "read-uncommitted": "transactions never overwrite each other in a cycle, and every value read was written",
     "read-committed": "reads return only values that were committed",
     "strong-session-read-committed": "read committed, respecting each process's order",
@@ -74,7 +74,7 @@ ALIASES: Final = {
     "session-serializable": "strong-session-serializable",
 }
 
-_REPEATABLE: Final = (
+_AMBIGUOUS_LEVEL_ERROR: Final = (
     "repeatable read is ambiguous: use snapshot-isolation for PostgreSQL's level, or adya-repeatable-read for "
     "PL-2.99, which is serializable except for phantoms"
 )
@@ -85,30 +85,30 @@ def level_named(name: str) -> str:
     level = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
     level = ALIASES.get(level, level)
     if level == "repeatable-read":
-        raise UsageError(_REPEATABLE)
+        raise UsageError(_AMBIGUOUS_LEVEL_ERROR)
     if level not in IMPLIES:
         raise UsageError(f"unknown isolation level {name!r}: the levels are {', '.join(EVERY)}")
     return level
 
 
-def in_words(level: str) -> str:
+def display_name(level: str) -> str:
     """Return the level's display name."""
     return "repeatable read (PL-2.99)" if level == REPEATABLE else level.replace("-", " ")
 
 
-def keeps_sessions(level: str) -> bool:
+def respects_sessions(level: str) -> bool:
     """Return whether the level respects process order."""
     return level.startswith("strong-") or level in ("causal", STRICT)
 
 
-def keeps_time(level: str) -> bool:
+def respects_time(level: str) -> bool:
     """Return whether the level respects real-time order."""
     return level in ("strong-read-committed", "strong-snapshot-isolation", STRICT)
 
 
 def without_time(level: str) -> str:
     """Return the level with real-time order weakened to session order."""
-    if not keeps_time(level):
+    if not respects_time(level):
         return level
     return "strong-session-serializable" if level == STRICT else level.replace("strong-", "strong-session-")
 

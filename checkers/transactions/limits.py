@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
-BETWEEN_LOOKS: Final = 1000
+TRANSACTIONS_PER_CLOCK_READ: Final = 1000
 """The number of transactions between deadline checks. A shorter history is always read in full."""
 
 T = TypeVar("T")
@@ -16,6 +16,6 @@ class TooLongError(Exception):
 def until_spent(items: Iterable[T], spent: Callable[[], bool]) -> Iterator[T]:
     """Yield the items, and raise TooLongError if a periodic call of `spent()` returns true."""
     for number, item in enumerate(items, 1):
-        if not number % BETWEEN_LOOKS and spent():
+        if not number % TRANSACTIONS_PER_CLOCK_READ and spent():
             raise TooLongError
         yield item

@@ -11,24 +11,24 @@ from splitbrain.histories.transactions.open_reads import AmbiguousRead, Impossib
 from splitbrain.histories.transactions.problems import Problem
 
 from ..models.values import format_model_value, same
-from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason, flattened, is_left_out, last_written
+from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason, flattened, is_absent_from_scans, last_written
 from .steps import NULL
 
-SHOWN: Final = 6
+MAX_EDGES: Final = 6
 """The number of edges shown for a long cycle."""
 
-LONGEST: Final = 20
+MAX_STEPS: Final = 20
 """The maximum number of steps shown for one transaction."""
 
-FEW: Final = 4
+MAX_NAMED_TRANSACTIONS: Final = 4
 """The longest cycle whose summary names its transactions."""
 
 DELETION: Final = "the deletion"
 
-RIVALS: Final = 3
+MAX_RIVALS: Final = 3
 """The maximum number of rivals shown for an open read."""
 
-OF_SEVERAL_STEPS: Final = (Problem.INTERNAL, Problem.INCOMPATIBLE, Problem.MISPLACED)
+MULTI_STEP_PROBLEMS: Final = (Problem.INTERNAL, Problem.INCOMPATIBLE, Problem.MISPLACED)
 """The problems whose explanation lists all steps on the key."""
 
 
@@ -43,18 +43,20 @@ class Explanation:
         self.anomaly = anomaly
         reasons = anomaly.reasons
         self.more_rivals: dict[Reason, int] = {}
-        self.shown = self._abridged(reasons if len(reasons) <= SHOWN + 1 else (*reasons[: SHOWN - 1], reasons[-1]))
-        self.left_out = len(reasons) - len(self.shown)
-        involved = [t for each in (*self.shown, *flattened(self.shown)) for t in (each.before, each.after)]
+        self.edges = self._abridged(
+            reasons if len(reasons) <= MAX_EDGES + 1 else (*reasons[: MAX_EDGES - 1], reasons[-1])
+        )
+        self.omitted_count = len(reasons) - len(self.edges)
+        involved = [t for each in (*self.edges, *flattened(self.edges)) for t in (each.before, each.after)]
         involved = involved if reasons else [*anomaly.transactions]
-        witnesses = [each.witness for each in flattened(self.shown) if each.witness >= 0]
+        witnesses = [each.witness for each in flattened(self.edges) if each.witness >= 0]
         seen = [reader for t, reader in anomaly.seen if t in involved]
         self.names = {t: f"T{number}" for number, t in enumerate(dict.fromkeys((*involved, *witnesses, *seen)), 1)}
 
     def _abridged(self, reasons: Sequence[Reason]) -> tuple[Reason, ...]:
         abridged = []
         for reason in reasons:
-            rivals = tuple(map(self._abridged, reason.rivals[:RIVALS]))
+            rivals = tuple(map(self._abridged, reason.rivals[:MAX_RIVALS]))
             abridged.append(replace(reason, via=self._abridged(reason.via), rivals=rivals))
             self.more_rivals[abridged[-1]] = len(reason.rivals) - len(rivals)
         return tuple(abridged)
@@ -65,9 +67,9 @@ class Explanation:
         if self.anomaly.problem is not None:
             return self._problem()
         if self.anomaly.tangle:
-            return f"no order of {_listed([*self.names.values()])} explains their reads"
+            return f"no order of {_join_names([*self.names.values()])} explains their reads"
         count = len(self.anomaly.reasons)
-        if count > FEW:
+        if count > MAX_NAMED_TRANSACTIONS:
             return f"{count:,} transactions form a dependency cycle"
         first, *others = [self.names[reason.before] for reason in self.anomaly.reasons]
         return f"{first} comes before {', which comes before '.join((*others, first))}"
@@ -75,14 +77,14 @@ class Explanation:
     def steps(self) -> Iterator[str]:
         """Yield the details: a sentence for each edge of the cycle, followed by the proofs of inferred edges."""
         if self.anomaly.tangle:
-            yield from map(self._done, self.names)
-        elif self.anomaly.problem in OF_SEVERAL_STEPS:
-            yield from (self._done(t, (self.anomaly.key,)) for t in self.names)
-        lines = [*map(self._line, self.shown)]
+            yield from map(self._describe_steps, self.names)
+        elif self.anomaly.problem in MULTI_STEP_PROBLEMS:
+            yield from (self._describe_steps(t, (self.anomaly.key,)) for t in self.names)
+        lines = [*map(self._line, self.edges)]
         if len(lines) > 1:
             lines[-1] = f"But {lines[-1]}"
-        if self.left_out:
-            lines.insert(-1, f"{self.left_out:,} more steps are not shown.")
+        if self.omitted_count:
+            lines.insert(-1, f"{self.omitted_count:,} more steps are not shown.")
         yield from lines
         for claim, (first, *more) in self._proofs().items():
             yield f"Why {claim}:" if more else f"Why {claim}: {first}"
@@ -93,7 +95,7 @@ class Explanation:
         if (cases := self.anomaly.cases) > 1:
             yield f"Several writes would explain some reads. This is one of {cases} cases, and all violate the level."
 
-    def who(self) -> str:
+    def legend(self) -> str:
         """Return the legend that maps each label to its operation and process."""
         named = (
             f"{name} is operation {self.transactions.rows[t]}, process {self.transactions.process[t]}"
@@ -102,12 +104,12 @@ class Explanation:
         return f"{'; '.join(named)}."
 
     def _line(self, reason: Reason) -> str:
-        return f"{self._because(reason)}, so {self.names[reason.before]} comes before {self.names[reason.after]}."
+        return f"{self._describe_edge(reason)}, so {self.names[reason.before]} comes before {self.names[reason.after]}."
 
     def _proofs(self) -> dict[str, list[str]]:
         """For each claim that no single step shows, the sentences that prove it."""
         proofs: dict[str, list[str]] = {}
-        queue = [*self.shown]
+        queue = [*self.edges]
         for reason in queue:  # The loop extends the queue.
             if reason.via and (claim := self._claim(reason)) not in proofs:
                 proofs[claim] = [*map(self._line, reason.via)]
@@ -132,14 +134,14 @@ class Explanation:
         """Return the claim that the reason's `via` or `rivals` paths prove."""
         if reason.rivals:
             reader, writer = self.names[reason.before], self.names[reason.after]
-            return f"{reader} saw no write of {named(reason.key)} after that of {writer}"
+            return f"{reader} saw no write of {format_key(reason.key)} after that of {writer}"
         if reason.kind == RW:
-            return f"{_shown(reason.value)} is older than {_shown(reason.later)} in {named(reason.key)}"
+            return f"{_format_written(reason.value)} is older than {_format_written(reason.later)} in {format_key(reason.key)}"
         if reason.witness >= 0:
             return f"{self.names[reason.witness]} comes after {self.names[reason.before]}"
         return f"{self.names[reason.before]} began before {self.names[reason.after]} committed"
 
-    def _done(self, t: int, keys: Sequence[Value] = ()) -> str:
+    def _describe_steps(self, t: int, keys: Sequence[Value] = ()) -> str:
         """Describe a transaction's steps, restricted to `keys` unless that is empty."""
         phrases = []
         for f, key, *rest in self.transactions.steps_of(t):
@@ -149,20 +151,24 @@ class Explanation:
                 continue
             if f not in READS:
                 is_delete = value is None and self.transactions.expanded
-                phrases.append(f"deleted {named(key)}" if is_delete else f"{_wrote(f)} {_value(value)} to {named(key)}")
+                phrases.append(
+                    f"deleted {format_key(key)}"
+                    if is_delete
+                    else f"{_write_verb(f)} {_format_recorded(value)} to {format_key(key)}"
+                )
             elif isinstance(result, Impossible):
-                phrases.append(f"{result.verb} {named(key)} {result.rest}")
+                phrases.append(f"{result.verb} {format_key(key)} {result.rest}")
             elif isinstance(result, AmbiguousRead) and result.exists:
-                phrases.append(f"found a row of {named(key)}")
+                phrases.append(f"found a row of {format_key(key)}")
             elif f == LEFT_OUT:
-                phrases.append(f"scanned without finding {named(key)}")
+                phrases.append(f"scanned without finding {format_key(key)}")
             elif self.transactions.outcome[t] == OK:
-                phrases.append(f"read {_value(value)} from {named(key)}")
-        if len(phrases) > LONGEST:
-            phrases[LONGEST // 2 : -LONGEST // 2] = [f"took {len(phrases) - LONGEST:,} more steps"]
+                phrases.append(f"read {_format_recorded(value)} from {format_key(key)}")
+        if len(phrases) > MAX_STEPS:
+            phrases[MAX_STEPS // 2 : -MAX_STEPS // 2] = [f"took {len(phrases) - MAX_STEPS:,} more steps"]
         return f"{self.names[t]} {', then '.join(phrases)}."
 
-    def _because(self, reason: Reason) -> str:
+    def _describe_edge(self, reason: Reason) -> str:
         before, after = self.names[reason.before], self.names[reason.after]
         if reason.kind == PROCESS:
             return f"{before} and {after} ran one after the other in one process"
@@ -170,11 +176,11 @@ class Explanation:
             return f"{before} completed before {after} was invoked"
         if reason.kind == WR:
             wrote = self._write(reason.before, reason.key, reason.value)
-            if is_left_out(self.transactions, reason.after, reason.key):
-                return f"{wrote}. A scan by {after} did not return {named(reason.key)}, so it saw that write"
-            return f"{wrote}. {after} {'found it absent' if _shown(reason.value) == DELETION else 'read it'}"
+            if is_absent_from_scans(self.transactions, reason.after, reason.key):
+                return f"{wrote}. A scan by {after} did not return {format_key(reason.key)}, so it saw that write"
+            return f"{wrote}. {after} {'found it absent' if _format_written(reason.value) == DELETION else 'read it'}"
 
-        value, later = _shown(reason.value), _shown(reason.later)
+        value, later = _format_written(reason.value), _format_written(reason.later)
         if reason.versions:
             old_version, new_version = map(format_model_value, reason.versions)
             value += f" (version {old_version})"
@@ -184,14 +190,14 @@ class Explanation:
 
     def _describe_rw(self, reason: Reason, value: str, later: str) -> str:
         reader, writer = self.names[reason.before], self.names[reason.after]
-        key = named(reason.key)
+        key = format_key(reason.key)
         verb = self._verb(reason.after, reason.key)
         wrote = f"{writer} deleted {key}" if later == DELETION else f"{writer} {verb} {later} to {key}"
-        if is_left_out(self.transactions, reason.before, reason.key) and not reason.via:
+        if is_absent_from_scans(self.transactions, reason.before, reason.key) and not reason.via:
             return f"{wrote}. A scan by {reader} did not return {key}"
         if reason.rivals:
             return f"{wrote}. {reader} {self._open_read(reason.before, reason.key)}"
-        if verb == _wrote(APPEND):
+        if verb == _write_verb(APPEND):
             return f"{wrote}. {reader} read {key} without {later}"
 
         old = f"the initial value of {key}" if reason.value is None else f"the older value {value}"
@@ -205,7 +211,7 @@ class Explanation:
 
     def _describe_ww(self, reason: Reason, value: str, later: str) -> str:
         before, after = self.names[reason.before], self.names[reason.after]
-        key = named(reason.key)
+        key = format_key(reason.key)
         verb = self._verb(reason.after, reason.key)
         witness = self.names.get(reason.witness)
         if reason.via and witness:
@@ -218,24 +224,24 @@ class Explanation:
         return f"{before} {verb} {value} to {key}, and {after} {verb} {later}{seen}"
 
     def _write(self, t: int, key: Value, value: Value) -> str:
-        what = "deleted" if _shown(value) == DELETION else f"{self._verb(t, key)} {_shown(value)} to"
-        return f"{self.names[t]} {what} {named(key)}"
+        what = "deleted" if _format_written(value) == DELETION else f"{self._verb(t, key)} {_format_written(value)} to"
+        return f"{self.names[t]} {what} {format_key(key)}"
 
     def _open_read(self, t: int, key: Value) -> str:
         reads: Iterator[object] = (step[2] for step in self.transactions.steps_of(t) if same(step[1], key))
         read = next(each for each in reads if isinstance(each, AmbiguousRead))
         if read.exists:
-            return f"found a matching row of {named(key)}"
-        return f"found {named(key)} absent" if read.value is None else f"read {format_model_value(read.value)}"
+            return f"found a matching row of {format_key(key)}"
+        return f"found {format_key(key)} absent" if read.value is None else f"read {format_model_value(read.value)}"
 
     def _verb(self, t: int, key: Value) -> str:
-        return _wrote(next(f for f, on, *_ in self.transactions.steps_of(t) if f not in READS and same(on, key)))
+        return _write_verb(next(f for f, on, *_ in self.transactions.steps_of(t) if f not in READS and same(on, key)))
 
     def _problem(self) -> str:
         anomaly = self.anomaly
         reader = self.names[anomaly.reader]
-        key = named(anomaly.key)
-        value = _shown(anomaly.value)
+        key = format_key(anomaly.key)
+        value = _format_written(anomaly.value)
         if isinstance(anomaly.value, Impossible):
             return f"{reader} {anomaly.value.verb} {key} {anomaly.value.rest}"
         if anomaly.name == "PMP":
@@ -243,7 +249,7 @@ class Explanation:
         if anomaly.problem == Problem.UNWRITTEN and anomaly.value == NULL:
             return f"{reader} did not find {key}, which existed initially, and no write explains that"
         writer = self.names[anomaly.others[0]] if anomaly.others else ""
-        all_names = _listed([*self.names.values()])
+        all_names = _join_names([*self.names.values()])
         return {
             Problem.UNWRITTEN: f"{reader} read {value} in {key}, but that value was never written there",
             Problem.ABORTED: f"{reader} read {value} in {key}, which {writer} wrote, but {writer} was aborted",
@@ -256,36 +262,36 @@ class Explanation:
         }[Problem(anomaly.problem or 0)]
 
 
-def why(reason: Reason) -> str:
+def edge_label(reason: Reason) -> str:
     """Return a short label for an edge in a diagram."""
     if reason.kind in (PROCESS, REALTIME):
         return "same process" if reason.kind == PROCESS else "returned before"
-    key, value, later = named(reason.key), _shown(reason.value), _shown(reason.later)
+    key, value, later = format_key(reason.key), _format_written(reason.value), _format_written(reason.later)
     if reason.kind == WR:
         return f"{key}: read {value}"
     return f"{key}: missed {later}" if reason.kind == RW else f"{key}: {value}, then {later}"
 
 
-def named(key: Value) -> str:
+def format_key(key: Value) -> str:
     """Format a key for a sentence. An identifier needs no quotes."""
     return key if isinstance(key, str) and key.isidentifier() else f"key {format_model_value(key)}"
 
 
-def _shown(value: object) -> str:
+def _format_written(value: object) -> str:
     return DELETION if isinstance(value, Numbered) and value.value is None else format_model_value(recorded(value))
 
 
-def _value(value: Value) -> str:
+def _format_recorded(value: Value) -> str:
     """Format a value as in a history file."""
     if isinstance(value, tuple):
-        return f"[{', '.join(map(_value, value))}]"
+        return f"[{', '.join(map(_format_recorded, value))}]"
     return "null" if value is None else format_model_value(value)
 
 
-def _wrote(f: str) -> str:
+def _write_verb(f: str) -> str:
     return "appended" if f == APPEND else "wrote"
 
 
-def _listed(names: Sequence[str]) -> str:
+def _join_names(names: Sequence[str]) -> str:
     *most, last = names
     return f"{', '.join(most)} and {last}" if most else last

@@ -28,7 +28,7 @@ from .topological_order import TopologicalOrder
 
 EDGE: Final = -1
 """A pseudo-key: the `WriteOrder` (EDGE, a, b) is a single edge from node a to node b."""
-NEAR: Final = 4
+NEARBY_WRITERS: Final = 4
 """How many writers on each side of an open read are tried before all others."""
 
 
@@ -39,10 +39,10 @@ def contradiction(registers: Registers, graph: Graph, steps: int, spent: Callabl
     """
     search = _Search(registers, graph)
     while search.changed:
-        for conflict in search.unsettled():
+        for conflict in search.conflicts():
             if search.order.steps > steps or spent():
                 raise TooLongError
-            proof = search.explain(conflict) if isinstance(conflict, _Unexplained) else search.settle(conflict)
+            proof = search.explain(conflict) if isinstance(conflict, _Unexplained) else search.order_writes(conflict)
             if proof is not None:
                 return [search.transactions(each.path) for each in proof.parts()]
     return []
@@ -54,13 +54,13 @@ class _Proof:
 
     guesses: frozenset[int]
     path: list[int] = field(default_factory=list)
-    causes: "list[_Proof]" = field(default_factory=list)
+    premises: "list[_Proof]" = field(default_factory=list)
 
     def parts(self) -> "list[_Proof]":
         parts, seen = [self], {self}
         for part in parts:  # The loop extends the list.
-            parts += [each for each in dict.fromkeys(part.causes) if each not in seen]
-            seen.update(part.causes)
+            parts += [each for each in dict.fromkeys(part.premises) if each not in seen]
+            seen.update(part.premises)
         return parts
 
 
@@ -90,11 +90,11 @@ class _Search:
         """For each edge that is not certain, the proofs of the write orders that added it."""
         self.dependents: dict[int, list[WriteOrder]] = {}
         """For each guess, its own write order and then the ones that follow from it."""
-        self.numbers = count()
+        self.guess_numbers = count()
 
-    def unsettled(self) -> "list[WriteOrder | _Unexplained]":
+    def conflicts(self) -> "list[WriteOrder | _Unexplained]":
         """Return consecutive writers whose edges point backwards, and unexplained open reads, earliest first."""
-        position, commit = self.order.place, self.commit
+        position, commit = self.order.position, self.commit
         conflicts: list[WriteOrder | _Unexplained] = []
         for k in sorted(self.changed):
             writers = sorted(self.registers.writers.get(k, ()), key=lambda t: position[t + commit])
@@ -105,7 +105,7 @@ class _Search:
         self.changed = {conflict[0] for conflict in conflicts}
         return sorted(conflicts, key=lambda each: position[each[1] + commit])
 
-    def settle(self, order: WriteOrder) -> _Proof | None:
+    def order_writes(self, order: WriteOrder) -> _Proof | None:
         """Choose this order of two writes or its reverse. Returns a proof if no order of all writes is left."""
         order = min(order, _reversed(order), key=self._distance)
         if self._distance(order) < 0:
@@ -117,7 +117,7 @@ class _Search:
         """Make one move that may explain an open read. Returns a proof if no order of all writes is left."""
         conflicts: list[_Proof] = []
         guesses: set[int] = set()
-        for writers in (read.near, self._in_time(read)):
+        for writers in (read.near, self._distant_rivals(read)):
             if (moves := self._moves(read, writers)) is None:
                 return None
             for move in sorted(moves, key=self._distance):
@@ -131,15 +131,15 @@ class _Search:
 
     def _unexplained(self, k: int, writers: Sequence[int]) -> Iterator[_Unexplained]:
         """Yield the open reads of a key that this order of writers does not explain."""
-        position = self.order.place
+        position = self.order.position
         commits = [(position[t + self.commit], t + self.commit) for t in writers]  # Node numbers break ties.
         for reader, rivals in self.registers.open[k]:
             index = bisect_left(commits, (position[reader], reader))
             if (last := writers[index - 1] if index else INITIAL) not in rivals:
-                near = [t for t in writers[max(0, index - NEAR) : index + NEAR] if t in rivals]
+                near = [t for t in writers[max(0, index - NEARBY_WRITERS) : index + NEARBY_WRITERS] if t in rivals]
                 yield _Unexplained(k, reader, last, rivals, near)
 
-    def _in_time(self, read: _Unexplained) -> Iterator[int]:
+    def _distant_rivals(self, read: _Unexplained) -> Iterator[int]:
         """Yield the other writers that would explain the read, unless real time rules them out."""
         precedes = self.registers.transactions.precedes
         for t in read.writers:
@@ -149,7 +149,7 @@ class _Search:
 
     def _moves(self, read: _Unexplained, writers: Iterable[int]) -> list[WriteOrder] | None:
         """Return the alternative edges that could explain the read, or None if the order has changed in its favor."""
-        position = self.order.place
+        position = self.order.position
         reader = read.reader
         last = read.writer + self.commit
 
@@ -171,7 +171,7 @@ class _Search:
 
     def _guess(self, order: WriteOrder) -> tuple[int, _Proof | None]:
         """Make a guess. Return its number, and the proof of its conflict if it closes a cycle."""
-        guess = next(self.numbers)
+        guess = next(self.guess_numbers)
         self.dependents[guess] = []
         return guess, self._choose(order, _Proof(frozenset((guess,))))
 
@@ -183,7 +183,7 @@ class _Search:
             for each in dependents:
                 if each in self.chosen and latest in self.chosen[each][0].guesses:
                     self._retract(each)
-            conflict = self._choose(_reversed(dependents[0]), _Proof(conflict.guesses - {latest}, causes=[conflict]))
+            conflict = self._choose(_reversed(dependents[0]), _Proof(conflict.guesses - {latest}, premises=[conflict]))
         return conflict
 
     def transactions(self, nodes: list[int]) -> list[int]:
@@ -194,7 +194,7 @@ class _Search:
 
     def _distance(self, order: WriteOrder) -> int:
         """How far the worst edge of a write order points backwards; negative if all point forwards."""
-        position = self.order.place
+        position = self.order.position
         k, first, second = order
         if k == EDGE:
             return position[first] - position[second]

@@ -11,7 +11,7 @@ from splitbrain.histories.columns import NEVER
 from ..orders.graphs import shortest_cycle
 from .dependencies import Edges
 
-STEPS: Final = 2_000_000
+MAX_STEPS: Final = 2_000_000
 """The number of edges to follow when looking for a shorter cycle. Unlike a time limit, it is deterministic."""
 
 
@@ -121,7 +121,7 @@ def schedule(graph: Graph) -> "array[int] | None":
 
 def cycle(graph: Graph) -> "array[int]":
     """A short cycle: the shortest, unless finding it takes more than MAX_STEPS. Empty if there is none."""
-    return array("i", shortest_cycle(successors(graph), STEPS))
+    return array("i", shortest_cycle(successors(graph), MAX_STEPS))
 
 
 def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
@@ -162,7 +162,7 @@ def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
 
     for end in late:
         best = shorter_path_to(end) or best
-        if best and (len(best) == 2 or steps > STEPS):
+        if best and (len(best) == 2 or steps > MAX_STEPS):
             break
     return array("i", best)
 

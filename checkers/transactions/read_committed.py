@@ -19,7 +19,7 @@ from splitbrain.histories.transactions.columns import Transactions
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.transaction_responses import invented
+from ..models.transaction_responses import unrequested_step
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Validity, Verdict
@@ -31,14 +31,14 @@ from .steps import transactions_of
 from .verdict import judge
 
 Step: TypeAlias = tuple[str, Value, Value]
-Finals: TypeAlias = Mapping[tuple[Value, Value], tuple[Operation, Value]]
+FinalReads: TypeAlias = Mapping[tuple[Value, Value], tuple[Operation, Value]]
 """Maps (server, key) to the last successful final read and its value."""
 
 LEVEL = "read-committed"
 REQUEST = Shape(
     'a list of steps such as ["read", key, nil]', tuple[tuple[Literal["read", "write", "abort"], Any, Any], ...]
 )
-ANSWER = Shape('a list of steps such as ["read", key, value]', tuple[tuple[Literal["read", "write"], Any, Any], ...])
+RESPONSE = Shape('a list of steps such as ["read", key, value]', tuple[tuple[Literal["read", "write"], Any, Any], ...])
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class _ReadCommitted:
     name: str = LEVEL
 
     def signatures(self, history: History) -> Signatures:
-        return {"txn": Signature(REQUEST, ANSWER, mismatch=invented)}
+        return {"txn": Signature(REQUEST, RESPONSE, mismatch=unrequested_step)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         transactions = [operation for operation in history.operations if operation.f == "txn"]
@@ -56,7 +56,7 @@ class _ReadCommitted:
         if result.levels[LEVEL].validity is Validity.INVALID:
             return isolation(LEVEL).check(plain, budget)
         finals, silent_servers = last_reads(transactions)
-        finals = settled(transactions, finals)
+        finals = without_late_writes(transactions, finals)
         anomalies = disagreements(finals) or cycles(transactions, columns, finals)
         summary = f"{sum(each.outcome == 'ok' for each in transactions)} transactions read only committed values"
         unknown = result.levels[LEVEL].reason
@@ -64,7 +64,7 @@ class _ReadCommitted:
             unknown = "the history has no final reads after the last write"
         if silent_servers:
             unknown = f"{', '.join(silent_servers)} did not respond to the final reads"
-        return verdict(self.name, anomalies, summary, unknown=unknown)
+        return verdict(self.name, anomalies, summary, unknown_reason=unknown)
 
 
 read_committed: Checker = _ReadCommitted()
@@ -77,7 +77,7 @@ def _without_abort(operation: Operation) -> Operation:
     return replace(operation, input=cast("Value", remaining))
 
 
-def last_reads(transactions: Iterable[Operation]) -> tuple[Finals, list[str]]:
+def last_reads(transactions: Iterable[Operation]) -> tuple[FinalReads, list[str]]:
     """Return the final reads, and the servers that failed to respond to one."""
     finals: dict[tuple[Value, Value], tuple[Operation, Value]] = {}
     silent_servers = set()
@@ -96,7 +96,7 @@ def last_reads(transactions: Iterable[Operation]) -> tuple[Finals, list[str]]:
     return finals, sorted(silent_servers)
 
 
-def settled(transactions: Iterable[Operation], finals: Finals) -> Finals:
+def without_late_writes(transactions: Iterable[Operation], finals: FinalReads) -> FinalReads:
     """Keep only the keys whose acknowledged writes all preceded their final reads."""
     written_late = {
         canonical(written)
@@ -114,7 +114,7 @@ def settled(transactions: Iterable[Operation], finals: Finals) -> Finals:
     }
 
 
-def disagreements(finals: Finals) -> list[ValueAnomaly]:
+def disagreements(finals: FinalReads) -> list[ValueAnomaly]:
     """Find keys whose final values differ between servers."""
     first: dict[object, tuple[Value, Operation, Value]] = {}
     anomalies = []
@@ -129,11 +129,11 @@ def disagreements(finals: Finals) -> list[ValueAnomaly]:
     return anomalies
 
 
-def cycles(transactions: Sequence[Operation], columns: Transactions, finals: Finals) -> list[ValueAnomaly]:
+def cycles(transactions: Sequence[Operation], columns: Transactions, finals: FinalReads) -> list[ValueAnomaly]:
     """Find a dependency cycle, given that the writer of each final value follows the key's other writers."""
     analysis = IsolationAnalysis(columns)
     last = {canonical(key): canonical(value) for (_, key), (_, value) in finals.items() if value is not None}
-    edges = Edges.of(list(_replaced(columns, last, analysis.found.happened)))
+    edges = Edges.of(list(_final_write_edges(columns, last, analysis.edges.happened)))
     graph = analysis.graph(LEVEL)
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
         cycle = short_cycle(replace(graph, before=before))
@@ -142,7 +142,7 @@ def cycles(transactions: Sequence[Operation], columns: Transactions, finals: Fin
     return []
 
 
-def _replaced(
+def _final_write_edges(
     columns: Transactions, last: Mapping[object, object], happened: Sequence[int]
 ) -> Iterator[tuple[int, int]]:
     """Yield a `ww` edge from each other writer of a key to the writer of its final value."""

@@ -8,7 +8,7 @@ Edges: TypeAlias = Sequence[tuple[int, int]]
 Choice: TypeAlias = tuple[Edges, ...]
 """Alternative sets of edges, called sides. All edges of at least one side must hold."""
 
-STEPS: Final = 300_000
+MAX_STEPS: Final = 300_000
 """The number of choices that may be examined before the proof is given up."""
 
 
@@ -23,7 +23,7 @@ def is_refuted(
         nonlocal steps
         if reach is None:
             return True
-        while depth and steps < STEPS and not spent():
+        while depth and steps < MAX_STEPS and not spent():
             known = reach
             open_choices = [
                 each for each in open_choices if not any(all(known[a] >> b & 1 for a, b in side) for side in each)
@@ -31,21 +31,23 @@ def is_refuted(
             steps += len(open_choices) + 1
             for sides in open_choices:
                 possible = [
-                    *islice((each for each in sides if not refutes(_closed(reach, each), open_choices, depth - 1)), 2)
+                    *islice(
+                        (each for each in sides if not refutes(_with_edges(reach, each), open_choices, depth - 1)), 2
+                    )
                 ]
                 if len(possible) < 2:
-                    reach = _closed(reach, possible[0]) if possible else None
+                    reach = _with_edges(reach, possible[0]) if possible else None
                     if reach is None:
                         return True
             if reach == known:
                 break
         return False
 
-    start = _closed([1 << node for node in range(nodes)], certain)
+    start = _with_edges([1 << node for node in range(nodes)], certain)
     return any(refutes(start, choices, depth) for depth in range(len(choices) + 1))
 
 
-def _closed(reach: list[int], edges: Iterable[tuple[int, int]]) -> list[int] | None:
+def _with_edges(reach: list[int], edges: Iterable[tuple[int, int]]) -> list[int] | None:
     """Add edges to a transitive closure, which has a reachability bit mask per node. Return None on a cycle."""
     for a, b in edges:
         if reach[b] >> a & 1:

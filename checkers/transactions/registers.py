@@ -21,7 +21,7 @@ Edge: TypeAlias = tuple[int, int]
 WriteOrder: TypeAlias = tuple[int, int, int]
 """A key, a transaction that wrote it, and another that wrote it later."""
 
-BLOCK: Final = 4096
+WRITERS_PER_PASS: Final = 4096
 """The number of writers that `implied_writes` tracks per pass, which is the width of its bit masks."""
 
 Implied = dict[Edge, int]
@@ -56,9 +56,9 @@ class Registers:
         relevant = range(len(transactions)) if UNORDERED in transactions.ordered else rivals
         for t in relevant:
             if found.happened[t]:
-                self._look_at(t, slice(transactions.first[t], transactions.last[t]))
+                self._index_steps(t, slice(transactions.first[t], transactions.last[t]))
 
-    def _look_at(self, t: int, steps: slice) -> None:
+    def _index_steps(self, t: int, steps: slice) -> None:
         transactions, readers = self.transactions, self.readers
         used = set()
         ordered, writers, versions = transactions.ordered, transactions.writers, transactions.versions
@@ -154,8 +154,8 @@ def implied_writes(
     for read in registers.reads:
         of_reader[read.reader].append(read)
     implied: Implied = {}
-    for begin in range(0, len(order), BLOCK):
-        bits = {t: 1 << offset for offset, t in enumerate(order[begin : begin + BLOCK])}
+    for begin in range(0, len(order), WRITERS_PER_PASS):
+        bits = {t: 1 << offset for offset, t in enumerate(order[begin : begin + WRITERS_PER_PASS])}
         if spent():
             raise TooLongError
         writers: dict[int, int] = defaultdict(int)

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from splitbrain.errors import AnswerError, OperationError
+from splitbrain.errors import InvalidResponseError, OperationError
 from splitbrain.histories.formats.parsers.forms import key_of
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import LEFT_OUT
@@ -16,13 +16,13 @@ from splitbrain.histories.transactions.predicates import Comparison, Predicate, 
 
 from ..models.values import format_model_value
 
-MOST: Final = 10_000_000
+MAX_COVERED_KEYS: Final = 10_000_000
 """How many keys the scans of one history may cover together. Each takes about 200 bytes."""
 
-_FORM: Final = 'a scan is ["scan", [LOW, HIGH], ROWS], or has a predicate as in [LOW, HIGH, "value > 5"]'
+_SYNTAX_HINT: Final = 'a scan is ["scan", [LOW, HIGH], ROWS], or has a predicate as in [LOW, HIGH, "value > 5"]'
 
-_TWICE: Final = Impossible("malformed scan", "got", "twice from one scan")
-_EXCLUDED: Final = Impossible("malformed scan", "got", "from a scan whose predicate excludes this row")
+_DUPLICATE_ROW: Final = Impossible("malformed scan", "got", "twice from one scan")
+_EXCLUDED_ROW: Final = Impossible("malformed scan", "got", "from a scan whose predicate excludes this row")
 
 
 class Unmatched(Struct, frozen=True):
@@ -40,8 +40,8 @@ class _Range(Struct, frozen=True):
     keys: dict[Value, None]
 
     def has(self, key: Value) -> bool:
-        return (self.low is None or _order(self.low) <= _order(key)) and (
-            self.high is None or _order(key) < _order(self.high)
+        return (self.low is None or _sort_key(self.low) <= _sort_key(key)) and (
+            self.high is None or _sort_key(key) < _sort_key(self.high)
         )
 
 
@@ -50,9 +50,9 @@ class Scans:
 
     def __init__(self, keys: Iterable[Value], *, phantoms: bool) -> None:
         """Without `phantoms`, a scan reads only the rows that it returned."""
-        self.keys = sorted(keys, key=_order)
-        self.orders = [*map(_order, self.keys)]
-        self.named = {str(key): key for key in self.keys}
+        self.keys = sorted(keys, key=_sort_key)
+        self.sort_keys = [*map(_sort_key, self.keys)]
+        self.key_by_text = {str(key): key for key in self.keys}
         self.are_numbers = all(type(key) is int for key in self.keys)
         self.phantoms = phantoms
         self.ranges: dict[Value, _Range] = {}
@@ -66,7 +66,7 @@ class Scans:
         returned = _rows(rows, operation)
         if len(returned) < len(rows or ()):
             [(key, _)] = Counter(key for key, _ in rows).most_common(1)
-            return [("r", key_of(key), _TWICE)]
+            return [("r", key_of(key), _DUPLICATE_ROW)]
         others = []
         if not returned.keys() <= keys.keys():
             returned = {self._key(key, scanned, operation): value for key, value in returned.items()}
@@ -75,10 +75,12 @@ class Scans:
         if predicate and (absent or others):
             for key, value in returned.items():
                 if False in (meets(predicate.of_value, value), key in keys or meets(predicate.of_key, key)):
-                    return [("r", key, _EXCLUDED)]
+                    return [("r", key, _EXCLUDED_ROW)]
         self.covered += len(keys)
-        if self.phantoms and self.covered > MOST:
-            self.omitted = self.omitted or f"absent keys are not checked once scans have covered {MOST:,} keys"
+        if self.phantoms and self.covered > MAX_COVERED_KEYS:
+            self.omitted = (
+                self.omitted or f"absent keys are not checked once scans have covered {MAX_COVERED_KEYS:,} keys"
+            )
             return [("r", key, value) for key, value in returned.items()]
         return [("r", key, returned[key]) if key in returned else (LEFT_OUT, key, absent) for key in keys] + others
 
@@ -86,13 +88,15 @@ class Scans:
         is_unbounded = bounds is None or isinstance(bounds, str)
         parts: Any = (None, None, bounds) if is_unbounded else bounds
         if not isinstance(parts, tuple) or len(parts) not in (2, 3):
-            raise OperationError(f"operation {operation}: {_FORM}, not {format_model_value(bounds)[:80]}", operation)
+            raise OperationError(
+                f"operation {operation}: {_SYNTAX_HINT}, not {format_model_value(bounds)[:80]}", operation
+            )
         low, high, text = (*parts, None)[:3]
         predicate = parse(text or "") if isinstance(text, str | None) else None
         keys: Sequence[Value] = ()
-        if self.phantoms and self.covered <= MOST:
-            begin = 0 if low is None else bisect_left(self.orders, _order(low))
-            end = len(self.keys) if high is None else bisect_left(self.orders, _order(high))
+        if self.phantoms and self.covered <= MAX_COVERED_KEYS:
+            begin = 0 if low is None else bisect_left(self.sort_keys, _sort_key(low))
+            end = len(self.keys) if high is None else bisect_left(self.sort_keys, _sort_key(high))
             if predicate and self.are_numbers:
                 begin, end = self._narrowed(begin, end, predicate.of_key)
             keys = self.keys[begin:end]
@@ -112,36 +116,36 @@ class Scans:
         """Narrow an index range to the keys that can match, so that `key = 5` does not visit every key."""
         for comparison in comparisons:
             if not comparison.modulus and all(type(constant) in (int, float) for constant in comparison.constants):
-                orders = [*map(_order, comparison.constants)]
+                orders = [*map(_sort_key, comparison.constants)]
                 if comparison.sign in ("=", ">", ">="):
-                    begin = max(begin, bisect_left(self.orders, min(orders)))
+                    begin = max(begin, bisect_left(self.sort_keys, min(orders)))
                 if comparison.sign in ("=", "<", "<="):
-                    end = min(end, bisect_right(self.orders, max(orders)))
+                    end = min(end, bisect_right(self.sort_keys, max(orders)))
         return begin, end
 
     def _key(self, key: Value, scanned: _Range, operation: int) -> Value:
         """Normalize a returned key, which JSON may have made a string. Raise AnswerError if it is out of range."""
-        key = self.named.get(key, key) if isinstance(key, str) and key not in scanned.keys else key_of(key)
+        key = self.key_by_text.get(key, key) if isinstance(key, str) and key not in scanned.keys else key_of(key)
         if not scanned.has(key):
             what = f"key {format_model_value(key)}, which is outside its range (the upper bound is exclusive)"
-            raise AnswerError(f"operation {operation}: a scan returned {what}", operation)
+            raise InvalidResponseError(f"operation {operation}: a scan returned {what}", operation)
         return key
 
 
 def _rows(rows: Any, operation: int) -> dict[Value, Value]:
     rows = () if rows is None else rows
     if type(rows) is not tuple or not ({*map(type, rows)} <= {tuple} and {*map(len, rows)} <= {2}):
-        raise AnswerError(
+        raise InvalidResponseError(
             f"operation {operation}: a scan must return [key, value] pairs, not {format_model_value(rows)[:80]}",
             operation,
         )
     return dict(rows)
 
 
-def _order(key: Value) -> tuple[Any, ...]:
+def _sort_key(key: Value) -> tuple[Any, ...]:
     """Return a sort key that orders null, numbers, strings (by code point), and then lists."""
     if isinstance(key, tuple):
-        return 3, *map(_order, key)
+        return 3, *map(_sort_key, key)
     if key is None:
         return (0,)
     return (2, key) if isinstance(key, str) else (1, key)

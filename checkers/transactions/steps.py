@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.columns import NEVER, OUTCOMES, Columns
 from splitbrain.histories.history import History
-from splitbrain.histories.initial import of_keys
+from splitbrain.histories.initial import values_by_key
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.transactions.columns import (
     APPEND,
@@ -97,15 +97,15 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
         ] or rows
     reader = _Reader(columns, rows, history.initial, spent, phantoms=phantoms, expanded=expanded)
     assembly = Assembly(reader.registers)
-    calls, returns = _by_times(columns) if history.coarse else (columns.call, columns.return_)
+    calls, returns = _positions_by_time(columns) if history.coarse else (columns.call, columns.return_)
     for row in rows:
         t = assembly.begin(columns.process[row], calls[row])
         assembly.end(t, columns.outcome[row], returns[row])
-    for t in until_spent(_by_answers(assembly), spent):
+    for t in until_spent(_in_response_order(assembly), spent):
         assembly.add(t, reader.canonical_steps(t))
         if assembly.outcome[t] == OK:
             for key, value, version in reader.versions(t):
-                assembly.give(key, value, version)
+                assembly.set_revision(key, value, version)
     if not history.is_whole:  # A partial history keeps its original operation indexes.
         rows = [operation.index for operation in history.at(rows)]
     transactions = assembly.transactions(reader.steps.__getitem__, rows)
@@ -175,7 +175,7 @@ def history_with(transactions: Transactions, steps_of: Callable[[int], Any]) -> 
     return History().with_operations(map(operation, range(len(transactions))))
 
 
-def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
+def _positions_by_time(columns: Columns) -> tuple[list[int], list[int]]:
     """Renumber calls and returns by timestamp. On a tie, calls come first, so the operations are concurrent."""
     events = [(time, 0, row) for row, time in enumerate(columns.invoked)]
     events += [(time, 1, row) for row, time in enumerate(columns.completed) if columns.return_[row] != NEVER]
@@ -185,7 +185,7 @@ def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
     return positions
 
 
-def _by_answers(assembly: "Assembly") -> list[int]:
+def _in_response_order(assembly: "Assembly") -> list[int]:
     """Return the committed transactions in response order, followed by all others."""
     ok = [t for t, outcome in enumerate(assembly.outcome) if outcome == OK]
     ok.sort(key=assembly.return_.__getitem__)
@@ -207,7 +207,7 @@ class _Reader:
     ) -> None:
         self.columns = columns
         self.initial = None if initial == () else initial
-        self.initial_of = of_keys(initial)
+        self.initial_of = values_by_key(initial)
         requests: Any = () if initial is None else filter(are_steps, (columns.values[columns.input[r]] for r in rows))
         self.lists = {canonical(step[1]) for steps in requests for step in steps if STEPS[step[0]] == APPEND}
         """The keys that are appended to. Computed only if there are initial values."""
@@ -223,7 +223,7 @@ class _Reader:
             expansion = Expansion(self.steps, outcomes, rows, self.initial, spent, phantoms=phantoms)
             self.steps, self.omitted = expansion.steps, self.omitted or expansion.omitted
         if self.initial is not None:
-            self.steps = [*map(self._from_empty, self.steps)]
+            self.steps = [*map(self._relative_steps, self.steps)]
         self.registers: set[Hashable] = set()
         self.repeated: dict[tuple[Hashable, Hashable], str] = {}
         """Values of registers that do not identify a writer, each with the reason. Their reads are left out."""
@@ -277,13 +277,13 @@ class _Reader:
                 f"not {format_model_value(steps)[:80]}",
                 row,
             )
-        normalized = self._normal(steps)
+        normalized = self._normalized(steps)
         if columns.outcome[row] != OK or (
             known and (not are_steps(request) or len(cast("Any", request)) <= len(normalized))
         ):
             return normalized
         # The response omits steps. If it has all reads, take the other steps from the request.
-        requested = self._normal(request)
+        requested = self._normalized(request)
         reads = [step for step in normalized if known and step[0] in QUERIES]
         if [step[1] for step in reads] == [step[1] for step in requested if step[0] in QUERIES]:
             results = iter(reads)
@@ -291,15 +291,15 @@ class _Reader:
         self.omitted = self.omitted or f"operation {row} is ok, but lacks the results of its reads"
         return [step for step in requested if step[0] not in QUERIES]
 
-    def _normal(self, steps: Any) -> list[Any]:
+    def _normalized(self, steps: Any) -> list[Any]:
         """Give each step its standard name, and None as its value if it has none."""
         return [s if len(s) > 2 and STEPS[s[0]] == s[0] else (STEPS[s[0]], s[1], *(s[2:] or [None])) for s in steps]
 
-    def _from_empty(self, steps: Any) -> list[Any]:
+    def _relative_steps(self, steps: Any) -> list[Any]:
         """The steps with None for each initial value."""
-        return [(f, key, v if f == APPEND else self._since_initial(key, v), *rest) for f, key, v, *rest in steps]
+        return [(f, key, v if f == APPEND else self._relative_value(key, v), *rest) for f, key, v, *rest in steps]
 
-    def _since_initial(self, key: Value, value: Value) -> Value:
+    def _relative_value(self, key: Value, value: Value) -> Value:
         """Express the value relative to an initially empty key. A list loses its initial prefix."""
         first = self.initial if self.initial_of is None else self.initial_of.get(str(key))
         if first in (None, ()):

@@ -23,10 +23,10 @@ class TopologicalOrder:
         for node, others in enumerate(after):
             for other in others:
                 self.before[other].append(node)
-        self.place = [-1] * len(after)
+        self.position = [-1] * len(after)
         self.moved: list[int] = []
         self.steps = 0
-        position, before = self.place, self.before
+        position, before = self.position, self.before
         free = 0
         for root in chain(preferred, range(len(after))):
             stack = [root] if position[root] < 0 else []
@@ -40,7 +40,7 @@ class TopologicalOrder:
     def add(self, source: int, target: int) -> list[int]:
         """Add an edge. If it would close a cycle, leave it out and return a path from the target to the source."""
         self.moved = []
-        if self.place[source] >= self.place[target] and (path := self._reorder(source, target)):
+        if self.position[source] >= self.position[target] and (path := self._reorder(source, target)):
             return path
         self.after[source].append(target)
         self.before[target].append(source)
@@ -52,9 +52,9 @@ class TopologicalOrder:
 
     def _reorder(self, source: int, target: int) -> list[int]:
         """Search backwards from the source and forwards from the target in turns, and move the side that ends first."""
-        position = self.place
-        low = self.place[target]
-        high = self.place[source]
+        position = self.position
+        low = self.position[target]
+        high = self.position[source]
         ancestors, descendants = {source: source}, {target: target}
         sides = (
             ([source], ancestors, descendants, self.before, target, -1),
@@ -77,7 +77,7 @@ class TopologicalOrder:
 
     def _move(self, nodes: list[int], edges: Sequence[Sequence[int]], anchor: int, direction: int) -> None:
         """Put the nodes just after the anchor (direction 1), or just before it (-1)."""
-        position, moving = self.place, set(nodes)
+        position, moving = self.position, set(nodes)
         staying = (other for node in nodes for other in edges[node] if other not in moving)
         room = min([GAP, *(abs(position[other] - position[anchor]) for other in staying)])
         if room <= len(nodes):

@@ -18,7 +18,7 @@ from splitbrain.histories.transactions.step_lists import STEPS
 from .kernel import dependencies
 from .steps import transactions_of
 
-CASES: Final = 16
+MAX_CASES: Final = 16
 """How many combinations of outcomes are tried at most."""
 
 
@@ -31,7 +31,7 @@ def with_seen_commits(
         seen = {transactions.rows[t] for t in transactions.unsure if happened[t]}
         if not seen:
             return history, transactions
-        history = _settled(history, committed=seen)
+        history = _with_outcomes(history, committed=seen)
         transactions = transactions_of(history, spent)
 
 
@@ -43,11 +43,11 @@ def cases(history: History, transactions: Transactions) -> Iterator[History]:
     explaining = {writer for read in {read for _, _, read in transactions.open} for writer in read.writers}
     unsure = [transactions.rows[t] for t in transactions.unsure if t in explaining or transactions.omitted]
     sizes = (0, len(unsure), *range(1, len(unsure))) if unsure else ()
-    for committed in islice(chain.from_iterable(combinations(unsure, size) for size in sizes), CASES):
-        yield _settled(history, committed={*committed}, failed={*unsure}.difference(committed))
+    for committed in islice(chain.from_iterable(combinations(unsure, size) for size in sizes), MAX_CASES):
+        yield _with_outcomes(history, committed={*committed}, failed={*unsure}.difference(committed))
 
 
-def _settled(history: History, committed: Collection[int], failed: Collection[int] = ()) -> History:
+def _with_outcomes(history: History, committed: Collection[int], failed: Collection[int] = ()) -> History:
     """Set the outcomes of the operations with these indexes. The committed ones return after all other events."""
     last = max(max(operation.call, operation.return_ or 0) for operation in history)
     time = history.span[1]

@@ -12,16 +12,16 @@ from splitbrain.histories.transactions.problems import Problem
 
 from ..anomaly_names import anomaly_name
 from ..verdict import Validity
-from .analysis import SMALL, IsolationAnalysis
+from .analysis import SMALL_HISTORY_TRANSACTIONS, IsolationAnalysis
 from .levels import (
     EVERY,
+    ITEM_LEVELS,
     LEVELS,
-    OF_ITEMS,
     REPEATABLE,
     UNCOMMITTED,
-    in_words,
-    keeps_sessions,
+    display_name,
     level_named,
+    respects_sessions,
     strongest,
     weaker,
     weakest,
@@ -32,7 +32,7 @@ from .violation import Violation
 if TYPE_CHECKING:
     from .anomalies import Anomaly, Reason
 
-OPEN: Final = "several writes would explain some reads, and there are too many cases to try"
+TOO_MANY_CASES: Final = "several writes would explain some reads, and there are too many cases to try"
 
 
 class LevelVerdict(Struct, frozen=True):
@@ -47,8 +47,8 @@ class LevelVerdict(Struct, frozen=True):
     def clause(self) -> str:
         """The verdict as a phrase, such as "serializable is violated (write skew)"."""
         if self.anomaly:
-            return f"{in_words(self.level)} is violated ({self.anomaly.also or anomaly_name(self.anomaly.name)})"
-        return f"{in_words(self.level)} {f'is unknown because {self.reason}' if self.reason else 'holds'}"
+            return f"{display_name(self.level)} is violated ({self.anomaly.also or anomaly_name(self.anomaly.name)})"
+        return f"{display_name(self.level)} {f'is unknown because {self.reason}' if self.reason else 'holds'}"
 
 
 class IsolationVerdict(Struct, frozen=True, dict=True):
@@ -62,24 +62,24 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
     @property
     def strongest(self) -> str | None:
         """The strongest level that holds, excluding monotonic atomic view and repeatable read (`ITEM_LEVELS`)."""
-        return strongest(self._with(Validity.VALID) - OF_ITEMS)
+        return strongest(self._levels_with(Validity.VALID) - ITEM_LEVELS)
 
     @property
     def weakest_violated(self) -> str | None:
         """The weakest violated level, excluding `ITEM_LEVELS`."""
-        return weakest(self._with(Validity.INVALID) - OF_ITEMS)
+        return weakest(self._levels_with(Validity.INVALID) - ITEM_LEVELS)
 
-    def _with(self, validity: Validity) -> set[str]:
+    def _levels_with(self, validity: Validity) -> set[str]:
         return {name for name, each in self.levels.items() if each.validity is validity}
 
     @property
     def headline(self) -> str:
         """A summary, such as "snapshot isolation holds; serializable is violated (write skew)"."""
         holding = [self.strongest] if self.strongest else []
-        if REPEATABLE in self._with(Validity.VALID) and "serializable" in self._with(Validity.INVALID):
+        if REPEATABLE in self._levels_with(Validity.VALID) and "serializable" in self._levels_with(Validity.INVALID):
             holding.append(REPEATABLE)
         verb = "holds" if len(holding) == 1 else "hold"
-        holds = [f"{' and '.join(map(in_words, holding))} {verb}"] if holding else []
+        holds = [f"{' and '.join(map(display_name, holding))} {verb}"] if holding else []
         return "; ".join((*holds, *self.limits))
 
     @property
@@ -108,7 +108,7 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
         for anomaly in self.anomalies.values():
             explanation = Explanation(self.transactions, anomaly)
             lines.append(f"{anomaly_name(anomaly.title)}: {explanation.summary}.")
-            lines += [f"  {line}" for line in (explanation.who(), *explanation.steps())]
+            lines += [f"  {line}" for line in (explanation.legend(), *explanation.steps())]
         return tuple(lines)
 
 
@@ -122,33 +122,38 @@ def judge(
     requested = {*map(level_named, levels)}
     if given.items and "serializable" in requested:
         requested.add(REPEATABLE)
-    others = requested - OF_ITEMS
-    if requested & OF_ITEMS:  # Their verdicts build on these two.
+    others = requested - ITEM_LEVELS
+    if requested & ITEM_LEVELS:  # Their verdicts build on these two.
         others |= {"read-committed", "serializable"}
-    result = _judge(given, sorted(others, key=EVERY.index), "" if needed in OF_ITEMS else needed, spent)
-    for level in sorted(requested & OF_ITEMS, key=EVERY.index):
-        result = _with_items(result, level, spent, is_needed=level == needed)
+    result = _check_levels(given, sorted(others, key=EVERY.index), "" if needed in ITEM_LEVELS else needed, spent)
+    for level in sorted(requested & ITEM_LEVELS, key=EVERY.index):
+        result = _with_item_level(result, level, spent, is_needed=level == needed)
     uncommitted = result.levels.get(UNCOMMITTED)
     if uncommitted is None or (uncommitted.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
         return result
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
-    clean = _judge(orders_only(given), (UNCOMMITTED,), "", spent)
+    clean = _check_levels(orders_only(given), (UNCOMMITTED,), "", spent)
     further = clean.further if needed == UNCOMMITTED else result.further
     return IsolationVerdict(given, {**result.levels, **clean.levels}, further)
 
 
-def _with_items(
+def _with_item_level(
     result: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool
 ) -> IsolationVerdict:
     """Add the verdict on a level in `ITEM_LEVELS`. Apart from read committed, scans count only for returned rows."""
     transactions = result.transactions
     own = result.levels["serializable"]
     further = result.further
-    if own.validity is not Validity.VALID and transactions.items and len(transactions) > SMALL and spent():
+    if (
+        own.validity is not Validity.VALID
+        and transactions.items
+        and len(transactions) > SMALL_HISTORY_TRANSACTIONS
+        and spent()
+    ):
         own = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
     elif own.validity is not Validity.VALID:
         checked_level = "serializable" if level == REPEATABLE else level
-        of_items = _judge(
+        of_items = _check_levels(
             transactions.items() if transactions.items else transactions,
             (checked_level,),
             checked_level if is_needed else "",
@@ -160,37 +165,37 @@ def _with_items(
     return IsolationVerdict(transactions, {**result.levels, level: replace(own, level=level)}, further)
 
 
-def _judge(
+def _check_levels(
     transactions: Transactions, levels: Sequence[str], needed: str, spent: Callable[[], bool]
 ) -> IsolationVerdict:
     analysis = IsolationAnalysis(transactions, spent)
-    analysis.judge(levels, needed)
+    analysis.check(levels, needed)
 
     @cache
     def anomaly(level: str) -> "Anomaly | None":
-        return _confirmed(analysis, level, analysis.against(level))
+        return _confirmed(analysis, level, analysis.violation_of(level))
 
     def verdict(level: str) -> LevelVerdict:
         holds = analysis.holds.get(level)
         if holds is None:
             return LevelVerdict(level, Validity.UNKNOWN, analysis.unknown[level])
         if holds and analysis.ignores_open_reads(level):
-            return LevelVerdict(level, Validity.UNKNOWN, OPEN)
+            return LevelVerdict(level, Validity.UNKNOWN, TOO_MANY_CASES)
         if holds:
             return LevelVerdict(
                 level, Validity.UNKNOWN if transactions.omitted else Validity.VALID, transactions.omitted
             )
-        if confirmed := next(filter(None, map(anomaly, analysis.causes(level))), None):
+        if confirmed := next(filter(None, map(anomaly, analysis.directly_violated(level))), None):
             return LevelVerdict(level, Validity.INVALID, anomaly=confirmed)
         how = "ran out of time before it confirmed" if spent() else "could not confirm"
         return LevelVerdict(level, Validity.UNKNOWN, f"a second check {how} the violation that was found")
 
     verdicts = {level: verdict(level) for level in levels}
-    if undecided := [level for level in levels if verdicts[level].reason == OPEN]:
+    if undecided := [level for level in levels if verdicts[level].reason == TOO_MANY_CASES]:
         for level, each in _by_cases(transactions, undecided, spent).items():
             implied = [name for name in levels if each.anomaly and level in weaker(name) and not verdicts[name].anomaly]
             verdicts |= {name: replace(each, level=name) for name in (level, *implied)}
-    further = (_confirmed(analysis, *each) for each in analysis.further(needed or levels[-1]) if not spent())
+    further = (_confirmed(analysis, *each) for each in analysis.further_violations(needed or levels[-1]) if not spent())
     return IsolationVerdict(transactions, verdicts, tuple(filter(None, further)))
 
 
@@ -204,7 +209,7 @@ def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable
     for case in cases:
         if spent():
             return decided
-        for level, each in _judge(case, [*violations], "", spent).levels.items():
+        for level, each in _check_levels(case, [*violations], "", spent).levels.items():
             violations[level].append(each.anomaly)
             if each.validity is Validity.VALID or (transactions.omitted and each.reason == transactions.omitted):
                 decided[level] = each
@@ -227,6 +232,8 @@ def _confirmed(analysis: IsolationAnalysis, level: str, violation: Violation) ->
     transactions, tangle, spent = analysis.transactions, violation.tangle, analysis.spent
     cycle: tuple[Reason, ...] = ()
     if tangle:
-        cycle = inferred_cycle(analysis.registers, analysis.graph(level), tangle, spent, sessions=keeps_sessions(level))
+        cycle = inferred_cycle(
+            analysis.registers, analysis.graph(level), tangle, spent, sessions=respects_sessions(level)
+        )
     anomaly = violation.anomaly or (anomaly_in(transactions, cycle) if cycle else anomaly_of(transactions, violation))
     return anomaly if is_confirmed(transactions, anomaly, level, spent) else None

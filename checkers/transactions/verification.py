@@ -12,7 +12,7 @@ from splitbrain.histories.transactions.problems import Problem
 
 from ..models.values import canonical, same
 from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
-from .levels import MONOTONIC, VISIBILITY, keeps_sessions, keeps_time
+from .levels import MONOTONIC, VISIBILITY, respects_sessions, respects_time
 from .refutation import Choice, Edges, is_refuted
 from .versions import rank
 
@@ -25,11 +25,11 @@ def is_confirmed(
     Only a tangle needs a search. That search gives up once `spent()` is true.
     """
     if anomaly.problem is not None:
-        return _Steps(transactions).shows_problem(anomaly)
+        return _RecordedSteps(transactions).proves_problem(anomaly)
     if anomaly.tangle:
         return _Tangle(transactions, anomaly).has_no_order(spent)
     reasons = anomaly.reasons
-    steps = _Steps(transactions)
+    steps = _RecordedSteps(transactions)
     ends = [each.after for each in reasons[-1:] + reasons[:-1]]
     seen = dict(anomaly.seen)
     return (
@@ -37,13 +37,13 @@ def is_confirmed(
         and ends == [reason.before for reason in reasons]
         and all(_forbids(level, kinds) for kinds in shapes(reasons))
         and all(steps.happened(each.before, seen) for each in flattened(reasons))
-        and all(map(steps.shows, reasons))
+        and all(map(steps.proves, reasons))
         and (level != MONOTONIC or steps.saw_first(reasons))
     )
 
 
 def _forbids(level: str, kinds: Sequence[str]) -> bool:
-    if (PROCESS in kinds and not keeps_sessions(level)) or (REALTIME in kinds and not keeps_time(level)):
+    if (PROCESS in kinds and not respects_sessions(level)) or (REALTIME in kinds and not respects_time(level)):
         return False
     if RW not in kinds or level.endswith("serializable"):
         return True
@@ -52,12 +52,12 @@ def _forbids(level: str, kinds: Sequence[str]) -> bool:
     return level.endswith("snapshot-isolation") and not has_adjacent_misses(kinds)
 
 
-class _Steps:
+class _RecordedSteps:
     def __init__(self, transactions: Transactions) -> None:
         self.transactions = transactions
         self._by_key: dict[int, dict[object, list[Step]]] = {}
 
-    def on(self, t: int, key: Value) -> Sequence[Step]:
+    def on_key(self, t: int, key: Value) -> Sequence[Step]:
         """The steps of a transaction on one key. Its text is decoded once, however many keys are asked for."""
         if t not in self._by_key:
             self._by_key[t] = {}
@@ -99,18 +99,18 @@ class _Steps:
 
     def written(self, t: int, key: Value) -> list[object]:
         """Return the values that the transaction wrote to the key, in order."""
-        return [canonical(value) for f, _, value, *_ in self.on(t, key) if f not in READS]
+        return [canonical(value) for f, _, value, *_ in self.on_key(t, key) if f not in READS]
 
-    def found(self, t: int, key: Value) -> list[list[object]]:
+    def results(self, t: int, key: Value) -> list[list[object]]:
         """Return the `elements` of each committed read of the key by the transaction, excluding open reads."""
         if self.transactions.outcome[t] != OK:
             return []
-        reads = [rest[0] if rest else None for f, _, *rest in self.on(t, key) if f in READS]
+        reads = [rest[0] if rest else None for f, _, *rest in self.on_key(t, key) if f in READS]
         return [self.elements(key, read) for read in reads if not isinstance(read, AmbiguousRead)]
 
-    def open(self, t: int, key: Value) -> list[AmbiguousRead]:
+    def open_reads(self, t: int, key: Value) -> list[AmbiguousRead]:
         """The reads of a key by a transaction that several writes would explain."""
-        values: list[object] = [step[2] for step in self.on(t, key)] if self.transactions.open else []
+        values: list[object] = [step[2] for step in self.on_key(t, key)] if self.transactions.open else []
         return [value for value in values if isinstance(value, AmbiguousRead)]
 
     def happened(self, t: int, seen: dict[int, int]) -> bool:
@@ -120,9 +120,9 @@ class _Steps:
         if self.transactions.outcome[t] == FAIL or t not in seen:
             return False
         keys = {canonical(key): key for f, key, *_ in self.transactions.steps_of(t) if f not in READS}.values()
-        return any(not {*self.written(t, key)}.isdisjoint(chain(*self.found(seen[t], key))) for key in keys)
+        return any(not {*self.written(t, key)}.isdisjoint(chain(*self.results(seen[t], key))) for key in keys)
 
-    def shows(self, reason: Reason) -> bool:
+    def proves(self, reason: Reason) -> bool:
         """Return whether the recorded steps prove the edge."""
         before, after, key = reason.before, reason.after, reason.key
         if reason.kind == PROCESS:
@@ -131,39 +131,39 @@ class _Steps:
             return self.transactions.precedes(before, after)
         value, later = canonical(reason.value), canonical(reason.later)
         if reason.kind == WR:
-            return value in self.written(before, key) and any(value in result for result in self.found(after, key))
+            return value in self.written(before, key) and any(value in result for result in self.results(after, key))
         if later not in self.written(after, key):
             return False
         if reason.rivals:
-            return any(self._rules_out(reason, read) for read in self.open(before, key))
+            return any(self._rules_out(reason, read) for read in self.open_reads(before, key))
         if reason.versions:
-            used = [value] in self.found(before, key) if reason.kind == RW else value in self.written(before, key)
+            used = [value] in self.results(before, key) if reason.kind == RW else value in self.written(before, key)
             return used and self.is_older(key, value, later)
         if reason.kind == RW and canonical(key) not in self.registers:
-            return any(later not in result for result in self.found(before, key))
+            return any(later not in result for result in self.results(before, key))
         if reason.kind == RW:
             return self._has_missed(reason)
         if reason.via and reason.witness < 0:
-            return value in self.written(before, key) and self._lead(reason.via, before, after)
+            return value in self.written(before, key) and self._is_proven_path(reason.via, before, after)
         if reason.via:
-            leads = self._lead(reason.via, before, reason.witness)
-            return leads and value in self.written(before, key) and [later] in self.found(reason.witness, key)
-        orders = self.found(reason.witness, key) if reason.witness >= 0 else []
+            leads = self._is_proven_path(reason.via, before, reason.witness)
+            return leads and value in self.written(before, key) and [later] in self.results(reason.witness, key)
+        orders = self.results(reason.witness, key) if reason.witness >= 0 else []
         return value in self.written(before, key) and any(_in_order(result, value, later) for result in orders)
 
     def _has_missed(self, reason: Reason) -> bool:
         """Return whether the recorded steps prove an `rw` edge on a register."""
         value = [] if reason.value is None else [canonical(reason.value)]
-        if value not in self.found(reason.before, reason.key):
+        if value not in self.results(reason.before, reason.key):
             return False
-        first = next((f for f, *_ in self.on(reason.after, reason.key)), "")
-        if not value or (first in READS and value in self.found(reason.after, reason.key)):
+        first = next((f for f, *_ in self.on_key(reason.after, reason.key)), "")
+        if not value or (first in READS and value in self.results(reason.after, reason.key)):
             return True  # It read the initial value, or a value that the writer read and replaced.
         writer = reason.via[0].before if reason.via else -1
         return (
             writer >= 0
             and value[0] in self.written(writer, reason.key)
-            and self._lead(reason.via, writer, reason.after)
+            and self._is_proven_path(reason.via, writer, reason.after)
         )
 
     def saw_first(self, cycle: Sequence[Reason]) -> bool:
@@ -186,21 +186,21 @@ class _Steps:
 
     def _rules_out(self, reason: Reason, read: AmbiguousRead) -> bool:
         """Whether each write that would explain an open read is older than the missed one, or too late for the read."""
-        older = {path[0].before for path in reason.rivals if self._lead(path, path[0].before, reason.after)}
-        late = {path[-1].after for path in reason.rivals if self._lead(path, reason.before, path[-1].after)}
+        older = {path[0].before for path in reason.rivals if self._is_proven_path(path, path[0].before, reason.after)}
+        late = {path[-1].after for path in reason.rivals if self._is_proven_path(path, reason.before, path[-1].after)}
         return reason.after not in read.writers and read.writers.keys() <= {INITIAL, reason.before, *older, *late}
 
-    def _lead(self, reasons: Sequence[Reason], begin: int, end: int) -> bool:
+    def _is_proven_path(self, reasons: Sequence[Reason], begin: int, end: int) -> bool:
         """Return whether the reasons form a proven path from `begin` to `end`."""
         path = [begin, *(reason.after for reason in reasons)]
-        return path[-1] == end and path[:-1] == [reason.before for reason in reasons] and all(map(self.shows, reasons))
+        return path[-1] == end and path[:-1] == [reason.before for reason in reasons] and all(map(self.proves, reasons))
 
-    def shows_problem(self, anomaly: Anomaly) -> bool:
+    def proves_problem(self, anomaly: Anomaly) -> bool:
         """Return whether the recorded steps have the problem that the anomaly claims."""
         key = anomaly.key
         value = canonical(anomaly.value)
         reader = anomaly.reader
-        reads = self.found(reader, key)
+        reads = self.results(reader, key)
         if anomaly.problem == Problem.UNWRITTEN:
             transactions = self.transactions
             keys = {*transactions.key[transactions.first[reader] : transactions.last[reader]]}
@@ -211,7 +211,7 @@ class _Steps:
         if anomaly.problem == Problem.DUPLICATE:
             return any(result.count(value) > 1 for result in reads)
         if anomaly.problem == Problem.INCOMPATIBLE:
-            others = {*map(tuple, self.found(anomaly.others[0], key))}
+            others = {*map(tuple, self.results(anomaly.others[0], key))}
             return any(a[: len(b)] != b[: len(a)] for a in {*map(tuple, reads)} for b in others)
         if anomaly.problem == Problem.ABORTED:
             writer = anomaly.others[0]
@@ -223,19 +223,19 @@ class _Steps:
         if anomaly.problem == Problem.MISPLACED:
             own = self.written(reader, key)
             is_own = {*own}.__contains__
-            observed_orders = [[*filter(is_own, result)] for result in self.found(anomaly.others[0], key)]
+            observed_orders = [[*filter(is_own, result)] for result in self.results(anomaly.others[0], key)]
             return any(mine != own[: len(mine)] for mine in observed_orders)
         return self._contradicts_itself(reader, key)
 
     def _contradicts_itself(self, t: int, key: Value) -> bool:
         """Return whether a read contradicts the transaction's earlier steps, or returns one of its later writes."""
-        if any(each.is_internal for each in self.open(t, key)):
+        if any(each.is_internal for each in self.open_reads(t, key)):
             return True
         later = Counter(self.written(t, key))
         known: list[object] | None = None
         own: list[object] = []
-        reads = iter(self.found(t, key))
-        for f, _, value, *_ in self.on(t, key):
+        reads = iter(self.results(t, key))
+        for f, _, value, *_ in self.on_key(t, key):
             if f not in READS:
                 own = own if f == "append" else []
                 own.append(canonical(value))
@@ -261,7 +261,7 @@ class _Tangle:
     """The constraints that the recorded steps put on the starts and commits of a few transactions."""
 
     def __init__(self, transactions: Transactions, anomaly: Anomaly) -> None:
-        self.steps = _Steps(transactions)
+        self.steps = _RecordedSteps(transactions)
         self.anomaly = anomaly
         self.start = {t: node for node, t in enumerate(anomaly.tangle)}
         offset = len(self.start) if anomaly.level.endswith("snapshot-isolation") else 0
@@ -273,8 +273,8 @@ class _Tangle:
         """Whether the constraints contradict each other."""
         transactions, level = self.steps.transactions, self.anomaly.level
         for a, b in permutations(self.start, 2):
-            if (keeps_sessions(level) and transactions.in_session(a, b)) or (
-                keeps_time(level) and transactions.precedes(a, b)
+            if (respects_sessions(level) and transactions.in_session(a, b)) or (
+                respects_time(level) and transactions.precedes(a, b)
             ):
                 self.certain.append((self.commit[a], self.start[b]))
         keys = {canonical(key): key for t in self.start for _, key, *_ in transactions.steps_of(t)}
@@ -287,8 +287,8 @@ class _Tangle:
         steps, start, commit = self.steps, self.start, self.commit
         is_list = canonical(key) not in steps.registers
         writes = {t: own[-1] for t in start if (own := steps.written(t, key))}
-        reads = [(t, result) for t in start for result in steps.found(t, key)]
-        orders = [result for t in self.anomaly.others for result in steps.found(t, key)] if is_list else []
+        reads = [(t, result) for t in start for result in steps.results(t, key)]
+        orders = [result for t in self.anomaly.others for result in steps.results(t, key)] if is_list else []
 
         def ordered(a: int, b: int) -> Edges:
             readers = (t for t, result in reads if not is_list and result == [writes[a]] and t != b)
@@ -301,7 +301,7 @@ class _Tangle:
                 elif (
                     is_list
                     or not result
-                    or result in steps.found(writer, key)
+                    or result in steps.results(writer, key)
                     or steps.is_older(key, result[0], writes[writer])
                 ):
                     self.certain.append((start[t], commit[writer]))
@@ -312,15 +312,15 @@ class _Tangle:
                 self.certain += ordered(a, b)
         self.choices += [(ordered(a, b), ordered(b, a)) for a, b in combinations(writes, 2)]
         for t in start:
-            for read in steps.open(t, key):
+            for read in steps.open_reads(t, key):
                 for writer in sorted({INITIAL, *writes} - {t, *read.writers}):
-                    self._explain(t, read, writer)
+                    self._constrain_open_read(t, read, writer)
 
-    def _explain(self, t: int, read: AmbiguousRead, writer: int) -> None:
+    def _constrain_open_read(self, t: int, read: AmbiguousRead, writer: int) -> None:
         """Add a choice: the open read precedes `writer`, which cannot explain it, or a rival lies between the two."""
         start, commit, precedes = self.start, self.commit, self.steps.transactions.precedes
         rivals = sorted(read.writers.keys() - {INITIAL, t})
-        if keeps_time(self.anomaly.level):
+        if respects_time(self.anomaly.level):
             rivals = [r for r in rivals if not (precedes(t, r) or (writer != INITIAL and precedes(r, writer)))]
         if not start.keys() >= {*rivals}:
             return

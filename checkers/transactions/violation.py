@@ -22,7 +22,7 @@ class Violation(Struct, frozen=True):
     cycle: tuple[int, ...] = ()
     missed: tuple[bool, ...] = ()
     by_visibility: bool = False
-    ways: Mapping[tuple[int, int], tuple[int, ...]] = {}
+    proof_paths: Mapping[tuple[int, int], tuple[int, ...]] = {}
     """For each inferred edge (A, B) of the cycle, the path that proves it.
 
     If A missed a write of B, the path leads from the writer that A read to B. Otherwise it leads from A to a reader of

@@ -12,7 +12,7 @@ from splitbrain.histories.transactions.columns import LIST, OK, READ, UNORDERED,
 from .dependencies import Dependencies
 from .limits import TooLongError
 
-STEPS = 200_000_000
+MAX_STEPS = 200_000_000
 """The number of versions to visit before giving up with an unknown verdict."""
 
 
@@ -83,7 +83,7 @@ class Visibility:
         while layer:
             reached = []
             for node in layer:
-                for other in self._seen(node, min_rank):
+                for other in self._directly_visible(node, min_rank):
                     if other in following:
                         continue
                     following[other] = node
@@ -96,7 +96,7 @@ class Visibility:
             layer = reached if self.closed else []
         return ()
 
-    def _seen(self, t: int, min_rank: int) -> list[int]:
+    def _directly_visible(self, t: int, min_rank: int) -> list[int]:
         """Return the transactions that `t` sees directly and whose rank is at least `min_rank`."""
         transactions, rank = self.transactions, self.rank
         visible = []
@@ -120,6 +120,6 @@ class Visibility:
                         break
                     if writer != t:
                         visible.append(writer)
-        if self.steps > STEPS:
+        if self.steps > MAX_STEPS:
             raise TooLongError
         return visible

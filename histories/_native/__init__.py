@@ -7,5 +7,5 @@ try:
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = native.WANTED
+    NATIVE = native.ENABLED
 """Whether native code is used."""

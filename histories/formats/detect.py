@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 FORMATS: Final = ("splitbrain", "paired", "events", "elle", "jepsen", "jepsen-log", "etcd")
 """The formats that are known exactly. Every other file with records has the format `records`."""
 
-SIZE: Final = 1 << 16
+HEAD_BYTES: Final = 1 << 16
 """How many bytes at the beginning are looked at, beyond the first line."""
 
 _EXAMPLE: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
@@ -41,15 +41,15 @@ def plain_history(data: bytes, format: str, options: Options) -> History | None:
 
 
 def records_in(
-    path: str, data: bytes, format: str, options: Options, *, native: bool = True, constant: bool = True
+    path: str, data: bytes, format: str, options: Options, *, native: bool = True, allow_fixed_mapping: bool = True
 ) -> "History | Table":
     """Parse a third-party file into a `Table` of records. Raises `HistoryError`.
 
     With `allow_fixed_mapping`, return a `History` directly if the format's fixed field mapping applies.
     """
-    has_fixed_mapping = constant and all(flag != "fields" for flag, _ in options)
+    has_fixed_mapping = allow_fixed_mapping and all(flag != "fields" for flag, _ in options)
     for_own_model = OWN_MODEL in options
-    if native and constant and (plain := plain_history(data, format, options)):
+    if native and allow_fixed_mapping and (plain := plain_history(data, format, options)):
         return plain
     if format == "jepsen-log" and not has_fixed_mapping:
         raise UsageError("--fields does not apply to a Jepsen log, which has no named fields")
@@ -78,7 +78,7 @@ def detect(path: str, data: bytes) -> str:
     if archives.is_workbook(data):
         raise HistoryError("spreadsheet workbooks are not supported: save the history sheet as CSV", path)
     first = first_object(data)
-    text = data.lstrip()[:SIZE].decode(errors="replace")
+    text = data.lstrip()[:HEAD_BYTES].decode(errors="replace")
     line_number, _, _ = first_line(data)
     if "format" in first and (first["format"] == "splitbrain" or first.keys() <= {"format", "version"}):
         return "splitbrain"
@@ -93,19 +93,19 @@ def detect(path: str, data: bytes) -> str:
             )
         return "jepsen"
     from .jepsen.log import LINE
-    from .parsers.records import Records, beginning, fields_of
+    from .parsers.records import Records, fields_of, head_records
     from .parsers.yaml_lists import is_yaml, may_be_flow
 
     if is_yaml(text) or may_be_flow(text):
         return "records"
     if not first and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", text))):
         return "jepsen-log"
-    fields = {name for record in beginning(data) for name, _ in fields_of(record)}
+    fields = {name for record in head_records(data) for name, _ in fields_of(record)}
     if len(fields) <= 2 and text.startswith("{"):  # one large object, or a syntax error that the reader can report
         source = Records(path, data)
         fields = {*next(iter(source), ())}
-        if source.torn:
-            raise source.torn
+        if source.truncation_error:
+            raise source.truncation_error
     if "\0" in (text.strip("\0")[:100] if len(fields) > 2 else text):  # an archive may have records inside
         reason = "not a text file: save the history as JSON Lines or CSV"
     elif text[0] not in "{[" and any(map(str.isdecimal, fields)):
@@ -124,12 +124,12 @@ def has_operations(path: str, data: bytes) -> bool:
     except HistoryError:
         return False
     if format == "jepsen":
-        return re.search(rb":(?:type|f|op|operation)[\s,]+[:\"]", data.lstrip()[:SIZE]) is not None
+        return re.search(rb":(?:type|f|op|operation)[\s,]+[:\"]", data.lstrip()[:HEAD_BYTES]) is not None
     if format != "records":
         return True
-    from .parsers.records import are_operations, beginning
+    from .parsers.records import are_operations, head_records
 
-    return are_operations(beginning(data))
+    return are_operations(head_records(data))
 
 
 def first_line(data: bytes) -> tuple[int, bytes, int]:
@@ -147,7 +147,7 @@ def first_object(data: bytes) -> dict[str, Any]:
             return msgspec.json.decode(line, type=dict)
         from json import JSONDecoder  # slow to load
 
-        found = JSONDecoder().raw_decode(data.lstrip()[1:SIZE].decode(errors="replace").lstrip())[0]
+        found = JSONDecoder().raw_decode(data.lstrip()[1:HEAD_BYTES].decode(errors="replace").lstrip())[0]
         return found if isinstance(found, dict) else {}
     return {}
 

@@ -29,7 +29,7 @@ _STATUS: Final = (
 )
 _ADDRESS: Final = r"\w+://\S+|(?<!\w)/\S+"
 _QUOTED: Final = r"""(?<=[( ])(['"])[\w.:-]*\1(?!:)"""
-_LONGEST: Final = 1000
+_MAX_TEXT_CHARS: Final = 1000
 
 
 def text_of_error(error: Any) -> str:
@@ -39,44 +39,47 @@ def text_of_error(error: Any) -> str:
 
 def is_missing(error: object) -> bool:
     """Return whether the error definitely means that the key is missing, like `HTTP Error 404` or `NoSuchKey`."""
-    return _sense(error) == {"missing"}
+    return _categories(error) == {"missing"}
 
 
 def hints_at_missing(error: object) -> bool:
     """Return whether the error mentions a missing item, even if it also suggests other causes."""
-    return "missing" in _sense(error) or re.search(r"(?i)not.?(?:found|exist)|no.?such|missing", str(error)) is not None
+    return (
+        "missing" in _categories(error)
+        or re.search(r"(?i)not.?(?:found|exist)|no.?such|missing", str(error)) is not None
+    )
 
 
 def is_lost(error: object) -> bool:
     """Return whether the error is known to be indeterminate: a timeout, a lost connection or a server failure."""
-    return "lost" in _sense(error) and "missing" not in _sense(error)
+    return "lost" in _categories(error) and "missing" not in _categories(error)
 
 
 def is_silent_on_key(error: object) -> bool:
     """Return whether the error reveals nothing about the key, because the response was lost or the request rejected."""
-    return bool(_sense(error)) and "missing" not in _sense(error)
+    return bool(_categories(error)) and "missing" not in _categories(error)
 
 
 @lru_cache(4096, typed=True)
-def _sense(error: object) -> frozenset[str]:
+def _categories(error: object) -> frozenset[str]:
     """Return the error's categories. A key may be called `timeout`, so quoted names are a fallback, and paths are
     ignored.
     """
-    text = str(error)[:_LONGEST] if type(error) in (str, int) else ""
+    text = str(error)[:_MAX_TEXT_CHARS] if type(error) in (str, int) else ""
     if not re.search(r"[A-Za-z]{3}|^[45]", text):  # Most values have neither a word nor a status.
         return frozenset()
     text = re.sub(_ADDRESS, " ", text)
     unquoted = re.sub(_QUOTED, " ", text)
-    return _signs(text) if unquoted == text else _signs(unquoted) or _signs(text)
+    return _categorize_text(text) if unquoted == text else _categorize_text(unquoted) or _categorize_text(text)
 
 
-def _signs(text: str) -> frozenset[str]:
+def _categorize_text(text: str) -> frozenset[str]:
     status = int(found[1]) if (found := re.search(_STATUS, text)) else 0
-    return _signs_of_words(status, re.sub(r"[0-9]+", "0", text))
+    return _categorize_words(status, re.sub(r"[0-9]+", "0", text))
 
 
 @lru_cache(4096)
-def _signs_of_words(status: int, text: str) -> frozenset[str]:
+def _categorize_words(status: int, text: str) -> frozenset[str]:
     """Cached, because many texts differ only in their numbers."""
     parts = [_words(part) for part in re.split(r"[:;(){}\[\],]|\.(?=[A-Z])", text)]
 

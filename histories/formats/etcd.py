@@ -31,9 +31,9 @@ Step: TypeAlias = list[Any]
 REVISION: Final = "the revision"
 """The name of the register for the store's revision."""
 
-NOT_JUDGED: Final = "etcd requests: versions, failed conditions and historical reads are not checked"
+UNCHECKED_WARNING: Final = "etcd requests: versions, failed conditions and historical reads are not checked"
 
-HASHED: Final = 20
+MIN_HASHED_BYTES: Final = 20
 """Values of at least this many bytes are recorded only as a hash, except in the writes of a transaction."""
 
 _PUT, _DELETE = "put-operation", "delete-operation"
@@ -55,21 +55,21 @@ class _Request:
 
     def __init__(self, records: Records, record: Record) -> None:
         if not is_request(record):
-            raise records.blame("expected an etcd request, like the preceding records")
+            raise records.error_here("expected an etcd request, like the preceding records")
         self.record = record
         self.line = records.number
-        self.given = record["Input"]
-        txn = self.given["Txn"] or {}
+        self.input = record["Input"]
+        txn = self.input["Txn"] or {}
         self.conditions = txn.get("Conditions") or []
-        self.then = txn.get("OperationsOnSuccess") or []
-        self.otherwise = txn.get("OperationsOnFailure") or []
-        self.puts = [op["Put"] for op in self.then + self.otherwise if op["Type"] == _PUT]
-        self.learn(record.get("Output") or {}, record["Return"])
+        self.on_success = txn.get("OperationsOnSuccess") or []
+        self.on_failure = txn.get("OperationsOnFailure") or []
+        self.puts = [op["Put"] for op in self.on_success + self.on_failure if op["Type"] == _PUT]
+        self.set_response(record.get("Output") or {}, record["Return"])
 
-    def learn(self, output: Record, returned: int) -> None:
+    def set_response(self, output: Record, returned: int) -> None:
         """Record the response, and the time at which it arrived."""
         self.returned = returned
-        self.found = output.get("Range")
+        self.range_response = output.get("Range")
         self.revision: int = max(0, output.get("Revision") or output.get("PersistedRevision") or 0)
         """The store's revision after the request, or 0 if it is not reported, as for a compaction."""
 
@@ -77,21 +77,23 @@ class _Request:
         if output.get("Persisted") or output.get("PartialResponse"):  # It was applied, but the branch may be unknown.
             is_lost |= bool(self.conditions) and not output.get("PersistedRevision")
         if output.get("ClientError"):
-            self.fate = "fail"
+            self.outcome = "fail"
         else:
-            self.fate = "info" if is_lost else "ok"
+            self.outcome = "info" if is_lost else "ok"
 
         txn = output.get("Txn") or {}
-        self.held = self.conditions if txn and not txn.get("Failure") else []
-        chosen = self.otherwise if txn.get("Failure") else self.then
+        self.met_conditions = self.conditions if txn and not txn.get("Failure") else []
+        chosen = self.on_failure if txn.get("Failure") else self.on_success
         results = txn.get("Results") or []
-        self.done = [*zip_longest(chosen, results[: len(chosen)])]
+        self.executed = [*zip_longest(chosen, results[: len(chosen)])]
         """The operations of the executed branch, each with its result, or None if that was not reported."""
-        self.seen = [entry for found in (self.found, *results) for entry in (found or {}).get("KVs") or ()]
+        self.entries_read = [
+            entry for found in (self.range_response, *results) for entry in (found or {}).get("KVs") or ()
+        ]
         """The keys that the request read, with their values and the revisions that wrote them."""
-        self.changed = [
+        self.definite_writes = [
             (op["Put"]["Key"], _value(op["Put"])) if op["Type"] == _PUT else (op["Delete"]["Key"], None)
-            for op, result in (self.done if self.fate == "ok" else ())
+            for op, result in (self.executed if self.outcome == "ok" else ())
             if op["Type"] == _PUT or (op["Type"] == _DELETE and (result is None or result.get("Deleted")))
         ]
         """The keys and values that it definitely wrote. Deleting a missing key creates no revision."""
@@ -104,22 +106,30 @@ class Transactions:
         """Raise `HistoryError` if some revisions were created by clients that are not in the records."""
         self.records = records
         self.requests = requests = [_Request(records, record) for record in records]
-        _ask_witnesses(requests)
-        is_revoked = any(request.given["LeaseRevoke"] for request in requests)
+        _confirm_observed_puts(requests)
+        is_revoked = any(request.input["LeaseRevoke"] for request in requests)
         self.keys = {put["Key"] for request in requests for put in request.puts}
         self.leased = {put["Key"] for request in requests for put in request.puts if is_revoked and put.get("LeaseID")}
 
-        known = [request for request in requests if request.changed and request.revision]
+        known = [request for request in requests if request.definite_writes and request.revision]
         self.revisions = sorted({request.revision for request in known})
-        self.written = {(key, request.revision): value for request in known for key, value in request.changed}
+        self.written = {(key, request.revision): value for request in known for key, value in request.definite_writes}
         """(key, revision) -> the value written."""
 
         # Each revision needs a known writer, or a request that may have created it.
         latest = max(
-            [1, *(revision for request in requests for revision in (request.revision, *map(_modified, request.seen)))]
+            [
+                1,
+                *(
+                    revision
+                    for request in requests
+                    for revision in (request.revision, *map(_mod_revision, request.entries_read))
+                ),
+            ]
         )
         unknown = sum(
-            bool(request.given["LeaseRevoke"]) or (request.fate != "ok" and _writes(request.then + request.otherwise))
+            bool(request.input["LeaseRevoke"])
+            or (request.outcome != "ok" and _has_writes(request.on_success + request.on_failure))
             for request in {*requests} - {*known}
         )
         missing = latest - 1 - len(self.revisions) - unknown
@@ -129,20 +139,22 @@ class Transactions:
             raise HistoryError(why, records.path)
 
     def __iter__(self) -> Iterator[Record]:
-        self.records.warnings.append(NOT_JUDGED)
+        self.records.warnings.append(UNCHECKED_WARNING)
         for request in self.requests:
             self.records.number = request.line
-            if request.fate == "info" and _writes(request.otherwise):
-                raise self.records.blame("cannot determine which writes of this transaction were applied: remove it")
-            if request.fate != "fail" and (
+            if request.outcome == "info" and _has_writes(request.on_failure):
+                raise self.records.error_here(
+                    "cannot determine which writes of this transaction were applied: remove it"
+                )
+            if request.outcome != "fail" and (
                 steps := [step for step in self._steps(request) if step[1] not in self.leased]
             ):
                 yield {
                     "client": request.record["ClientId"],
                     "op": "txn",
                     "in": [[name, key, None if name == "r" else value] for name, key, value in steps],
-                    "out": steps if request.fate == "ok" else None,
-                    "unknown": request.fate == "info",
+                    "out": steps if request.outcome == "ok" else None,
+                    "unknown": request.outcome == "info",
                     "call": request.record["Call"],
                     "return": request.returned,
                 }
@@ -150,23 +162,25 @@ class Transactions:
     def _steps(self, request: _Request) -> Iterator[Step]:
         """Yield the request's reads and writes, including possible ones if its outcome is unknown."""
         if revision := request.revision:
-            yield ["r", REVISION, self._last(revision - bool(request.changed))]
-        if (range_request := request.given["Range"]) and not range_request.get("Revision") and request.found:
-            yield from self._read(range_request, request.found)
-        for condition in request.held:
+            yield ["r", REVISION, self._last_known_revision(revision - bool(request.definite_writes))]
+        if (range_request := request.input["Range"]) and not range_request.get("Revision") and request.range_response:
+            yield from self._read(range_request, request.range_response)
+        for condition in request.met_conditions:
             if not condition.get("ExpectedVersion"):
                 expected = condition.get("ExpectedRevision")
-                yield from self._written_by(condition["Key"], expected) if expected else [["r", condition["Key"], None]]
-        for op, result in request.done:
+                yield from (
+                    self._read_of_revision(condition["Key"], expected) if expected else [["r", condition["Key"], None]]
+                )
+        for op, result in request.executed:
             if op["Type"] == _PUT:
-                yield ["w", op["Put"]["Key"], self._held(op["Put"], revision)]
+                yield ["w", op["Put"]["Key"], self._versioned_value(op["Put"], revision)]
             elif op["Type"] == _DELETE:
                 if result is not None and not result.get("Deleted"):
                     yield ["r", op["Delete"]["Key"], None]
                 yield ["w", op["Delete"]["Key"], None]
             elif result is not None:
                 yield from self._read(op["Range"], result)
-        if request.changed and revision:
+        if request.definite_writes and revision:
             yield ["w", REVISION, revision]
 
     def _read(self, range_request: Record, response: Record) -> Iterator[Step]:
@@ -174,9 +188,9 @@ class Transactions:
         entries = response.get("KVs") or []
         for entry in entries:
             if range_request.get("KeysOnly"):
-                yield from self._written_by(entry["Key"], _modified(entry))
+                yield from self._read_of_revision(entry["Key"], _mod_revision(entry))
             else:
-                yield ["r", entry["Key"], self._held(entry, _modified(entry))]
+                yield ["r", entry["Key"], self._versioned_value(entry, _mod_revision(entry))]
         names = {entry["Key"] for entry in entries}
         begin = range_request["Start"]
         end = range_request.get("End")
@@ -184,50 +198,50 @@ class Transactions:
         covered = {key for key in self.keys if begin <= key < last} if end else {begin}
         yield from (["r", key, None] for key in sorted(covered - names))
 
-    def _last(self, revision: int) -> int | None:
+    def _last_known_revision(self, revision: int) -> int | None:
         """Return the latest revision up to `revision` whose writer is known, or None."""
         index = bisect_right(self.revisions, revision)
         return self.revisions[index - 1] if index else None
 
-    def _held(self, holder: Record, revision: int) -> list[Any]:
+    def _versioned_value(self, holder: Record, revision: int) -> list[Any]:
         """Return `[value, revision]`, with None as the revision if its writer is not known."""
-        return [_value(holder), revision if self._last(revision) == revision else None]
+        return [_value(holder), revision if self._last_known_revision(revision) == revision else None]
 
-    def _written_by(self, key: str, revision: int) -> list[Step]:
+    def _read_of_revision(self, key: str, revision: int) -> list[Step]:
         """A read of what this revision wrote, if that is known."""
         return [["r", key, [self.written[key, revision], revision]]] if (key, revision) in self.written else []
 
 
-def _ask_witnesses(requests: list[_Request]) -> None:
+def _confirm_observed_puts(requests: list[_Request]) -> None:
     """Mark an indeterminate put as successful if its value is unique for the key and was read.
 
     It completed no later than the first response that reports its revision or a later one.
     """
-    put_counts = Counter(_name(put) for request in requests for put in request.puts)
-    entries = (entry for request in requests for entry in request.seen if entry.get("Value"))
-    revision_read = {_name(entry): _modified(entry) for entry in entries}
+    put_counts = Counter(_key_and_value(put) for request in requests for put in request.puts)
+    entries = (entry for request in requests for entry in request.entries_read if entry.get("Value"))
+    revision_read = {_key_and_value(entry): _mod_revision(entry) for entry in entries}
 
     # `earliest_return[i]` is the earliest time in `responses[i:]`.
     responses = sorted((request.revision, request.returned) for request in requests if request.revision)
     earliest_return = [*accumulate((time for _, time in reversed(responses)), min)][::-1]
 
     for request in requests:
-        observed = [put for put in map(_name, request.puts) if revision_read.get(put) and put_counts[put] == 1]
-        if request.fate == "info" and observed:
+        observed = [put for put in map(_key_and_value, request.puts) if revision_read.get(put) and put_counts[put] == 1]
+        if request.outcome == "info" and observed:
             revision = revision_read[observed[0]]
             returned = earliest_return[bisect_left(responses, (revision,))]
-            request.learn({"Persisted": True, "PersistedRevision": revision}, returned)
+            request.set_response({"Persisted": True, "PersistedRevision": revision}, returned)
 
 
-def _name(holder: Record) -> tuple[str, str]:
+def _key_and_value(holder: Record) -> tuple[str, str]:
     return holder["Key"], repr(_value(holder))
 
 
-def _modified(found: Record) -> int:
+def _mod_revision(found: Record) -> int:
     return found.get("ModRevision") or 0
 
 
-def _writes(operations: list[Record]) -> bool:
+def _has_writes(operations: list[Record]) -> bool:
     return any(op["Type"] != "range-operation" for op in operations)
 
 
@@ -235,7 +249,7 @@ def _value(holder: Record) -> Any:
     """Return an entry's value. A long value is represented by its 32-bit FNV-1a hash."""
     value = holder.get("Value") or {}
     text = value.get("Value", "")
-    if not value.get("Hash") and len(text.encode()) < HASHED:
+    if not value.get("Hash") and len(text.encode()) < MIN_HASHED_BYTES:
         return text
     hashed = reduce(lambda found, byte: (found ^ byte) * 0x01000193 % 2**32, text.encode(), 0x811C9DC5)
     return ["hash", value.get("Hash") or hashed]

@@ -7,15 +7,17 @@ from typing import Final
 
 from .vocabulary import normalize_name, parts_of, words
 
-BY_PART: Final = 1000
+PARTIAL_MATCH_RANK: Final = 1000
 """The rank of a meaning that only a part of the name suggests."""
 
-_MOMENTS: Final = "{}time {}at {}ts {}timestamp {}instant {}utc {}seq {}index {}idx {}tick t{} ts{} time{} timestamp{}"
-_MONOTONIC: Final = "{}mono {}monotonic {}monotime {}perf mono{} monotonic{} perf{}"
-_VALUES: Final = "{}value {}val value{} val{}"
+_TIME_TEMPLATES: Final = (
+    "{}time {}at {}ts {}timestamp {}instant {}utc {}seq {}index {}idx {}tick t{} ts{} time{} timestamp{}"
+)
+_MONOTONIC_TEMPLATES: Final = "{}mono {}monotonic {}monotime {}perf mono{} monotonic{} perf{}"
+_VALUE_TEMPLATES: Final = "{}value {}val value{} val{}"
 
 
-def _named(forms: str, verbs: str) -> str:
+def _expand_templates(forms: str, verbs: str) -> str:
     return " ".join(form.format(verb) for verb in verbs.split() for form in forms.split())
 
 
@@ -31,19 +33,19 @@ NAMES: Final[dict[str, str]] = {
     "target": "to dst dest destination target toaccount receiver recipient payee credit creditaccount",
     "amount": "amount amt sum money cents quantity",
     "time": "t time timestamp ts at when clock eventtime timens",
-    "call": _named(_MONOTONIC, "call invoke start begin")
+    "call": _expand_templates(_MONOTONIC_TEMPLATES, "call invoke start begin")
     + " call called invoke invoked invocation start started begin began begun t0 issued sent inv "
     "enter entered submitted "
-    + _named(
-        _MOMENTS,
+    + _expand_templates(
+        _TIME_TEMPLATES,
         "call called invoke invoked invocation start started begin began begun issue issued sent request req "
         "submit submitted inv requested enter entered opened",
     )
     + " sendtime sendts starttimeunix request from",
-    "return": _named(_MONOTONIC, "return response end finish complete")
+    "return": _expand_templates(_MONOTONIC_TEMPLATES, "return response end finish complete")
     + " return returned end ended complete completed completion finish finished t1 received stop exit exited acked "
-    + _named(
-        _MOMENTS,
+    + _expand_templates(
+        _TIME_TEMPLATES,
         "return returned ret end ended complete completed completion finish finished receive received stop "
         "stopped response resp res reply done ack acked responded replied exit exited commit committed closed",
     )
@@ -57,10 +59,12 @@ NAMES: Final[dict[str, str]] = {
     "statuscode httpstatus httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer "
     "output out res ret retval returned",
     "input": "in input inputs arg args argument arguments param params parameters argv request req written wrote sent "
-    + _named(_VALUES, "in input arg param sent write written req request put set")
+    + _expand_templates(_VALUE_TEMPLATES, "in input arg param sent write written req request put set")
     + " opval payload body amount delta increment addend by step new newvalue",
     "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
-    + _named(_VALUES, "out output read resp response result reply return returned ret received observed got")
+    + _expand_templates(
+        _VALUE_TEMPLATES, "out output read resp response result reply return returned ret received observed got"
+    )
     + " read received observed actual got granted acquired gotlock lockacquired lockgranted obtained locked members "
     "elements balances previous",
     "value": "value val v values data content contents element elem item opvalue operationvalue some",
@@ -73,7 +77,7 @@ NAMES: Final[dict[str, str]] = {
     "version": "version ver tversion",
     "versionfound": "versionfound",
     "ifmatch": "ifmatch ifgenerationmatch ifetag ifversion ifrevision "
-    + _named("expected{}", "etag tag generation version revision rev"),
+    + _expand_templates("expected{}", "etag tag generation version revision rev"),
     "ifabsent": "ifnonematch ifabsent ifnotexists onlyifabsent createonly nx",
     "tag": "",
     "fence": "fence fencingtoken fencetoken",
@@ -89,11 +93,11 @@ RANKS: Final = {
 }
 """Meaning -> name -> rank. A lower rank is more likely."""
 
-OFFICIAL: Final = words("process client clientid f op operation key value in out input output call return")
+STANDARD_NAMES: Final = words("process client clientid f op operation key value in out input output call return")
 """Names that take precedence over other names with the same meaning."""
 
-SPACES: Final = words("table tablename bucket namespace collection keyspace schema")
-NUMBERED_SPACES: Final = words("db database run runid runno trial seed test testname")
+NAMESPACES: Final = words("table tablename bucket namespace collection keyspace schema")
+NUMBERED_NAMESPACES: Final = words("db database run runid runno trial seed test testname")
 """Namespace fields. The same key in two namespaces identifies two objects."""
 
 MACHINES: Final = words("hostname machine machineid pod podname container containerid vm clienthost clientnode")
@@ -106,7 +110,7 @@ IGNORABLE_FIELDS: Final = words(
 )
 """Fields that no verdict depends on, once the times of operations are known."""
 
-CIRCUMSTANCES: Final = words(
+CONTEXT_FIELDS: Final = words(
     "region zone az dc datacenter rack site peer coordinator phase stage fault nemesis chaos severity consistency "
     "bytes size len length scenario suite build tags remote upstream served redirects try inflight"
 )
@@ -115,37 +119,37 @@ CIRCUMSTANCES: Final = words(
 MAYBE_KEYS: Final = words("key entity doc document row cell record pk znode name set")
 """Names of keys that may also name something else. They count if no other field is the key, and their values fit."""
 
-THINGS: Final = words("item object obj sent received")
+MAYBE_VALUES: Final = words("item object obj sent received")
 """Names of values that are also names of keys or times. They hold values only if some operation has none."""
 
 TAGS: Final = words("etag tag generation version versionid revision modrevision rev resourceversion")
 """Names of object version tags. They are used only together with conditional writes."""
 
-LISTS: Final = words("args arguments params parameters argv")
+ARGUMENT_LISTS: Final = words("args arguments params parameters argv")
 """Names of lists with all arguments of an operation."""
 
-OF_STATEMENTS: Final = {
+STATEMENT_NAMES: Final = {
     "txn": words("txn txnid tx txid trx trxid xid xact xactid transaction transactionid"),
     "f": words("sql statement stmt query"),
     "low": words("low lo from lower startkey fromkey min"),
     "high": words("high hi to upper endkey tokey max"),
     "where": words("where predicate filter"),
-    "table": SPACES,
+    "table": NAMESPACES,
     "rows": words("rows rowcount affected rowsaffected affectedrows numrows nrows updatecount"),
     "input": words("bindings binds bind bindvars"),
 }
-OF_SQL: Final = {"rows": words("count changes"), "outcome": words("tag commandtag statusmessage")}
+SQL_NAMES: Final = {"rows": words("count changes"), "outcome": words("tag commandtag statusmessage")}
 """Additional field names for each meaning in statement logs. `SQL_NAMES` applies only to SQL logs."""
 
 QUALIFIERS: Final = words("limit offset ifmatch ifnonematch condition")
 """Fields that modify a statement in a way that transaction steps cannot express."""
 
-LONGEST_GROUP: Final = 50
+MAX_MEAN_TRANSACTION_SIZE: Final = 50
 """If more operations than this share a value on average, it identifies a test phase or a session, not a transaction."""
 
 _TRANSACTIONS: Final = words("txn tx trx xid txid txnid xact transaction")
 
-_INSIDE: Final[Mapping[str, Mapping[str, str]]] = {
+_NESTED_MEANINGS: Final[Mapping[str, Mapping[str, str]]] = {
     "client": {"id": "client"},
     "input": {"value": "input", "output": "input", "type": "f", "time": "call"},
     "output": {"value": "output", "input": "output", "version": "versionfound", "time": "return", "type": "outcome"},
@@ -160,7 +164,7 @@ def stem(field: str) -> str:
     return normalize_name(field.rpartition(".")[2])[0]
 
 
-def head(field: str) -> str:
+def base_name(field: str) -> str:
     """Return the stem without a suffix such as `id` or `name`: `row` for `row_id`."""
     *parts, last = parts_of(field.rpartition(".")[2]) or [""]
     return "".join(parts) if parts and last in ("id", "no", "nr", "num", "number", "name", "idx") else stem(field)
@@ -171,7 +175,7 @@ def names_transaction(field: str) -> bool:
     return not _TRANSACTIONS.isdisjoint(parts_of(field))
 
 
-def named(meaning: str, fields: Iterable[str]) -> list[str]:
+def fields_suggesting(meaning: str, fields: Iterable[str]) -> list[str]:
     """The fields whose names suggest the meaning, the likeliest first."""
     return sorted(
         (field for field in fields if meaning in candidate_meanings(field)),
@@ -192,15 +196,27 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
         # A table has `request_key` for `request.key`.
         return candidate_meanings(".".join((*outer, first, "_".join(rest))))
     if not meanings and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
-        meanings = {"error": BY_PART}
+        meanings = {"error": PARTIAL_MATCH_RANK}
     if not meanings and re.search("(?:status|outcome|code|sqlstate)$", name):
-        meanings = {"outcome": BY_PART}
-    if not meanings and head(field) not in ("lock", "item", "user"):  # `lock_id` may name a request, `item_id` a value
-        meanings = {meaning: BY_PART for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
+        meanings = {"outcome": PARTIAL_MATCH_RANK}
+    if not meanings and base_name(field) not in (
+        "lock",
+        "item",
+        "user",
+    ):  # `lock_id` may name a request, `item_id` a value
+        meanings = {
+            meaning: PARTIAL_MATCH_RANK for meaning in ("client", "key", "node") if base_name(field) in RANKS[meaning]
+        }
         ends = [m for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]]  # `withdraw_from`
-        meanings |= dict.fromkeys(ends, BY_PART)
+        meanings |= dict.fromkeys(ends, PARTIAL_MATCH_RANK)
 
     inside = next(
-        (_INSIDE[meaning] for holder in reversed(outer) for meaning in _INSIDE if holder in RANKS[meaning]), {}
+        (
+            _NESTED_MEANINGS[meaning]
+            for holder in reversed(outer)
+            for meaning in _NESTED_MEANINGS
+            if holder in RANKS[meaning]
+        ),
+        {},
     )
     return {inside.get(meaning, meaning): rank for meaning, rank in reversed(meanings.items())}

@@ -15,7 +15,7 @@ from ..history import History
 from ..operation import BY_KEY, Outcome, Value
 from ..value import ATOMS, to_value
 from .detect import first_line
-from .parsers.lines import UNDECODABLE, RawValue, Source, describe
+from .parsers.lines import UNDECODABLE, RawValue, Source, describe_json_error
 from .rows.plain import read_ours
 
 VERSIONS: Final = (1, 2)
@@ -80,11 +80,11 @@ def read(path: str, data: bytes) -> History:
     try:
         header = msgspec.json.decode(line, type=_Header)
     except UNDECODABLE as error:
-        raise source.blame(describe(error, line)) from None
+        raise source.error_here(describe_json_error(error, line)) from None
     if header.format != "splitbrain":
-        raise source.blame(f"the format is {header.format!r}, not 'splitbrain'")
+        raise source.error_here(f"the format is {header.format!r}, not 'splitbrain'")
     if header.version not in VERSIONS:
-        raise source.blame(
+        raise source.error_here(
             f"format version {header.version} is not supported (newest: {VERSIONS[-1]}): upgrade Splitbrain"
         )
 
@@ -98,18 +98,22 @@ def read(path: str, data: bytes) -> History:
     try:
         history = History.from_events(map(_to_event, source.lines(_decode, number + 1)), source.warnings)
     except HistoryError as error:  # the event at fault is the one that was read last
-        raise source.blame(error.reason) from None
+        raise source.error_here(error.reason) from None
     return history if header.initial is None else replace(history, initial=to_value(header.initial))
 
 
-def line_of(path: str, data: bytes, index: int, answer: bool) -> int | None:
+def line_of(path: str, data: bytes, index: int, completion: bool) -> int | None:
     """Return the line of an operation's invocation, or of its `completion`. Raises `HistoryError`."""
     source = Source(path, data)
     invoked = []
     for line in source.lines(_decode, first_line(data)[0] + 1):
         if isinstance(line, _Invoke):
             invoked.append(astuple(line)[0])
-        if len(invoked) > index and isinstance(line, _Ok if answer else _Invoke) and astuple(line)[0] == invoked[index]:
+        if (
+            len(invoked) > index
+            and isinstance(line, _Ok if completion else _Invoke)
+            and astuple(line)[0] == invoked[index]
+        ):
             return source.number
     return None
 

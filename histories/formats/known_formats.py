@@ -20,11 +20,11 @@ from ..columns import NO_TIME, OUTCOMES, Columns
 from ..field_mapping import OWN, FieldMapping
 from ..history import History
 from ..labels import Labels
-from ..operation import is_of_lock
+from ..operation import is_lock_operation
 from ..process_splits import ProcessSplits
 from ..value import to_value
 from .error_texts import hints_at_missing, is_silent_on_key
-from .parsers.lines import Record, connect_errors
+from .parsers.lines import Record, connect_error_warnings
 from .rows import plain
 from .rows.numbering import recoded
 from .vocabulary import READ_OPS, UNITS, operation
@@ -39,13 +39,13 @@ _FIELDS: Final = {
     "etcd": _PAIRED | {"unknown": "unknown"},
     "events": _JEPSEN | {"time": "t"},
 }
-_OF_CLIENTS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
+_JEPSEN_CLIENT_FIELDS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
-"""Bit flags for where a string occurs in the file: see `Place` in foreign.hpp."""
+"""Bit flags for where a string occurs in the file: see `Endpoint` in foreign.hpp."""
 
 
-def constant(format: str, records: int, unused: Iterable[str] = ()) -> FieldMapping:
+def fixed_mapping(format: str, records: int, unused: Iterable[str] = ()) -> FieldMapping:
     """Return the fixed field mapping of a known format."""
     fields = {meaning: (name,) for meaning, name in _FIELDS.get(format, _JEPSEN | {"time": "time"}).items()}
     return FieldMapping(format, {**fields, "none": tuple(unused)}, records=records)
@@ -56,7 +56,7 @@ def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: boo
     from .mapping.layout import functions_of  # plain files need neither
     from .mapping.operations import operations_of
 
-    reported_mapping = constant(table.format, len(table.lines), unused)
+    reported_mapping = fixed_mapping(table.format, len(table.lines), unused)
     named = {**reported_mapping.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
     fields = {meaning: names for meaning, names in named.items() if meaning != "none" and names[0] in table}
     mapping = replace(reported_mapping, fields=fields, invocations=("invoke",) if "type" in fields else ())
@@ -72,11 +72,13 @@ def is_complete(history: History, data: bytes) -> bool:
     for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
         if not all(_are_parts(value, kind) for value in inputs):
             return False
-    if mapping.format in ("events", "elle") and _may_have_answers_in_errors(columns):
+    if mapping.format in ("events", "elle") and _may_have_results_in_errors(columns):
         return False
     if mapping.format != "paired" and _has_keys_in_maps(columns):
         return False
-    unused = [field for field in mapping.fields["none"] if field not in _OF_CLIENTS or mapping.format == "paired"]
+    unused = [
+        field for field in mapping.fields["none"] if field not in _JEPSEN_CLIENT_FIELDS or mapping.format == "paired"
+    ]
     read_inputs = {} if mapping.format == "jepsen" else _read_inputs(columns)
     if not unused and not read_inputs:
         return True
@@ -92,7 +94,7 @@ def _has_keys_in_maps(columns: Columns) -> bool:
     return any(type(value) is tuple and value and not _are_parts(value, "read") for value in inputs)
 
 
-def _may_have_answers_in_errors(columns: Columns) -> bool:
+def _may_have_results_in_errors(columns: Columns) -> bool:
     """Mirrors `_infer_errors_of_typed_events`: a read has an error that may say "not found"."""
     if columns.outcomes == {0}:
         return False
@@ -135,7 +137,7 @@ def read_natively(data: bytes, format: str) -> History | None:
     native_result = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
     if not native_result:
         return None
-    convert = _of_jepsen if format in ("jepsen", "elle") else _of_lines
+    convert = _from_jepsen if format in ("jepsen", "elle") else _from_json_lines
     with suppress(*plain.NOT_PLAIN):
         if converted := convert(native_result, data, format):
             history, mapping = converted
@@ -160,10 +162,10 @@ def _begins_with_named_field(data: bytes) -> bool:
     )
 
 
-def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
+def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     raw, usage_flags, after_unknown, while_open, unconnected, coarse, continued = native_result
-    columns = _tidy(plain.to_columns(raw), after_unknown)
-    nemesis_lines = plain.others(data, raw)
+    columns = _normalized(plain.to_columns(raw), after_unknown)
+    nemesis_lines = plain.other_lines(data, raw)
     flagged_values = [*compress(zip(usage_flags, columns.values, strict=False), usage_flags)]
     names_are_strings = all(isinstance(value, str | None) or flags == _NODE for flags, value in flagged_values)
     if not names_are_strings or "" in columns.functions:
@@ -171,8 +173,8 @@ def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, Fi
     events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
     columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
     splits = ProcessSplits(after_unknown, while_open)
-    warnings = [*splits.warnings(), *connect_errors(unconnected)]
-    labels = Labels("numbers", unit, clients=_continued(continued))
+    warnings = [*splits.warnings(), *connect_error_warnings(unconnected)]
+    labels = Labels("numbers", unit, clients=_continued_processes(continued))
     unused = [str(value) for flags, value in flagged_values if flags & _FIELD]
     if nemesis_lines:  # the fields of the nemesis do not count
         nemesis_text = b"".join(nemesis_lines)
@@ -182,17 +184,17 @@ def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, Fi
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
         history = history.with_labels(labels).with_source(process_splits=splits)
         is_all_pending = columns.outcomes == {OUTCOMES.index("info")} and unused  # another field may hold the returns
-        return None if is_all_pending else (history, constant(format, len(columns), unused))
+        return None if is_all_pending else (history, fixed_mapping(format, len(columns), unused))
     from .jepsen import nemesis, value_conventions
 
     lines = [_fault(line, line.get("t"), unit) for line in map(msgspec.json.decode, nemesis_lines)]
     raw_history = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
-    history = value_conventions.understood(raw_history, (), True)
+    history = value_conventions.apply_conventions(raw_history, (), True)
     history = history.with_labels(labels).with_source(process_splits=splits)
-    return history, constant(format, events + len(lines) + unconnected, unused)
+    return history, fixed_mapping(format, events + len(lines) + unconnected, unused)
 
 
-def _continued(column: bytes) -> tuple[tuple[int, int], ...]:
+def _continued_processes(column: bytes) -> tuple[tuple[int, int], ...]:
     """Each fresh process, with the process of the file that it continues."""
     numbers = array("q", column)
     return tuple(zip(numbers[::2], numbers[1::2], strict=True))
@@ -222,7 +224,7 @@ class _NativeJepsen(NamedTuple):
     """The operations that were moved to new processes for these two reasons, as in `ProcessSplits`."""
     stated: Any
     """For each operation, whether its response was in an `:output` field."""
-    untold: bytes
+    unparsed_spans: bytes
     """(value index, start offset, end offset) for each value that needs the Python EDN parser."""
     other_fields: str
     flags: int
@@ -230,19 +232,19 @@ class _NativeJepsen(NamedTuple):
     continued: bytes
 
 
-def _of_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
+def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     from .jepsen import nemesis, value_conventions
     from .parsers import edn, forms
 
     read = _NativeJepsen(*native_result)
     columns = plain.to_columns(read.columns)
     values = [*columns.values]
-    spans = array("q", read.untold)
+    spans = array("q", read.unparsed_spans)
     texts = [data[begin:end].decode() for begin, end in zip(spans[1::3], spans[2::3], strict=True)]
     # These values cannot be expressed in JSON.
     for number, form in zip(spans[::3], edn.read("", 1, "\n".join(texts)), strict=True):
         values[number] = to_value(forms.value_of(form))
-    columns = _tidy(replace(columns, values=values), read.after_unknown)
+    columns = _normalized(replace(columns, values=values), read.after_unknown)
     has_times = read.flags & 1
     has_keys = read.flags & 2
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
@@ -257,15 +259,19 @@ def _of_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, F
     splits = ProcessSplits(read.after_unknown, read.while_open)
     raw_history = History.from_columns(columns, nemesis.faults(lines), splits.warnings())
     unused = (name.lstrip(":") for name in read.other_fields.split())
-    labels = Labels("nanoseconds" if has_times else "positions", clients=_continued(read.continued))
-    history = value_conventions.understood(raw_history, read.stated, bool(has_keys))
+    labels = Labels("nanoseconds" if has_times else "positions", clients=_continued_processes(read.continued))
+    history = value_conventions.apply_conventions(raw_history, read.stated, bool(has_keys))
     history = history.with_labels(labels).with_source(process_splits=splits)
-    return history, constant(format, records, unused)
+    return history, fixed_mapping(format, records, unused)
 
 
-def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:
+def _normalized(columns: Columns, after_unknown: Sequence[int]) -> Columns:
     """Convert nodes and errors to strings, and normalize keys. Raises `HistoryError` if the file is not plain."""
-    if not len(columns) or 0 in distinct(columns.f) or (after_unknown[0] and any(map(is_of_lock, columns.functions))):
+    if (
+        not len(columns)
+        or 0 in distinct(columns.f)
+        or (after_unknown[0] and any(map(is_lock_operation, columns.functions)))
+    ):
         raise HistoryError("the native reader does not support unnamed operations or lock holders")
     if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):
         return columns

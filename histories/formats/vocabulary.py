@@ -44,24 +44,24 @@ OPERATIONS: Final = {
 }
 """The aliases of each operation kind."""
 
-VAGUE: Final = {"read": words("snapshot audit current total value list"), "write": words("assign save")}
+VAGUE_ALIASES: Final = {"read": words("snapshot audit current total value list"), "write": words("assign save")}
 """Names that are reads or writes only if the file has no others. Otherwise, they may be admin operations."""
 
-_OF_SETS: Final = {
+_SET_ALIASES: Final = {
     **dict.fromkeys(words("add sadd insert"), "add"),
     **dict.fromkeys(words("remove srem discard erase delete del"), "remove"),
     **dict.fromkeys(words("contains has member ismember sismember includes"), "contains"),
 }
 
-LONGEST_WORD: Final = 2_000
+MAX_TOKEN_CHARS: Final = 2_000
 """The number of characters of a string that are searched for known tokens. A value may have megabytes."""
 
-OF_HASHES: Final = words("hget hset hsetnx hdel")
+REDIS_HASH_COMMANDS: Final = words("hget hset hsetnx hdel")
 """The commands of Redis whose object is a field of a key."""
 
-TAKING: Final = words("dequeue pop take drain")
-READ_OPS: Final = TAKING | words("read get peek list scan size contains range generate")
-ONLY_READING: Final = READ_OPS - TAKING - {"generate"}
+REMOVING_READS: Final = words("dequeue pop take drain")
+READ_OPS: Final = REMOVING_READS | words("read get peek list scan size contains range generate")
+READ_ONLY_OPS: Final = READ_OPS - REMOVING_READS - {"generate"}
 WRITE_OPS: Final = words("write put append add enqueue insert push exchange create put-if")
 COUNTER_OPS: Final = words("inc decr fetch-add")
 COMPARING: Final = words("cas compare-exchange")
@@ -71,7 +71,7 @@ MUTATING_OPS: Final = WRITE_OPS | COUNTER_OPS | COMPARING | REFUSABLE | {"delete
 """Groups of operation kinds. Reads need a response, writes need an input, and `REFUSABLE` ones may be rejected."""
 
 UNITS: Final = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9}
-_UNITS: Final = {
+_UNIT_ALIASES: Final = {
     **dict.fromkeys(words("ns nsec nano nanos nanosecond nanoseconds"), "ns"),
     **dict.fromkeys(words("us μs usec micro micros microseconds"), "us"),
     **dict.fromkeys(words("ms msec milli millis milliseconds"), "ms"),
@@ -82,7 +82,7 @@ INVOKE: Final = words(
     "invoke invoked invocation call called calling start started starting begin begun request requested req send sent "
     "issue issued submit submitted schedule scheduled dispatch dispatched enter entered initiated inv"
 )
-TAKEN: Final = words(
+LOCK_HELD_TOKENS: Final = words(
     "busy locked held taken occupied denied notacquired notlocked wouldblock alreadylocked alreadyheld inuse"
 )
 """Responses to an acquire that did not get the lock."""
@@ -108,7 +108,7 @@ _WORDS: Final = {
     "null": "nil null none undefined nothing na nan",
 }
 _MEANINGS: Final = {word: meaning for meaning, text in _WORDS.items() for word in text.split()}
-_OURS: Final = {other: ours for ours, others in OPERATIONS.items() for other in (ours, *others.split())}
+_KIND_BY_ALIAS: Final = {other: ours for ours, others in OPERATIONS.items() for other in (ours, *others.split())}
 _AFFIX: Final = r"^(?:op|k|err)(?=..)|(?<=...)(?:op|operation|request|req|command|cmd)$"
 
 FAILURE: Final = (
@@ -150,8 +150,8 @@ NOTICE: Final = (
 )
 """Matches the start of a notice or warning that a database sends along with a result."""
 
-_STATES: Final = r"(?:40001|40P01|25P02|23505|55P03)\b"
-_REACHES: Final = {
+_SQL_STATES: Final = r"(?:40001|40P01|25P02|23505|55P03)\b"
+_ROLLBACK_SCOPES: Final = {
     "transaction": r"deadlock found|record has changed since last read|^\W*(?:error |code |errno )?(?:1213|1020)\b",
     "statement": r"duplicate entry|lock wait timeout exceeded|constraint failed|database (?:table )?is locked"
     r"|SQLITE_BUSY|^\W*(?:error |code |errno )?1062\b|transaction within a transaction"
@@ -159,7 +159,7 @@ _REACHES: Final = {
     "until the end": r"could not serialize|deadlock detected|violates \w+(?:[ -]\w+)? constraint|transaction is aborted"
     r"|canceling statement due to|could not obtain lock|SerializationFailure|UniqueViolation|DeadlockDetected"
     r"|InFailedSqlTransaction|LockNotAvailable|restart transaction|TransactionRetry|TransactionContext Error"
-    rf"|(?:^\W*(?:error:? )?|(?:sql.?state|code)\W*){_STATES}|[(\[]{_STATES}[)\]]",
+    rf"|(?:^\W*(?:error:? )?|(?:sql.?state|code)\W*){_SQL_STATES}|[(\[]{_SQL_STATES}[)\]]",
 }
 """Error patterns by rollback scope.
 
@@ -182,7 +182,7 @@ _GENERIC: Final = words(
 
 def parts_of(name: str) -> list[str]:
     """Split a name into lowercase words."""
-    parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name[:LONGEST_WORD]))
+    parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name[:MAX_TOKEN_CHARS]))
     return [part.lower() for part in parts]
 
 
@@ -190,13 +190,13 @@ def parts_of(name: str) -> list[str]:
 def normalize_name(name: str) -> tuple[str, str]:
     """Return the lowercase name without punctuation, namespace or unit suffix, and that time unit (or "")."""
     parts = parts_of(name.rpartition("/")[2])
-    unit = _UNITS.get(parts[-1], "") if len(parts) > 1 else ""
+    unit = _UNIT_ALIASES.get(parts[-1], "") if len(parts) > 1 else ""
     return "".join(parts[:-1] if unit else parts), unit
 
 
 def stems(text: str) -> tuple[str, str, str]:
     """Normalize a name such as `OpType.READ_OP` in three ways: whole, without affixes, and without generic parts."""
-    text = text[:LONGEST_WORD]
+    text = text[:MAX_TOKEN_CHARS]
     constant = re.fullmatch(r"<?(?:[A-Za-z_]\w*(?:\.|::))+(\w+)(?:: [^>]*>)?", text)
     text = constant[1] if constant else text.replace("/", "")
     name = normalize_name(text)[0]
@@ -205,13 +205,13 @@ def stems(text: str) -> tuple[str, str, str]:
 
 @lru_cache(4096)
 def operation(f: str) -> str:
-    """Return the operation's kind, such as `write` for `SET`. An unknown name is returned unchanged."""
-    return f if f in OPERATIONS else next(filter(None, map(_OURS.get, stems(f.rpartition("/")[2]))), f)
+    """Return the operation's kind, such as `write` for `SET_TIMER`. An unknown name is returned unchanged."""
+    return f if f in OPERATIONS else next(filter(None, map(_KIND_BY_ALIAS.get, stems(f.rpartition("/")[2]))), f)
 
 
 def set_operations(functions: Iterable[str]) -> dict[str, str]:
     """Return each operation's kind if they belong to a set with `remove` or `contains`, and otherwise {}."""
-    names = {f: next(filter(None, map(_OF_SETS.get, stems(f))), operation(f)) for f in functions}
+    names = {f: next(filter(None, map(_SET_ALIASES.get, stems(f))), operation(f)) for f in functions}
     kinds = {*names.values()}
     has_changes = "add" in kinds or kinds >= {"remove", "contains"}
     if not has_changes or not kinds <= {"add", "remove", "contains", "read", "get"}:
@@ -247,7 +247,7 @@ def is_known_word(value: object) -> bool:
 
 def _excerpt(text: str) -> str:
     """Both ends of a long text, because a traceback has its error at one of them."""
-    return text if len(text) <= LONGEST_WORD else f"{text[: LONGEST_WORD // 2]} {text[-LONGEST_WORD // 2 :]}"
+    return text if len(text) <= MAX_TOKEN_CHARS else f"{text[: MAX_TOKEN_CHARS // 2]} {text[-MAX_TOKEN_CHARS // 2 :]}"
 
 
 def _http_meaning(status: int) -> str:
@@ -293,7 +293,9 @@ def rollback_scope(error: str) -> str | None:
 
     The scope is the `statement` or the `transaction`. PostgreSQL also rejects all statements `until the end` of it.
     """
-    return next((scope for scope, pattern in _REACHES.items() if re.search(pattern, error, re.IGNORECASE)), None)
+    return next(
+        (scope for scope, pattern in _ROLLBACK_SCOPES.items() if re.search(pattern, error, re.IGNORECASE)), None
+    )
 
 
 @lru_cache(4096)
@@ -305,7 +307,7 @@ def count_in(text: str) -> int | None:
 
 def is_blank(value: object) -> bool:
     """Whether the value is null, or a known word for null."""
-    return value is None or (type(value) is str and value[:LONGEST_WORD].lower().strip("<>()") in _BLANK)
+    return value is None or (type(value) is str and value[:MAX_TOKEN_CHARS].lower().strip("<>()") in _BLANK)
 
 
 _BLANK: Final = words(_WORDS["null"]) | {"", "-", "n/a"}

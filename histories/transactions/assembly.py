@@ -42,15 +42,15 @@ class Assembly:
         self.standing = array("i")
         self.kind = bytearray()
         self.key = array("i")
-        self.place = array("i")
+        self.step_version = array("i")
         self.odd = array("i")
         self.keys: dict[Hashable, int] = {}
-        self.found: list[list[Hashable]] = []
+        self.values_by_key: list[list[Hashable]] = []
         """Per key: a list's elements in order, or a register's values in order of first appearance."""
-        self.slots: list[dict[Hashable, int] | None] = []
+        self.version_numbers: list[dict[Hashable, int] | None] = []
         """Per key: a register's version number for each value, or None for a list."""
         self.revisions: dict[tuple[int, int], Value] = {}
-        self.written: list[tuple[int, int, Hashable]] = []
+        self.appends: list[tuple[int, int, Hashable]] = []
         """(transaction, step, element) for each append."""
         self.open: list[tuple[int, int, AmbiguousRead]] = []
 
@@ -73,13 +73,13 @@ class Assembly:
     def add(self, t: int, steps: Iterable[Sequence[Any]]) -> None:
         """Add a transaction's steps, after `end`. Values must be canonical, and a read of a list must be a `list`."""
         keys = self.keys
-        values_by_key = self.found
+        values_by_key = self.values_by_key
         registers = self.registers
         key_column = self.key
         kinds = self.kind
-        version_column = self.place
-        written = self.written
-        slots: Any = self.slots
+        version_column = self.step_version
+        written = self.appends
+        slots: Any = self.version_numbers
         ok = self.outcome[t] == OK
 
         self.first[t] = len(kinds)
@@ -88,7 +88,7 @@ class Assembly:
             if f not in READS:
                 k = keys[key] if key in keys else self._new_key(key)
                 if key in registers:
-                    version_column.append(self._slot(k, value))
+                    version_column.append(self._version_of(k, value))
                 else:
                     written.append((t, len(kinds), value))
                     version_column.append(0)
@@ -98,53 +98,53 @@ class Assembly:
                 k = keys[key] if key in keys else self._new_key(key)
                 version = 0
                 if type(value) is AmbiguousRead:
-                    version = self._open(t, value)
+                    version = self._add_ambiguous_read(t, value)
                 elif key in registers:
-                    version = 0 if value is None else slots[k].get(value) or self._slot(k, value)
+                    version = 0 if value is None else slots[k].get(value) or self._version_of(k, value)
                 elif value:
                     # Of this read and the longest one so far, one must be a prefix of the other.
                     version = len(value)
                     order = values_by_key[k]
                     if version <= len(order):
                         if order[:version] != value:
-                            version = self._incompatible(t)
+                            version = self._add_incompatible_read(t)
                     elif value[: len(order)] == order:
                         values_by_key[k] = value
                     else:
-                        version = self._incompatible(t)
+                        version = self._add_incompatible_read(t)
                 version_column.append(version)
                 kinds.append(READ)
                 key_column.append(k)
         self.last[t] = len(kinds)
 
-    def give(self, key: Hashable, value: Hashable, version: Value) -> None:
+    def set_revision(self, key: Hashable, value: Hashable, version: Value) -> None:
         """Record the version that the database reported for a register's value."""
         k = self.keys[key]
-        self.revisions.setdefault((k, self._slot(k, value)), version)
+        self.revisions.setdefault((k, self._version_of(k, value)), version)
 
     def _new_key(self, key: Hashable) -> int:
         """Register a new key, and return its number."""
-        self.keys[key] = len(self.found)
-        self.found.append([])
-        self.slots.append({} if key in self.registers else None)
-        return len(self.found) - 1
+        self.keys[key] = len(self.values_by_key)
+        self.values_by_key.append([])
+        self.version_numbers.append({} if key in self.registers else None)
+        return len(self.values_by_key) - 1
 
-    def _slot(self, k: int, value: Hashable) -> int:
+    def _version_of(self, k: int, value: Hashable) -> int:
         """Return the version number of a register's value, assigning the next one if the value is new."""
-        slots = self.slots[k]
+        slots = self.version_numbers[k]
         assert slots is not None
         if value not in slots:
             slots[value] = len(slots) + 1
-            self.found[k].append(value)
+            self.values_by_key[k].append(value)
         return slots[value]
 
-    def _open(self, t: int, read: AmbiguousRead) -> int:
+    def _add_ambiguous_read(self, t: int, read: AmbiguousRead) -> int:
         self.open.append((t, len(self.kind), read))
         if read.is_internal:
             self.odd.extend((Problem.INTERNAL, t, len(self.kind)))
         return -1
 
-    def _incompatible(self, t: int) -> int:
+    def _add_incompatible_read(self, t: int) -> int:
         self.odd.extend((Problem.INCOMPATIBLE, t, len(self.kind)))
         return -1
 
@@ -156,14 +156,14 @@ class Assembly:
         """Resolve each version's writer and return the columns. Call this after adding all steps."""
         names = list(self.keys)
         versions = array("i", [0])
-        for order in self.found:
+        for order in self.values_by_key:
             versions.append(versions[-1] + len(order))
         writers = array("i", [UNWRITTEN]) * versions[-1]
-        self._place_appends(versions, writers)
+        self._resolve_appends(versions, writers)
         if self.registers:
-            self._place_writes(versions, writers)
+            self._resolve_writes(versions, writers)
 
-        ordered = array("B", [LIST if slots is None else UNORDERED for slots in self.slots])
+        ordered = array("B", [LIST if slots is None else UNORDERED for slots in self.version_numbers])
         return Transactions(
             process=self.process,
             outcome=array("B", self.outcome),
@@ -174,30 +174,32 @@ class Assembly:
             standing=self.standing,
             kind=array("B", self.kind),
             key=self.key,
-            place=self.place,
+            place=self.step_version,
             versions=versions,
             writers=writers,
             ordered=ordered,
             odd=self.odd,
             steps_of=steps_of,
             key_named=lambda k: original(names[k]),
-            elements_of=lambda k: [*map(original, self.found[k])],
+            elements_of=lambda k: [*map(original, self.values_by_key[k])],
             rows=range(len(self.process)) if rows is None else rows,
             revisions=self.revisions,
             open=self.open,
         )
 
-    def _place_appends(self, versions: "array[int]", writers: "array[int]") -> None:
+    def _resolve_appends(self, versions: "array[int]", writers: "array[int]") -> None:
         """Find each append's position in its list, and record it as that version's writer."""
         positions_by_key: list[dict[Hashable, int]] = []
-        for k, order in enumerate(self.found if self.written else ()):
-            positions = {element: index for index, element in enumerate(order, 1)} if self.slots[k] is None else {}
+        for k, order in enumerate(self.values_by_key if self.appends else ()):
+            positions = (
+                {element: index for index, element in enumerate(order, 1)} if self.version_numbers[k] is None else {}
+            )
             positions_by_key.append(positions)
 
         key = self.key
-        step_version = self.place
+        step_version = self.step_version
         outcome = self.outcome
-        for t, step, element in self.written:
+        for t, step, element in self.appends:
             k = key[step]
             position = positions_by_key[k].get(element)
             if position is not None:
@@ -206,29 +208,29 @@ class Assembly:
                 if writers[version] == UNWRITTEN and outcome[t] != FAIL:
                     writers[version] = t
                 else:
-                    self._write(version, t, step, writers)
+                    self._record_writer(version, t, step, writers)
 
         for k, positions in enumerate(positions_by_key):
-            if len(positions) < len(self.found[k]) and self.slots[k] is None:
+            if len(positions) < len(self.values_by_key[k]) and self.version_numbers[k] is None:
                 self._find_duplicates(k, positions, versions[k], writers)
 
     def _find_duplicates(self, k: int, positions: Mapping[Hashable, int], base: int, writers: "array[int]") -> None:
         """Handle elements that occur twice in a list: an anomaly if appended once, and ambiguous if appended twice."""
-        for position, element in enumerate(self.found[k], 1):
+        for position, element in enumerate(self.values_by_key[k], 1):
             last = positions[element]
             if position != last:
                 if writers[base + last - 1] >= 0:
                     self.odd.extend((Problem.DUPLICATE, writers[base + last - 1], k))
                 writers[base + position - 1] = AMBIGUOUS if writers[base + last - 1] != UNWRITTEN else UNWRITTEN
 
-    def _place_writes(self, versions: "array[int]", writers: "array[int]") -> None:
+    def _resolve_writes(self, versions: "array[int]", writers: "array[int]") -> None:
         for t in self.standing:
             for step in range(self.first[t], self.last[t]):
                 k = self.key[step]
-                if self.slots[k] is not None and self.kind[step] == WRITE:
-                    self._write(versions[k] + self.place[step] - 1, t, step, writers)
+                if self.version_numbers[k] is not None and self.kind[step] == WRITE:
+                    self._record_writer(versions[k] + self.step_version[step] - 1, t, step, writers)
 
-    def _write(self, version: int, t: int, step: int, writers: "array[int]") -> None:
+    def _record_writer(self, version: int, t: int, step: int, writers: "array[int]") -> None:
         """Record a version's writer. It is ambiguous if more than one of its writes did not fail."""
         previous_writer = writers[version]
         if previous_writer == UNWRITTEN or (previous_writer >= 0 and self.outcome[previous_writer] == FAIL):

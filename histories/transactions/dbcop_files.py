@@ -15,15 +15,15 @@ import msgspec
 from splitbrain.errors import HistoryError
 
 from ..history import History
-from .session_files import Listed, history_of, without_zeros
+from .session_files import ListedTransaction, history_of, without_zeros
 
 _STEP: Final = r"([A-Za-z_]\w*)(:=(?=\d)|==)(\d{1,40}|\?)"
 _TRANSACTION: Final = re.compile(rf"\[(?P<steps>(?:\s*{_STEP})+)\s*\](?P<aborted>!?)\s*")
 _NUMBER: Final = struct.Struct("<Q")
 _EVENT: Final = struct.Struct("<?QQ?")
 """Whether it is a write, its key, its value, and whether it succeeded."""
-_PARAMETERS: Final = 5
-_TEXTS: Final = 3
+_HEADER_NUMBERS: Final = 5
+_HEADER_STRINGS: Final = 3
 """A binary file begins with the parameters of its generator, then the name of the database and two times."""
 
 
@@ -49,7 +49,7 @@ def read_json(path: str, data: bytes) -> History:
         raise HistoryError(f"malformed dbcop history: {error}", path) from None
 
     sessions = decoded.data if isinstance(decoded, _File) else decoded
-    listed: list[Listed] = []
+    listed: list[ListedTransaction] = []
     for session, transactions in enumerate(sessions):
         for transaction in transactions:
             accesses = (entry for event in transaction.events for entry in event.items())
@@ -60,7 +60,7 @@ def read_json(path: str, data: bytes) -> History:
 
 def read_text(path: str, data: bytes) -> History:
     """Parse dbcop's text format. Raises HistoryError for a malformed line."""
-    listed: list[Listed] = []
+    listed: list[ListedTransaction] = []
     session = 0
     for number, raw_line in enumerate(data.decode(errors="replace").splitlines(), 1):
         line = raw_line.partition("//")[0].strip()
@@ -88,15 +88,15 @@ def read_binary(path: str) -> History:
         raise HistoryError("the file is truncated or is not a dbcop history: copy it again", path) from None
 
 
-def _binary(data: bytes) -> Iterator[Listed]:
-    at = _PARAMETERS * _NUMBER.size
+def _binary(data: bytes) -> Iterator[ListedTransaction]:
+    at = _HEADER_NUMBERS * _NUMBER.size
 
     def take(layout: struct.Struct) -> tuple[int, ...]:
         nonlocal at
         at += layout.size
         return layout.unpack_from(data, at - layout.size)
 
-    for _ in range(_TEXTS):
+    for _ in range(_HEADER_STRINGS):
         (length,) = take(_NUMBER)
         at += length
     for session in range(*take(_NUMBER)):

@@ -14,19 +14,19 @@ from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
 from ..field_mapping import FieldMapping, Options
 from ..formats.detect import first_object, is_edn
-from ..history import History, InColumns
+from ..history import ColumnarHistory, History
 from ..labels import Labels
 from ..operation import Operation, Outcome
 from ..source import Source
 from .columns import Transactions
 
-BEGINNING = 1 << 16
+HEAD_BYTES = 1 << 16
 """The number of leading bytes used to detect transactions."""
 
 
 def read(name: str, data: bytes, options: Options) -> History | None:
     """Read a transaction history, or return None if the start of the data shows none. Raises HistoryError."""
-    begin = data[:BEGINNING]
+    begin = data[:HEAD_BYTES]
     if not options and (reader := reader_of_sessions(name, begin)):
         return reader(name, data)
     if _may_have_statements(begin) or ("fields", "txn") in options:
@@ -44,7 +44,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
 def refuse_log_without_results(name: str, data: bytes) -> None:
     """Raise HistoryError for a PostgreSQL, MariaDB or SQLAlchemy `echo` log, which lacks the results."""
     of_postgres = rb'(?:LOG:  |,LOG,\d+,"|"message": ?")(?:duration: [\d.]+ ms +)?(?:statement|execute [^:\n]+): '
-    if re.search(of_postgres + rb"|sqlalchemy\.engine\.\w|\d Query\t", data[:BEGINNING]):
+    if re.search(of_postgres + rb"|sqlalchemy\.engine\.\w|\d Query\t", data[:HEAD_BYTES]):
         advice = "record each statement in the client, with its session, its rows or count, its error and its times"
         raise HistoryError(f"this log has no results: {advice}", name) from None
 
@@ -112,7 +112,7 @@ def _has_steps(begin: bytes) -> bool:
     return re.search(rb'\[\s*(\[\s*[":]+[rwRW]|\{\s*")', begin) is not None
 
 
-class TransactionFile(InColumns):
+class TransactionFile(ColumnarHistory):
     """A natively read transaction history. `Operation` objects are created on demand."""
 
     path: str
@@ -128,9 +128,9 @@ class TransactionFile(InColumns):
         return read, (self.path, self.data, {}), {"warnings": self.warnings, "source": self.source}
 
     @classmethod
-    def of(cls, path: str, data: bytes, given: Transactions) -> "TransactionFile":
+    def of(cls, path: str, data: bytes, transactions: Transactions) -> "TransactionFile":
         """Wrap the transactions that were read from `data`."""
-        return cls._unchecked(path=path, data=data, transactions=given)
+        return cls._unchecked(path=path, data=data, transactions=transactions)
 
     @cached_property
     def labels(self) -> Labels:
@@ -146,7 +146,7 @@ class TransactionFile(InColumns):
     def _reading(self) -> FieldMapping | None:
         """Return the fixed field mapping if the file is in a Jepsen format, and otherwise None."""
         in_edn = is_edn(self.data)
-        if not in_edn and "process" not in first_object(self.data[:BEGINNING]):
+        if not in_edn and "process" not in first_object(self.data[:HEAD_BYTES]):
             return None
         records = self.data.count(b":process " if in_edn else b'"process"')
         return FieldMapping("jepsen" if in_edn else "elle", records=records) if records else None

@@ -47,17 +47,17 @@ class Comparison(Struct, frozen=True):
     constants: tuple[Value, ...]
     modulus: int = 0
 
-    def holds(self, given: Any) -> bool | None:
+    def holds(self, operand: Any) -> bool | None:
         """Whether the comparison is true of a key or a value; None if databases would differ."""
-        if given == NULL or NULL in self.constants:
-            return given in self.constants if self.sign == "=" else given != NULL
-        kinds = {_kind(given), *map(_kind, self.constants)}
+        if operand == NULL or NULL in self.constants:
+            return operand in self.constants if self.sign == "=" else operand != NULL
+        kinds = {_kind(operand), *map(_kind, self.constants)}
         is_ordering = self.sign not in ("=", "<>", "!=")
-        if len(kinds) > 1 or (is_ordering and kinds != {float}) or (self.modulus and type(given) is not int):
+        if len(kinds) > 1 or (is_ordering and kinds != {float}) or (self.modulus and type(operand) is not int):
             return None
         if self.modulus:
-            given = given % (self.modulus if given >= 0 else -self.modulus)  # SQL keeps the sign
-        return given in self.constants if self.sign == "=" else _COMPARISONS[self.sign](given, self.constants[0])
+            operand = operand % (self.modulus if operand >= 0 else -self.modulus)  # SQL keeps the sign
+        return operand in self.constants if self.sign == "=" else _COMPARISONS[self.sign](operand, self.constants[0])
 
 
 class Predicate(Struct, frozen=True):
@@ -67,9 +67,9 @@ class Predicate(Struct, frozen=True):
     of_value: tuple[Comparison, ...] = ()
 
 
-def meets(comparisons: tuple[Comparison, ...], given: Value) -> bool | None:
+def meets(comparisons: tuple[Comparison, ...], operand: Value) -> bool | None:
     """Whether all comparisons are true; None if that is not known."""
-    results = [comparison.holds(given) for comparison in comparisons]
+    results = [comparison.holds(operand) for comparison in comparisons]
     if False in results:
         return False
     return None if None in results else True

@@ -33,7 +33,7 @@ NAMES: Final = {
 
 COMMON_NAMES: Final = {Problem.ABORTED: "aborted read", Problem.INTERMEDIATE: "intermediate read"}
 
-OF_LEVEL: Final = {
+WEAKEST_FORBIDDING_LEVEL: Final = {
     Problem.UNWRITTEN: "read-uncommitted",
     Problem.DUPLICATE: "read-uncommitted",
     Problem.MISPLACED: "read-uncommitted",

@@ -24,7 +24,7 @@ try:
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = native.WANTED
+    NATIVE = native.ENABLED
 """Whether native code is used."""
 
 _OURS: Final = re.compile(rb'\s*\{"format":"splitbrain","version":1\}\s*\n')

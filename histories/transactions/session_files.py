@@ -28,7 +28,7 @@ _PLUME: Final = re.compile(r"([rw])\((-?\d{1,40}), ?(-?\d{1,40}), ?(\d{1,18}), ?
 _AWDIT: Final = re.compile(r"([rw]) +(\d{1,40}) +(\d{1,40})")
 _NO_TIMES: Final = "the file has no invocation times, so real time orders only the transactions within each session"
 
-Listed: TypeAlias = tuple[int, Outcome, Any]
+ListedTransaction: TypeAlias = tuple[int, Outcome, Any]
 """A transaction as these files list it: its session, its outcome and its steps."""
 
 
@@ -37,13 +37,13 @@ def read_sessions(path: str, data: bytes) -> History:
     transactions: dict[tuple[int, int], list[tuple[str, int, int]]] = {}
     for f, key, value, session, number in _steps(path, data.decode(errors="replace")):
         transactions.setdefault((session, number), []).append((f, key, value))
-    listed: list[Listed] = [
+    listed: list[ListedTransaction] = [
         (session, "ok" if t >= 0 else "fail", steps) for (session, t), steps in transactions.items()
     ]
     return without_zeros(listed)
 
 
-def without_zeros(listed: Sequence[Listed]) -> History:
+def without_zeros(listed: Sequence[ListedTransaction]) -> History:
     """Build the history, treating a read of 0 as the initial value unless a transaction wrote 0 to that key."""
     zeros = {key for _, _, steps in listed for f, key, value in steps if f == "w" and not value}
     history = history_of(
@@ -84,7 +84,7 @@ def read_events(path: str, data: bytes) -> History | None:
     return general_reader.read(path, b"\n".join(lines), "elle", {})
 
 
-def history_of(transactions: Iterable[Listed]) -> History:
+def history_of(transactions: Iterable[ListedTransaction]) -> History:
     """Build a history in which all transactions have the same time, so that only session order applies."""
     operations = []
     processes: dict[int, int] = {}

@@ -18,8 +18,8 @@ QUERIES: Final = READS | {SCAN, EXISTS}
 """The steps that change nothing."""
 
 
-def are_steps(given: Value) -> bool:
+def are_steps(value: Value) -> bool:
     """Whether a value is a list of steps, each with a key, and perhaps a value and its version."""
-    return isinstance(given, tuple) and all(
-        isinstance(step, tuple) and 2 <= len(step) <= 4 and step[0] in STEPS for step in given
+    return isinstance(value, tuple) and all(
+        isinstance(step, tuple) and 2 <= len(step) <= 4 and step[0] in STEPS for step in value
     )

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-from ..formats.field_names import candidate_meanings, named, stem
+from ..formats.field_names import candidate_meanings, fields_suggesting, stem
 from .columns import APPEND, DELETE, READS, WRITES
 from .step_lists import QUERIES, STEPS
 
@@ -46,7 +46,11 @@ def with_steps(data: bytes) -> bytes | None:
 
     fields = {name for record in records for name, value in record.items() if _holds_steps(record, name, value)}
     are_sets = all(stem(name) in SETS for name in fields)
-    if not fields or (len(fields) > 1 and not are_sets) or (len(records) == 1 and not named("client", records[0])):
+    if (
+        not fields
+        or (len(fields) > 1 and not are_sets)
+        or (len(records) == 1 and not fields_suggesting("client", records[0]))
+    ):
         return None  # lists of whole operations, by client or for the whole history
     if are_sets:  # Include the set fields that are always empty.
         fields = {name for record in records for name in record if stem(name) in SETS}
@@ -91,7 +95,7 @@ def _transaction(rest: _Record, steps: Sequence[Sequence[Any]]) -> _Record:
     """The record with its steps in the fields that the general loader knows."""
     if rest.get("type") in EVENTS:
         return {"f": "txn", "process": 0, **rest, "value": steps or None}
-    if not steps and not named("call", rest) and not named("client", rest):
+    if not steps and not fields_suggesting("call", rest) and not fields_suggesting("client", rest):
         return rest  # a header, or a note
     if type(rest.get("committed")) is bool and "success" not in rest:
         rest["success"] = rest.pop("committed")

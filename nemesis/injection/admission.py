@@ -9,7 +9,7 @@ from ..family import KILLS, Family
 from ..selection import limit
 from .cluster_state import ClusterState
 
-FEWEST_REPLICAS = 3
+MIN_REPLICAS = 3
 """The minimum group size for `corruption`. A smaller group has no majority if the damaged server cannot restart."""
 
 
@@ -22,16 +22,16 @@ def admit(
     """
     admitted, reasons = [], []
     for name in chosen:
-        reason = objection_to(family, name, cluster, model)
+        reason = rejection_reason(family, name, cluster, model)
         if reason:
             reasons.append(reason)
         else:
             admitted.append(name)
-            cluster = after(family, name, cluster)
+            cluster = state_after(family, name, cluster)
     return tuple(sorted(admitted)), reasons[0] if reasons else ""
 
 
-def objection_to(family: Family, name: str, cluster: ClusterState, model: FaultModel | None) -> str:
+def rejection_reason(family: Family, name: str, cluster: ClusterState, model: FaultModel | None) -> str:
     """Return the reason why this fault may not stop the node now, or "" if it may."""
     if name not in cluster.groups:
         return f"{name} is not a server"
@@ -41,7 +41,7 @@ def objection_to(family: Family, name: str, cluster: ClusterState, model: FaultM
         return f"{name} is paused already"
     if model is None:
         return ""
-    reason = _too_many(family, name, cluster, model)
+    reason = _exceeded_limit(family, name, cluster, model)
     if reason or family == "pause":
         return reason
     if cluster.spare is not None and not cluster.spare(cluster.up, name):
@@ -51,7 +51,7 @@ def objection_to(family: Family, name: str, cluster: ClusterState, model: FaultM
     return ""
 
 
-def after(family: Family, name: str, cluster: ClusterState) -> ClusterState:
+def state_after(family: Family, name: str, cluster: ClusterState) -> ClusterState:
     """Return the cluster's state after the fault has stopped this node."""
     if family == "pause":
         return replace(cluster, paused=cluster.paused | {name})
@@ -64,7 +64,7 @@ def after(family: Family, name: str, cluster: ClusterState) -> ClusterState:
     )
 
 
-def _too_many(family: Family, name: str, cluster: ClusterState, model: FaultModel) -> str:
+def _exceeded_limit(family: Family, name: str, cluster: ClusterState, model: FaultModel) -> str:
     """Describe the group limit that stopping this node would exceed, or return ""."""
     group = cluster.groups[name]
     members = {member for member, member_group in cluster.groups.items() if member_group == group}
@@ -85,8 +85,8 @@ def _too_many(family: Family, name: str, cluster: ClusterState, model: FaultMode
         return f"only {maximum} of {group_label} may be away at once" if unavailable_count > maximum else ""
 
     if family == "corruption":
-        if len(members) < FEWEST_REPLICAS:
-            return f"damage needs {FEWEST_REPLICAS} replicas, so that two are left: add some, or use --beyond-tolerance"
+        if len(members) < MIN_REPLICAS:
+            return f"damage needs {MIN_REPLICAS} replicas, so that two are left: add some, or use --beyond-tolerance"
         if damaged := sorted(cluster.lost - {name}):
             return f"only one server may be damaged in a run, and that is {damaged[0]}"
 

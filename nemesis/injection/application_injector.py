@@ -8,17 +8,17 @@ from msgspec.structs import replace
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 
-from ..effects import begin
+from ..effects import new_effect
 from ..family import REQUESTS
 from ..fault import ANY_CLASS, Effect, Fault, Unit
 from .injector import FaultInjector
 from .request_kinds import RequestKinds
 
-LOOK: Final = 100 * MILLISECOND
+SHUTDOWN_POLL_INTERVAL_NS: Final = 100 * MILLISECOND
 """How often a deploy checks whether its server has finished shutting down."""
 
 
-class Requests(Protocol):
+class RequestPrimitives(Protocol):
     """The primitives for faults on single requests. A link is a (caller, called server) pair."""
 
     kinds: RequestKinds
@@ -30,7 +30,7 @@ class Requests(Protocol):
 class ApplicationInjector(FaultInjector):
     """The runtime must set `requests` and `is_shutting_down` before the first fault."""
 
-    requests: Requests
+    requests: RequestPrimitives
     is_shutting_down: Callable[[str], bool]
     _quiet_until = 0
 
@@ -43,21 +43,21 @@ class ApplicationInjector(FaultInjector):
             unit = replace(unit, fault=replace(fault, type=kind))
         super().begin(unit)
 
-    def caught(self, unit: int, server: str) -> None:
+    def on_request_caught(self, unit: int, server: str) -> None:
         """Fire the `caught` triggers that follow fault `unit`, which has just intercepted a request from `server`."""
         for armed in tuple(self.armed):
             if armed.trigger.moment == "caught" and armed.trigger.follows == unit:
                 self._fire_trigger(armed, server)
 
-    def be_quiet(self, time: int) -> None:
+    def start_quiet_period(self, duration_ns: int) -> None:
         """End all faults. Faults that start during the quiet period get no targets."""
-        self._quiet_until = max(self._quiet_until, self._time.now + time)
+        self._quiet_until = max(self._quiet_until, self._time.now + duration_ns)
         for unit_id in list(self._active):
             self.undo(unit_id)
 
-    def add_past(self, unit: Unit) -> None:
+    def record_past_fault(self, unit: Unit) -> None:
         """Record a fault that was over before the history began."""
-        effect = self.effects[unit.fault.unit] = begin(unit, self._time.now)
+        effect = self.effects[unit.fault.unit] = new_effect(unit, self._time.now)
         effect.stopped = effect.started
         self._listener.began(unit)
         self._listener.ended(effect.unit)
@@ -73,7 +73,7 @@ class ApplicationInjector(FaultInjector):
         """End a fault. A deploy first waits for the shutdown, so that a short one does not become a kill."""
         unit = self._active.get(unit_id)
         if unit is not None and unit.fault.family == "deploy" and any(map(self.is_shutting_down, unit.nodes)):
-            self._time.call(LOOK, self.undo, unit_id)
+            self._time.call(SHUTDOWN_POLL_INTERVAL_NS, self.undo, unit_id)
             return False
         if unit is not None and unit.fault.family in REQUESTS:
             self.requests.end(unit_id)

@@ -10,4 +10,4 @@ class ArmedFault:
         self.fault = fault
         self.trigger = trigger
         self.ends = ends
-        self.seen = 0
+        self.match_count = 0

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence, Set
 
 from splitbrain.systems.system import FaultModel
 
-from ..family import PROCESSES
+from ..family import RESOURCE_FAULTS
 from ..fault import Unit
 from .cluster_state import PRIMARY_ROLES, ClusterState
 from .model_callbacks import bind_admin_inputs, bind_spare_check
@@ -35,7 +35,7 @@ class ClusterObserver:
         """Every leader so far, the most recently elected last, and whether it was still leading when last observed."""
         self._primitives = primitives
         self._time = primitives.time
-        self._server_states = primitives.servers.seen
+        self._server_states = primitives.servers.states
         self._groups = groups
         self._clients = tuple(clients)
         self._model = model
@@ -50,7 +50,7 @@ class ClusterObserver:
         roles = {name: server.believes() for name, server in live.items()}
         start_attempts: dict[str, int] = {}
         if not self._is_handwritten:
-            start_attempts = {name: server.tries for name, server in live.items() if server.tries}
+            start_attempts = {name: server.start_attempts for name, server in live.items() if server.start_attempts}
         serving = frozenset(roles).difference(self._losing_power, start_attempts)
         # From its second start attempt on, a server is in neither set, so it is not killed again.
         starting = frozenset(name for name, attempts in start_attempts.items() if attempts == 1) - self._losing_power
@@ -75,7 +75,7 @@ class ClusterObserver:
             lost=self.servers_with_data_loss,
             drifting=nodes_by_family["clock.drift"],
             jumped=nodes_by_family["clock.jump"],
-            hampered={family: nodes for family, nodes in nodes_by_family.items() if family in PROCESSES},
+            hampered={family: nodes for family, nodes in nodes_by_family.items() if family in RESOURCE_FAULTS},
             hit=self._targets,
             sent=self._primitives.sent,
             administer=bind_admin_inputs(self._model, self._primitives.admin, live),

@@ -10,7 +10,7 @@ from splitbrain.systems.system import FaultModel
 from ..family import Family
 from ..fault import Fault, Trigger
 from ..plan import Aim
-from ..search_tuning import AT_ONCE, DOWN, FURTHER_TRY, TO_BEGIN
+from ..search_tuning import DOWNTIME_NS, FAULT_START_WINDOW_NS, INSTANT_NS, RETRY_PROBABILITY
 from ..selection import limit
 from .point_kinds import family_at, rank, repeated_step
 from .primitives import ServerState
@@ -34,21 +34,21 @@ class CrashPointSelector:
         """Set while clients are not being served. Faults on other servers would then only hide the cause."""
         self.is_held = False
         """Blocks faults until the first blackout. A restart makes all files durable, which would hide missing syncs."""
-        self.interrupted = ""
+        self.interrupted_step = ""
         """The rare step before which the last server was stopped. It is cleared when that server reaches it again."""
         self.kinds = aim.kinds
-        self._aim = aim
+        self._settings = aim
         self._model = model
         self._groups: Mapping[str, str] = {}
         self._units = units
         self._random = stream(seed, "nemesis", "points")
         self._tried = Counter(dict(aim.tried))
         self._visits: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
-        self._chosen_at = -TO_BEGIN
+        self._chosen_at = -FAULT_START_WINDOW_NS
 
     @property
     def is_done(self) -> bool:
-        return len(self.faults) >= self._aim.most
+        return len(self.faults) >= self._settings.most
 
     @property
     def last_server(self) -> str:
@@ -62,7 +62,7 @@ class CrashPointSelector:
         [(largest, size)] = Counter(self._groups.values()).most_common(1)
         return [name for name in self.servers if size == 1 or self._groups[name] == largest]
 
-    def see(self, servers: Mapping[str, ServerState], groups: Mapping[str, str]) -> None:
+    def register_servers(self, servers: Mapping[str, ServerState], groups: Mapping[str, str]) -> None:
         """Register the servers. The runtime keeps their states up to date."""
         self.servers = servers
         self._groups = groups
@@ -71,19 +71,19 @@ class CrashPointSelector:
     def choose(self, server: str, site: str, now: int) -> Fault | None:
         """Record that the server has reached a site. Return the fault to inject there, if any."""
         self._visits[server, site].append(now)
-        if (server, repeated_step(site)) == (self.last_server, self.interrupted):
-            self.interrupted = ""
+        if (server, repeated_step(site)) == (self.last_server, self.interrupted_step):
+            self.interrupted_step = ""
         family = self._family_at(server, site)
-        if family is None or self.is_held or not self._may_stop(server, now) or not self._wants(server, site):
+        if family is None or self.is_held or not self._may_stop(server, now) or not self._should_try(server, site):
             return None
         self._tried[site] += 1
         self._chosen_at = now
-        self.interrupted = repeated_step(site)
-        self.faults.append(self._fault(family, server, site))
+        self.interrupted_step = repeated_step(site)
+        self.faults.append(self._new_fault(family, server, site))
         return self.faults[-1]
 
     def _family_at(self, server: str, site: str) -> Family | None:
-        family = family_at(site, self._aim)
+        family = family_at(site, self._settings)
         return family if family and self._limit(family, server) else None
 
     def _limit(self, family: Family, server: str) -> int:
@@ -91,37 +91,45 @@ class CrashPointSelector:
 
     def _may_stop(self, server: str, now: int) -> bool:
         """Allow only one stopped server at a time. It may be stopped once more while it recovers."""
-        if self.is_done or now < self._chosen_at + TO_BEGIN or (self.is_stalled and server != self.last_server):
+        if (
+            self.is_done
+            or now < self._chosen_at + FAULT_START_WINDOW_NS
+            or (self.is_stalled and server != self.last_server)
+        ):
             return False
         others = (state for name, state in self.servers.items() if name != server)
-        return self.servers[server].tries <= 1 and all(state.up and not state.tries for state in others)
+        return self.servers[server].start_attempts <= 1 and all(
+            state.up and not state.start_attempts for state in others
+        )
 
-    def _wants(self, server: str, site: str) -> bool:
-        only = self._aim.only
+    def _should_try(self, server: str, site: str) -> bool:
+        only = self._settings.only
         if len(only) > 1:  # Crash a serving server at the first site, and at the next one during its recovery.
-            step = self.servers[server].tries
+            step = self.servers[server].start_attempts
             return step == len(self.faults) % len(only) and site == only[step]
         if only:
             return site in only
         tries = self._tried[site]
-        site_level = tries + max(rank(site), self.servers[server].tries)
-        if site in self._aim.spared or site_level >= self.level:
+        site_level = tries + max(rank(site), self.servers[server].start_attempts)
+        if site in self._settings.spared or site_level >= self.level:
             return False
-        return not tries or self._random.random() < FURTHER_TRY
+        return not tries or self._random.random() < RETRY_PROBABILITY
 
-    def _fault(self, family: Family, server: str, site: str) -> Fault:
-        at = _trigger(server, site, self._visits[server, site])
+    def _new_fault(self, family: Family, server: str, site: str) -> Fault:
+        at = _trigger_for_last_visit(server, site, self._visits[server, site])
         if family != "power":
-            return Fault(unit=next(self._units), family=family, on="trigger", at=at, lasts=DOWN)
+            return Fault(unit=next(self._units), family=family, on="trigger", at=at, lasts=DOWNTIME_NS)
         # If all servers lose the same write, none can repair the others.
         sizes = Counter(self._groups.values())
         hits_all = all(self._limit(family, name) >= sizes[group] for name, group in self._groups.items())
-        on = "all" if hits_all and not self.servers[server].tries else "trigger"
+        on = "all" if hits_all and not self.servers[server].start_attempts else "trigger"
         loses_all = self._tried[site] % 2  # The other tries keep some sectors, and so tear writes.
-        return Fault(unit=next(self._units), family=family, on=on, at=at, lasts=DOWN, delay=AT_ONCE, rate=loses_all)
+        return Fault(
+            unit=next(self._units), family=family, on=on, at=at, lasts=DOWNTIME_NS, delay=INSTANT_NS, rate=loses_all
+        )
 
 
-def _trigger(server: str, site: str, visits: list[int]) -> Trigger:
+def _trigger_for_last_visit(server: str, site: str, visits: list[int]) -> Trigger:
     """Return a trigger for the last visit. It counts from halfway since the previous one, to survive shrinking."""
     now = visits[-1]
     same_time = visits.count(now)

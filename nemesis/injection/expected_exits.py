@@ -6,18 +6,18 @@ from typing import Final
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import FaultModel
 
-from ..family import CLOCKS, DISKS, KILLS, STOPS
+from ..family import CLOCKS, FILE_ERRORS, KILLS, STOPS
 from ..fault import Effect, Unit
 from ..selection import tolerates
 from .admission import admit
 from .cluster_state import ClusterState
 from .targets import PER_BILLION
 
-NOTICE: Final = SECOND
+DEADLINE_DETECTION_NS: Final = SECOND
 """The time within which a server notices that a time skip has expired a deadline."""
 
 
-def exceeds(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
+def exceeds_fault_model(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
     """Return whether a fault that is about to start exceeds the model in its type, size or number of servers."""
     family = unit.fault.family
     if family in STOPS:
@@ -33,7 +33,7 @@ def exceeds(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
     return not all(tolerates(tolerance, family, model) for tolerance in tolerances)
 
 
-def excuse_of(server: str, effects: Sequence[Effect], unpromised: Container[int], now: int) -> str:
+def fault_explaining_exit(server: str, effects: Sequence[Effect], untolerated_ids: Container[int], now: int) -> str:
     """Return the type of the fault that explains the server's exit, or "".
 
     `untolerated_ids` are the faults beyond the model. A time skip counts only if the run had no other fault,
@@ -41,13 +41,15 @@ def excuse_of(server: str, effects: Sequence[Effect], unpromised: Container[int]
     """
     others = [effect for effect in effects if effect.family != "idle"]
     if not others:
-        return "idle" if any(now < (effect.started or 0) + NOTICE for effect in effects) else ""
+        return "idle" if any(now < (effect.started or 0) + DEADLINE_DETECTION_NS for effect in effects) else ""
     kills = (effect for effect in others if effect.family in KILLS and server in effect.targets)
     last_kill = max((effect.started or 0 for effect in kills), default=0)
-    return next((effect.family for effect in others if effect.unit in unpromised and _outlasts(effect, last_kill)), "")
+    return next(
+        (effect.family for effect in others if effect.unit in untolerated_ids and _outlasts(effect, last_kill)), ""
+    )
 
 
 def _outlasts(effect: Effect, kill: int) -> bool:
     """Return whether a fault can affect a server last killed at time `kill`: it had not ended, or may lose data."""
-    may_lose_data = effect.family in (*KILLS, *DISKS)
+    may_lose_data = effect.family in (*KILLS, *FILE_ERRORS)
     return may_lose_data or effect.stopped is None or effect.stopped >= kill

@@ -25,22 +25,22 @@ from splitbrain.support.units import MILLISECOND, SECOND
 
 Call = Literal["create", "write", "extend", "truncate", "rename", "remove", "sync"]
 
-TOGETHER: Final = 100 * MILLISECOND
+OPERATION_WINDOW_NS: Final = 100 * MILLISECOND
 """Rare steps within this time of each other belong to one operation."""
-SELDOM: Final = 2 * SECOND
+RARE_WRITE_GAP_NS: Final = 2 * SECOND
 """A write is rare if its file has not been written for this long."""
 FIRST_WRITES: Final = 2
 """The number of initial writes to an empty file that are rare. They are often a header and the first record."""
-AT_ONCE: Final = MILLISECOND
+RECORD_WINDOW_NS: Final = MILLISECOND
 """Consecutive writes to one file within this time may be parts of one record."""
-MOST_PARTS: Final = 4
+MAX_RECORD_PARTS: Final = 4
 """The number of parts of a record that get separate sites."""
-REMEMBERED: Final = 30
+MAX_RECENT_STEPS: Final = 30
 """The number of recent rare steps that are searched for a step's predecessor."""
-DESTROYING: Final = ("remove", "rename", "truncate")
+DESTRUCTIVE_CALLS: Final = ("remove", "rename", "truncate")
 ORDINARY: Final = "..."
 
-_PAST: Final = {
+_PAST_TENSE: Final = {
     "create": "created",
     "write": "wrote to",
     "extend": "extended",
@@ -74,10 +74,10 @@ class FileStep(NamedTuple):
         return f"{first} to {without_numbers(self.new_path)}" if self.new_path else first
 
     @property
-    def words(self) -> str:
+    def description(self) -> str:
         """For example: renamed `tmp-39-60` to `39-60`."""
         names = (f"`{path.rpartition('/')[2]}`" for path in filter(None, (self.path, self.new_path)))
-        return f"{_PAST[self.call]} {' to '.join(names)}"
+        return f"{_PAST_TENSE[self.call]} {' to '.join(names)}"
 
 
 class Extent(Struct, frozen=True, gc=False):
@@ -96,12 +96,12 @@ class Point(Struct, frozen=True, gc=False):
     earlier: FileStep | None = None
 
     @property
-    def place(self) -> str:
+    def description(self) -> str:
         """For example: after it created `log.7`, and before it wrote to `log.7`."""
-        if self.earlier is not None and self.earlier.words == self.step.words and self.step.call == "write":
-            return f"between two writes {self.step.words.removeprefix('wrote ')}"
-        before = f"before it {self.step.words}"
-        return before if self.earlier is None else f"after it {self.earlier.words}, and {before}"
+        if self.earlier is not None and self.earlier.description == self.step.description and self.step.call == "write":
+            return f"between two writes {self.step.description.removeprefix('wrote ')}"
+        before = f"before it {self.step.description}"
+        return before if self.earlier is None else f"after it {self.earlier.description}, and {before}"
 
     @property
     def operation(self) -> str:
@@ -112,7 +112,7 @@ class Point(Struct, frozen=True, gc=False):
 def step_of(details: bytes) -> tuple[FileStep, Extent]:
     """Decode the tracer's description of a pending file system call (points.hpp)."""
     call, flag, path, new_path, start, count, data = details.split(b"\0", 6)
-    return _decoded(call, flag, path, new_path), Extent(int(start), int(count), data)
+    return _decode_step(call, flag, path, new_path), Extent(int(start), int(count), data)
 
 
 def is_at_sync(site: str) -> bool:
@@ -134,7 +134,7 @@ def rank(site: str) -> int:
     steps = [step.strip() for step in site.split(">")]
     if steps[1:] == ["sync"]:
         return 1  # Nothing is durable yet, so most power failures leave the old state.
-    if any(step.startswith(DESTROYING) for step in steps):
+    if any(step.startswith(DESTRUCTIVE_CALLS) for step in steps):
         return 0
     return int(not steps[0].startswith("create") or "tmp" in steps[0])
 
@@ -145,22 +145,22 @@ def without_numbers(path: str) -> str:
     return re.sub(r"#([.:]#)+", "#", _NUMBER.sub("#", _RANDOM.sub("#", path)))
 
 
-class _Rare(Struct, frozen=True, gc=False):
+class _RareStep(Struct, frozen=True, gc=False):
     time: int
     name: str
     step: FileStep
 
 
-class Sites:
+class FileSiteNamer:
     """Names the file crash points of one server process, from its start until it exits."""
 
     def __init__(self) -> None:
         self._writes: dict[str, tuple[int, int]] = {}
         """For each file, the number of writes since it was empty, and the time of the last one."""
-        self._recent: deque[_Rare] = deque(maxlen=REMEMBERED)
-        self._unfollowed: _Rare | None = None
+        self._recent: deque[_RareStep] = deque(maxlen=MAX_RECENT_STEPS)
+        self._unfollowed: _RareStep | None = None
         """The last rare step, until an ordinary write follows it."""
-        self._destruction: _Rare | None = None
+        self._destruction: _RareStep | None = None
         """The last step that destroyed data, until the second sync after it."""
         self._syncs = 0
         self._last = FileStep("sync", ""), 0
@@ -169,13 +169,15 @@ class Sites:
         """The position of the last write within its record, from 1."""
 
     def point_of(self, details: bytes, time: int) -> Point:
-        return self.point(_decoded(*details.split(b"\0", 4)[:4]), time)
+        return self.point(_decode_step(*details.split(b"\0", 4)[:4]), time)
 
     def point(self, step: FileStep, time: int) -> Point:
         """Return the point before the server's next step. `time` is on the server's clock, in nanoseconds."""
         last, last_time = self._last
         self._last = step, time
-        continues_record = step.call == last.call == "write" and step.path == last.path and time - last_time < AT_ONCE
+        continues_record = (
+            step.call == last.call == "write" and step.path == last.path and time - last_time < RECORD_WINDOW_NS
+        )
         self._part = self._part + 1 if continues_record else 1
 
         if step.call == "sync":
@@ -186,17 +188,17 @@ class Sites:
 
         if (rare := self._unfollowed) is not None:
             self._unfollowed = None
-            return _after(rare, ORDINARY, step)
-        if 1 < self._part <= MOST_PARTS:
+            return _point_after(rare, ORDINARY, step)
+        if 1 < self._part <= MAX_RECORD_PARTS:
             return Point(f"write {step.files} (part {self._part})", step, last)
         return Point(f"write {step.files}", step)
 
     def _before_rare_step(self, call: str, step: FileStep, time: int) -> Point:
-        rare = self._unfollowed = _Rare(time, f"{call} {step.files}", step)
+        rare = self._unfollowed = _RareStep(time, f"{call} {step.files}", step)
         if call == "rewrite":  # A timer may cause it at any time, so it is never another rare step's predecessor.
-            return _after(None, rare.name, step)
+            return _point_after(None, rare.name, step)
 
-        if call in DESTROYING:
+        if call in DESTRUCTIVE_CALLS:
             self._destruction = rare
             self._syncs = 0
         if step.call not in ("write", "extend"):
@@ -205,20 +207,22 @@ class Sites:
 
         predecessor = self._rare_step_before(rare)
         self._recent.append(rare)
-        return _after(predecessor, rare.name, step)
+        return _point_after(predecessor, rare.name, step)
 
     def _kind_of_write(self, step: FileStep, time: int) -> str:
         """Classify a write: `write1` and `write2` start an empty file, and `rewrite` follows a long pause."""
-        count, last = (0, time) if step.is_empty else self._writes.get(step.path, (FIRST_WRITES, time - 2 * SELDOM))
+        count, last = (
+            (0, time) if step.is_empty else self._writes.get(step.path, (FIRST_WRITES, time - 2 * RARE_WRITE_GAP_NS))
+        )
         self._writes[step.path] = count + 1, time
         if count < FIRST_WRITES:
             return f"write{count + 1}"
-        return "rewrite" if time - last > SELDOM else "write"
+        return "rewrite" if time - last > RARE_WRITE_GAP_NS else "write"
 
-    def _rare_step_before(self, rare: _Rare) -> _Rare | None:
+    def _rare_step_before(self, rare: _RareStep) -> _RareStep | None:
         """Find a step's predecessor. Skip distant directories, where unrelated operations may run concurrently."""
         for earlier in reversed(self._recent):
-            if rare.time - earlier.time < TOGETHER and _are_near(earlier.step.path, rare.step.path):
+            if rare.time - earlier.time < OPERATION_WINDOW_NS and _are_near(earlier.step.path, rare.step.path):
                 return earlier
         return None
 
@@ -226,20 +230,20 @@ class Sites:
         destruction = self._destruction
         self._syncs += 1
         if destruction is not None and self._syncs == 1:
-            return _after(destruction, "sync", step)
+            return _point_after(destruction, "sync", step)
         self._destruction = None
         if destruction is not None and step.others_are_unsynced:
-            return _after(destruction, "sync > sync", step)
+            return _point_after(destruction, "sync > sync", step)
         return Point(f"sync {step.files}", step)
 
 
 @lru_cache(maxsize=4096)
-def _decoded(*words: bytes) -> FileStep:
+def _decode_step(*words: bytes) -> FileStep:
     call, flag, path, new_path = (word.decode(errors="replace") for word in words)
     return FileStep(cast(Call, call), path, new_path, call == "write" and bool(flag), call == "sync" and bool(flag))
 
 
-def _after(rare: _Rare | None, name: str, step: FileStep) -> Point:
+def _point_after(rare: _RareStep | None, name: str, step: FileStep) -> Point:
     return Point(f"> {name}", step) if rare is None else Point(f"{rare.name} > {name}", step, rare.step)
 
 

@@ -15,17 +15,17 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
-from ..effects import begin
-from ..family import CLOCKS, PROCESSES
+from ..effects import new_effect
+from ..family import CLOCKS, RESOURCE_FAULTS
 from ..fault import Effect, Fault, FaultLocation, Trigger, TriggerEvent, Unit
 from ..selection import tolerates
 from .armed import ArmedFault
 from .cluster_observer import ClusterObserver
 from .crash_point_selector import CrashPointSelector
-from .expected_exits import exceeds, excuse_of
+from .expected_exits import exceeds_fault_model, fault_explaining_exit
 from .interface import Listener
 from .point_kinds import Point, kind_of
-from .points import Points
+from .points import PointTracker
 from .primitives import FaultPrimitives, Named, require
 from .server_lifecycle import ServerLifecycle
 from .targets import resolve
@@ -59,13 +59,13 @@ class FaultInjector:
         model: FaultModel,
         seed: int,
         beyond_tolerance: bool,
-        by_hand: bool = False,
+        is_handwritten: bool = False,
     ) -> None:
         self.effects: dict[int, Effect] = {}
         self.armed: list[ArmedFault] = []
-        self.moments: set[TriggerEvent] = set()
+        self.armed_events: set[TriggerEvent] = set()
         """The event kinds that the armed triggers wait for. The simulator reports only these and role changes."""
-        self.points = Points()
+        self.points = PointTracker()
         self._suspender: ThreadSuspender | None = None
         self._active: dict[int, Unit] = {}
         self._deferred_units: set[int] = set()
@@ -75,7 +75,7 @@ class FaultInjector:
         self._primitives = primitives
         self._time = primitives.time
         self._servers = primitives.servers
-        self._server_states = primitives.servers.seen
+        self._server_states = primitives.servers.states
         self._listener = listener
         self._groups = groups
         self._model = model.among(groups)
@@ -89,7 +89,7 @@ class FaultInjector:
             groups=groups,
             clients=clients,
             model=self._model,
-            is_handwritten=by_hand,
+            is_handwritten=is_handwritten,
             active=self._active,
             targets=self._targets,
             losing_power=self._lifecycle.losing_power,
@@ -97,7 +97,7 @@ class FaultInjector:
         self.role_changes = self._observer.role_changes
 
     def inject(
-        self, fault: Fault, trigger: str | None = None, writes: str = "", place: FaultLocation | None = None
+        self, fault: Fault, trigger: str | None = None, writes: str = "", location: FaultLocation | None = None
     ) -> None:
         """Resolve the fault's targets and start it.
 
@@ -107,10 +107,10 @@ class FaultInjector:
             random = stream(self._seed, "nemesis", str(fault.unit))
             cluster = self._observer.observe(trigger)
             unit = resolve(fault, cluster, self._model, random, beyond_tolerance=self._may_exceed_model)
-            if self._may_exceed_model and exceeds(unit, cluster, self._model):
+            if self._may_exceed_model and exceeds_fault_model(unit, cluster, self._model):
                 self._units_exceeding_model.add(fault.unit)
-            if place and trigger in unit.nodes:
-                unit = replace(unit, place=place)
+            if location and trigger in unit.nodes:
+                unit = replace(unit, place=location)
             if writes and unit.nodes == (trigger,):
                 unit = replace(unit, writes=writes)
             self.begin(unit)
@@ -118,7 +118,7 @@ class FaultInjector:
     def begin(self, unit: Unit) -> None:
         """Start a fault whose targets are already resolved."""
         fault = unit.fault
-        effect = self.effects[fault.unit] = begin(unit, self._time.now)
+        effect = self.effects[fault.unit] = new_effect(unit, self._time.now)
         self._active[fault.unit] = unit
         self._targets[fault.unit] = unit.chosen
         self._apply(unit, effect)
@@ -138,15 +138,15 @@ class FaultInjector:
             self._subscribe_to_points(kind_of(fault.at.type))
         self._add_trigger(ArmedFault(fault, fault.at, ends=False))
 
-    def follow(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None = None) -> None:
+    def watch_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None = None) -> None:
         """Count disk events until `heal`. `selector` may add a fault at each point; `suspender` suspends threads."""
         self.points.begin(selector)
         if selector is not None:
-            selector.see(self._server_states, self._groups)
+            selector.register_servers(self._server_states, self._groups)
             self._subscribe_to_points(*selector.kinds)
         if suspender is not None:
             self._suspender = suspender
-            suspender.join(self, self._primitives)
+            suspender.attach(self, self._primitives)
 
     def undo(self, unit: int) -> None:
         """Disarm or end a unit. A `crash` is permanent."""
@@ -173,7 +173,7 @@ class FaultInjector:
         self._servers.kill(name, "kill")
         if self.is_damaged(name):
             return "corruption"
-        family = self.excuse(name)
+        family = self.exit_ignore_reason(name)
         self._lifecycle.mark_exited(name, restarts_soon=bool(family))
         return family
 
@@ -182,11 +182,11 @@ class FaultInjector:
         corruptions = (effect for effect in self.effects.values() if effect.family == "corruption" and effect.count)
         return any(name in effect.targets for effect in corruptions)
 
-    def serves(self, name: str) -> None:
+    def mark_serving(self, name: str) -> None:
         """Record that a server is ready. If it is recovering from a kill, the kill's effect lasts until now."""
         self._lifecycle.mark_serving(name)
 
-    def excuse(self, name: str) -> str:
+    def exit_ignore_reason(self, name: str) -> str:
         """Return the family of a fault that permits the server to exit, or "" (see expected_exits.py)."""
         if self.is_damaged(name):
             return "corruption"
@@ -194,7 +194,7 @@ class FaultInjector:
         effects = [effect for effect in self.effects.values() if effect.count or effect.targets]
         on_server = (effect for effect in effects if name in effect.targets)
         untolerated = {effect.unit for effect in on_server if not tolerates(tolerance, effect.family, self._model)}
-        return excuse_of(name, effects, untolerated | self._units_exceeding_model, self._time.now)
+        return fault_explaining_exit(name, effects, untolerated | self._units_exceeding_model, self._time.now)
 
     def roles(self) -> dict[str, str]:
         """Return the role that each live server reports for itself."""
@@ -209,39 +209,43 @@ class FaultInjector:
         point_triggers = (armed for armed in self.armed if armed.trigger.moment == "point")
         matching = [armed for armed in point_triggers if self._matcher.matches(armed.trigger, point.site, name)]
         if self._suspender:
-            self._suspender.see(name, point)
+            self._suspender.observe_point(name, point)
         due = self.points.reach(name, point, matching, self._time.now)
         if due is not None and due not in self.armed:  # The `CrashPointSelector` has just created this fault.
             self._add_trigger(due)
         return due is not None
 
-    def fire_at_disk(self, moment: TriggerEvent, type_: str, node: Named) -> bool:
+    def fire_at_disk(self, event: TriggerEvent, type_: str, node: Named) -> bool:
         """Handle a traced server's disk event, or its stop after `at_point`. Return whether a trigger fired."""
         previously_armed = self.armed[:]
-        if moment != "point":
-            self.points.count(node.name, moment, type_)
-            self.fire(moment, type_, node)
+        if event != "point":
+            self.points.count(node.name, event, type_)
+            self.fire(event, type_, node)
         elif due := self.points.due.pop(node.name, None):
             armed, point = due
-            is_starting = bool(self._server_states[node.name].tries)
+            is_starting = bool(self._server_states[node.name].start_attempts)
             location = FaultLocation(
-                server=node.name, site=point.site, operation=point.operation, words=point.place, in_recovery=is_starting
+                server=node.name,
+                site=point.site,
+                operation=point.operation,
+                words=point.description,
+                in_recovery=is_starting,
             )
             self._fire_trigger(armed, node.name, location=location)
         return self.armed != previously_armed
 
-    def fire(self, moment: TriggerEvent, type_: str, node: Named) -> None:
+    def fire(self, event: TriggerEvent, type_: str, node: Named) -> None:
         """Count an event for each matching trigger, and fire every trigger that reaches its `n`."""
-        if moment == "role":
+        if event == "role":
             self._observer.record_role(node.name, type_)
         for armed in tuple(self.armed):
             trigger = armed.trigger
-            if trigger.moment != moment or not self._matcher.matches(trigger, type_, node.name):
+            if trigger.moment != event or not self._matcher.matches(trigger, type_, node.name):
                 continue
             if armed.fault.family == "upgrade" and not armed.ends and not self._observer.are_all_serving():
                 continue
-            armed.seen += 1
-            if armed.seen == trigger.n:
+            armed.match_count += 1
+            if armed.match_count == trigger.n:
                 self._fire_trigger(armed, node.name)
 
     def fire_in_writes(self, writes: str, occurrences: int, node: Named) -> None:
@@ -253,20 +257,20 @@ class FaultInjector:
             trigger = armed.trigger
             if trigger.moment != "writes" or not self._matcher.matches(trigger, writes, node.name):
                 continue
-            armed.seen += 1
-            is_due = (armed.seen >= trigger.n) if trigger.type else (occurrences <= trigger.n)
+            armed.match_count += 1
+            is_due = (armed.match_count >= trigger.n) if trigger.type else (occurrences <= trigger.n)
             if is_due:
                 self._fire_trigger(armed, node.name, writes)
                 return
 
-    def administered(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
+    def record_admin_outcome(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
         """Record the outcome of an administrative operation."""
         unit_id = -1 - op.operation  # See `_invoke_admin_operation`.
         effect = self.effects[unit_id]
         effect.count = int(outcome == "ok")
         effect.detail += f": {' '.join(filter(None, (outcome, error)))}"
 
-    def given_up(self) -> None:
+    def record_client_timeout(self) -> None:
         """Count an operation that a client abandoned as an effect of each active `clients.timeout` fault."""
         for unit_id, unit in self._active.items():
             if unit.fault.family == "clients.timeout":
@@ -277,13 +281,13 @@ class FaultInjector:
     def _subscribe_to_points(self, *kinds: str) -> None:
         if simulator := self._primitives.simulator:
             for kind in kinds:
-                simulator.ask_at(kind)
+                simulator.report_points(kind)
 
     def _set_armed(self, triggers: list[ArmedFault]) -> None:
         # Update in place, because the runtime holds references to these collections.
         self.armed[:] = triggers
-        self.moments.clear()
-        self.moments.update([armed.trigger.moment for armed in triggers])
+        self.armed_events.clear()
+        self.armed_events.update([armed.trigger.moment for armed in triggers])
 
     def _add_trigger(self, armed: ArmedFault) -> None:
         """Arm a trigger. If it waits for a unit's start or end that has already happened, fire it at once."""
@@ -350,9 +354,9 @@ class FaultInjector:
                 require(self._primitives.simulator, fault.family).skip(name, fault.delay)
         elif fault.family in CLOCKS:
             self._skew_clocks(unit)
-        elif fault.family in PROCESSES:
+        elif fault.family in RESOURCE_FAULTS:
             for name in unit.nodes:
-                require(self._primitives.resources, fault.family).hamper(name, fault, effect)
+                require(self._primitives.resources, fault.family).restrict(name, fault, effect)
         elif fault.family == "admin" and unit.input is not None:
             self._time.call(0, self._invoke_admin_operation, unit)
         elif fault.family != "stall":
@@ -376,7 +380,7 @@ class FaultInjector:
         del self._active[unit_id]
         self.effects[unit_id].stopped = self._time.now
         for src, dst in unit.grudge:
-            self._primitives.links.mend(src, dst, unit_id)
+            self._primitives.links.restore(src, dst, unit_id)
         if unit.amounts:
             self._skew_clocks(unit, undo=True)
         if unit.operation:
@@ -386,8 +390,8 @@ class FaultInjector:
         if self._lifecycle.losing_power:
             self._lifecycle.cut_power(unit)
         for name in unit.nodes:
-            if unit.fault.family in PROCESSES:
-                require(self._primitives.resources, unit.fault.family).relieve(name, unit_id)
+            if unit.fault.family in RESOURCE_FAULTS:
+                require(self._primitives.resources, unit.fault.family).lift_restriction(name, unit_id)
             else:
                 self._lifecycle.release(name, unit_id)
         self._fire_dependent_triggers("stop", unit_id)

@@ -33,5 +33,5 @@ class Injector(Protocol):
     def heal(self) -> None:
         """End all faults, and disarm all triggers."""
 
-    def given_up(self) -> None:
+    def record_client_timeout(self) -> None:
         """Record that a client's operation has timed out."""

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from ..scene import Ending
-from ..search_tuning import REACTION_TIME
+from ..search_tuning import REACTION_TIME_NS
 from .primitives import ServerState
 
 
@@ -35,24 +35,24 @@ class PacketCount:
         self.replies: list[str] = []
         """The message classes with which servers have replied to each other, in the order of their first use."""
         self._ending: Ending = "packets"
-        self._wanted = self._since = 0
+        self._target = self._since = 0
         self._among: Collection[str] = ()
         self._reactions: dict[str, _Reaction] = {}
 
     @property
     def is_complete(self) -> bool:
-        return len(self.packets) >= self._wanted
+        return len(self.packets) >= self._target
 
     @property
     def first_sender(self) -> str:
         return self.packets[0][0] if self.packets else ""
 
-    def begin(self, wanted: int, among: Collection[str], now: int, ending: Ending = "packets") -> None:
+    def begin(self, target: int, among: Collection[str], now: int, ending: Ending = "packets") -> None:
         """Start a count that completes after `target` packets between the servers in `among`.
 
         Packets sent earlier do not count: a partition's backlog arrives all at once, and would complete any count.
         """
-        self._wanted = wanted
+        self._target = target
         self._among = among
         self._since = now
         self._ending = ending
@@ -60,7 +60,7 @@ class PacketCount:
         self.first_speaker = ""
         self._reactions.clear()
 
-    def hear(self, src: str, dst: str, sent: int, receivers: Collection[str] = ()) -> bool:
+    def record_delivery(self, src: str, dst: str, sent: int, receivers: Collection[str] = ()) -> bool:
         """Record a delivered packet whose handler sends to `receivers`. Return whether it completes the count."""
         if self.is_complete or sent < self._since or src not in self._among or dst not in self._among:
             return False
@@ -71,7 +71,7 @@ class PacketCount:
             self._reactions[dst] = _Reaction(src, sent, set())
         return self.is_complete
 
-    def hear_send(self, src: str, dst: str, sent: int) -> bool:
+    def record_send(self, src: str, dst: str, sent: int) -> bool:
         """Record that a server or a client sends a packet. Return whether it completes the count.
 
         An external program has no visible handlers. So its packets are attributed to the last packet from a peer,
@@ -80,7 +80,7 @@ class PacketCount:
         if src not in self.servers:
             self._reactions.pop(dst, None)
         reaction = self._reactions.get(src)
-        if self.is_complete or reaction is None or sent > reaction.sent + REACTION_TIME:
+        if self.is_complete or reaction is None or sent > reaction.sent + REACTION_TIME_NS:
             return False
         reaction.receivers.add(dst)
         if self._counts(reaction.receivers):

@@ -20,7 +20,7 @@ class Point(Protocol):
     def site(self) -> str: ...
 
     @property
-    def place(self) -> str:
+    def description(self) -> str:
         """A description of the point, such as: before it wrote to `log.7`."""
 
     @property
@@ -50,7 +50,7 @@ class SiteKind(NamedTuple):
 FILE: Final = "file"
 """Every run observes file sites, because its summary and key events need the file system calls."""
 KINDS: Final[Mapping[str, SiteKind]] = {
-    FILE: SiteKind(file_points.Sites, rank=file_points.rank, repeated_step=file_points.rare_step),
+    FILE: SiteKind(file_points.FileSiteNamer, rank=file_points.rank, repeated_step=file_points.rare_step),
     STALL: SiteKind(None, family=STALL),
 }
 

@@ -9,19 +9,19 @@ from .point_kinds import FILE, Point, kind_of
 from .suspension_points import STALL
 
 
-class Points:
+class PointTracker:
     """The part of the injector that tracks file system calls. It counts only between `begin` and `end`."""
 
     def __init__(self) -> None:
         self._operations: set[str] = set()
         self.due: dict[str, tuple[ArmedFault, Point]] = {}
         """For each server that is held at a point, the fault that begins there."""
-        self._aimer: CrashPointSelector | None = None
+        self._selector: CrashPointSelector | None = None
         self._counts: Counter[tuple[str, TriggerEvent, str]] = Counter()
         self._is_counting = False
 
     @property
-    def moments(self) -> tuple[Trigger, ...]:
+    def observed_triggers(self) -> tuple[Trigger, ...]:
         """A trigger for each observed server, event and site. Its `n` is the count, so any `n` up to it can fire."""
         counts = self._counts.items()
         return tuple(Trigger(moment=moment, node=node, type=type_, n=count) for (node, moment, type_), count in counts)
@@ -31,18 +31,18 @@ class Points:
         """The observed file operations, such as `remove snap/#.db`."""
         return tuple(sorted(self._operations))
 
-    def begin(self, aimer: CrashPointSelector | None) -> None:
-        self._aimer = aimer
+    def begin(self, selector: CrashPointSelector | None) -> None:
+        self._selector = selector
         self._is_counting = True
 
     def end(self) -> None:
-        self._aimer = None
+        self._selector = None
         self._is_counting = False
         self.due.clear()
 
-    def count(self, node: str, moment: TriggerEvent, type_: str) -> None:
+    def count(self, node: str, event: TriggerEvent, type_: str) -> None:
         if self._is_counting:
-            self._counts[node, moment, type_] += 1
+            self._counts[node, event, type_] += 1
 
     def reach(self, node: str, point: Point, waiting: list[ArmedFault], now: int) -> ArmedFault | None:
         """Record that a server reached a point that matches the `waiting` faults. Return the fault to fire, if any."""
@@ -51,9 +51,9 @@ class Points:
         if self._is_counting and kind_of(point.site) == FILE:
             self._operations.add(point.operation)
         for armed in waiting:
-            armed.seen += 1
-        fired = next((armed for armed in waiting if armed.seen == armed.trigger.n), None)
-        if fired is None and self._aimer and (fault := self._aimer.choose(node, point.site, now)):
+            armed.match_count += 1
+        fired = next((armed for armed in waiting if armed.match_count == armed.trigger.n), None)
+        if fired is None and self._selector and (fault := self._selector.choose(node, point.site, now)):
             assert isinstance(fault.at, Trigger)
             fired = ArmedFault(fault, fault.at, ends=False)
         if fired is not None:

@@ -38,7 +38,7 @@ class ServerState(Protocol):
         """Whether a server that is up is paused."""
 
     @property
-    def tries(self) -> int:
+    def start_attempts(self) -> int:
         """The number of starts since it last served. Always 0 in a mode that does not wait for servers to serve."""
 
     @property
@@ -59,7 +59,7 @@ class Time(Protocol):
 
 class Servers(Protocol):
     @property
-    def seen(self) -> Mapping[str, ServerState]: ...
+    def states(self) -> Mapping[str, ServerState]: ...
     def start(self, name: str) -> None: ...
     def kill(self, name: str, family: Family) -> None: ...
     def pause(self, name: str) -> None: ...
@@ -73,7 +73,7 @@ class Links(Protocol):
     def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
         """Begin any other fault on this link, including a partition that rejects connections."""
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         """End a fault on this link, and release the messages that it held."""
 
 
@@ -87,8 +87,8 @@ class Clocks(Protocol):
 class Resources(Protocol):
     """Faults on a server's CPU time and files."""
 
-    def hamper(self, name: str, fault: Fault, effect: Effect) -> None: ...
-    def relieve(self, name: str, unit: int) -> None: ...
+    def restrict(self, name: str, fault: Fault, effect: Effect) -> None: ...
+    def lift_restriction(self, name: str, unit: int) -> None: ...
 
 
 class Power(Protocol):
@@ -125,10 +125,10 @@ class Simulator(Protocol):
     def lose_all(self, name: str) -> None:
         """Make the server's next power failure lose all unsynced data."""
 
-    def ask_at(self, kind: str) -> None:
+    def report_points(self, kind: str) -> None:
         """Report points of this kind to the injector from now on. Do not call this while a server is executing."""
 
-    def ask_at_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
+    def report_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
         """Call `decide` from now on for threads that reach a stall point (thread_suspender.py)."""
 
     def end_stall(self, name: str, unit: int) -> None:

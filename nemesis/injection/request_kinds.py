@@ -12,19 +12,19 @@ from typing import Final, NamedTuple
 
 from ..fault import Fault
 
-WRITE: Final = 5
+WRITE_WEIGHT: Final = 5
 """The weight of a write, relative to a read.
 
 Inside a transaction, a write has this weight only for a plain delay, because a loss or a kill just causes a rollback.
 """
-REWRITE, LONE_REWRITE = 20, 200
+REWRITE_WEIGHT, UNLOCKED_REWRITE_WEIGHT = 20, 200
 """Extra weight factors for a straggler, if the request type repeatedly overwrites the same row or key.
 
 The larger one applies outside a transaction, where the request holds no lock and newer writes can overtake it.
 """
-OFTEN: Final = 3
+FULL_WEIGHT_COUNT: Final = 3
 """A type seen fewer times than this may not recur, so it has a lower weight."""
-TRIED: Final = 4
+RETRY_PENALTY: Final = 4
 """Each earlier, similar fault on a request type divides its weight by this."""
 
 
@@ -44,7 +44,7 @@ class InFlightMessage(NamedTuple):
 
 
 @dataclass
-class _Kind:
+class _KindStats:
     first: InFlightMessage
     count: int = 0
     rewrites: bool = False
@@ -54,9 +54,9 @@ class _Kind:
     def weight(self, fault: Fault) -> int:
         request = self.first
         matters = request.writes if fault.is_plain_delay else request.commits
-        weight = (WRITE if matters else 1) * min(self.count, OFTEN)
+        weight = (WRITE_WEIGHT if matters else 1) * min(self.count, FULL_WEIGHT_COUNT)
         if _is_straggler(fault) and self.rewrites:
-            weight *= REWRITE if request.in_transaction or request.ends_transaction else LONE_REWRITE
+            weight *= REWRITE_WEIGHT if request.in_transaction or request.ends_transaction else UNLOCKED_REWRITE_WEIGHT
         return weight
 
 
@@ -64,12 +64,12 @@ class RequestKinds:
     """The request types observed in one run."""
 
     def __init__(self) -> None:
-        self._kinds: dict[str, _Kind] = {}
+        self._kinds: dict[str, _KindStats] = {}
         self._tries: Counter[tuple[object, ...]] = Counter()
 
-    def see(self, request: InFlightMessage, link: tuple[str, str]) -> None:
+    def record(self, request: InFlightMessage, link: tuple[str, str]) -> None:
         """Record a sent request."""
-        kind = self._kinds.setdefault(request.kind, _Kind(request))
+        kind = self._kinds.setdefault(request.kind, _KindStats(request))
         kind.count += 1
         kind.links.add(link)
         if overwrites := request.overwrites:
@@ -83,7 +83,7 @@ class RequestKinds:
         if not names:
             return ""
         fewest = min(self._tries[name, fault_key] for name in names)
-        repeat_factor = 0 if _is_straggler(fault) else 1 / TRIED
+        repeat_factor = 0 if _is_straggler(fault) else 1 / RETRY_PENALTY
         weights = [
             self._kinds[name].weight(fault) * repeat_factor ** (self._tries[name, fault_key] - fewest) for name in names
         ]

@@ -38,7 +38,7 @@ class ServerLifecycle:
         self._primitives = primitives
         self._time = primitives.time
         self._servers = primitives.servers
-        self._server_states = primitives.servers.seen
+        self._server_states = primitives.servers.states
         self._groups = groups
         self._model = model
         self._seed = seed
@@ -131,7 +131,7 @@ class ServerLifecycle:
             return
         self._exited.discard(name)
         self._servers.start(name)
-        if server.tries:  # It does not serve yet.
+        if server.start_attempts:  # It does not serve yet.
             if name in self._restarting:
                 # It was killed again during startup, so the earlier kill's effect lasted until this one began.
                 self._effects[self._restarting[name]].stopped = self._effects[unit_id].started

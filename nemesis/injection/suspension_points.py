@@ -11,7 +11,7 @@ from splitbrain.support.lists import listed
 STALL: Final = "stall"
 """The site kind of stall points, and the fault type that suspends a thread."""
 NEVER: Final = (1 << 63) - 1
-LOOKED_UP, NAMED = 12, 3
+MAX_LOOKUPS, MAX_NAMES = 12, 3
 """How many of the points that other threads passed are looked up in the source, and how many names are reported."""
 
 
@@ -41,7 +41,7 @@ class SuspensionPoint:
         return f"in {self.symbol}, {self.step}" if self.symbol else self.step
 
     @property
-    def place(self) -> str:
+    def description(self) -> str:
         return self.operation
 
 
@@ -55,24 +55,24 @@ class SuspensionDecision(NamedTuple):
         watches: Whether all points are reported again at once, to show what the other threads do meanwhile.
     """
 
-    stands: int = 0
+    duration: int = 0
     rests_until: int = NEVER
     unit: int = 0
     watches: bool = False
 
 
-def meanwhile(standing: SuspensionPoint, passed: Iterable[SuspensionPoint]) -> str:
+def describe_concurrent_activity(suspended: SuspensionPoint, passed: Iterable[SuspensionPoint]) -> str:
     """Describe what other threads did, as in: ran `store`. Prefer symbols that start like the suspended one."""
 
     def category(point: SuspensionPoint) -> tuple[bool, bool, bool]:
         return not point.symbol, point.is_plain, point.is_standard
 
     def shared_prefix_length(point: SuspensionPoint) -> int:
-        return len(commonprefix([point.symbol, standing.symbol]))  # noqa: RUF071
+        return len(commonprefix([point.symbol, suspended.symbol]))  # noqa: RUF071
 
-    nearest = sorted(passed, key=lambda point: (category(point), -shared_prefix_length(point)))[:LOOKED_UP]
+    nearest = sorted(passed, key=lambda point: (category(point), -shared_prefix_length(point)))[:MAX_LOOKUPS]
     in_code = [point for point in nearest if point.symbol and category(point) == category(nearest[0])]
     functions = dict.fromkeys(point.function() for point in in_code or nearest)
-    names = [f"`{name}`" for name in functions][:NAMED]
+    names = [f"`{name}`" for name in functions][:MAX_NAMES]
     verb = "ran" if in_code else "called"
     return f"{verb} {listed(names)}" if names else ""

@@ -25,19 +25,19 @@ from ..sampling import log_uniform
 from .suspension_points import NEVER, SuspensionPoint
 
 
-class Draw(NamedTuple):
-    stands: int
+class StallSample(NamedTuple):
+    duration: int
     """How long the thread is suspended. With 0 it continues."""
-    rests: int
+    rest: int
 
 
-class StallDraws:
+class StallSampler:
     """Samples stalls. Each visit is seeded by its server, site and number, so other visits do not shift its stream."""
 
-    def __init__(self, rules: Stalls, seed: int) -> None:
-        self._rules = rules
+    def __init__(self, settings: Stalls, seed: int) -> None:
+        self._settings = settings
         self._seed = seed
-        self._tries = Counter(dict(rules.tried))
+        self._tries = Counter(dict(settings.tried))
         """The number of stalls at each site, including earlier runs."""
         self._latest: deque[tuple[str, float]] = deque(maxlen=search_tuning.COMPARED_VISITS)
         """The site and the weight of each of the latest visits."""
@@ -50,11 +50,13 @@ class StallDraws:
         self._covered_until = self._paid_until = 0
         """The end of the last stall, and the time by which the stalls so far fit within `Stalls.share`."""
 
-    def draw(self, server: str, point: SuspensionPoint, now: int, *, may_stand: bool, standing: int = 0) -> Draw:
+    def sample(
+        self, server: str, point: SuspensionPoint, now: int, *, may_suspend: bool, suspended_count: int = 0
+    ) -> StallSample:
         """Sample the stall and the next rest for a visit, in nanoseconds."""
-        rules, site = self._rules, point.site
+        rules, site = self._settings, point.site
         if site in rules.spared or (rules.only and site not in rules.only):
-            return Draw(0, NEVER)
+            return StallSample(0, NEVER)
         self._visits[server, site] += 1
         random = stream(self._seed, "stall", server, site, str(self._visits[server, site]))
         is_first = self._visits[server, site] == 1
@@ -64,47 +66,47 @@ class StallDraws:
         if is_open_phase:
             length = rules.longest if site in self._open and now >= self._next_open else 0
         else:
-            length = self._length(random, now, is_behind=is_behind) if self._is_in_turn(site, now) else 0
+            length = self._sample_length(random, now, is_behind=is_behind) if self._is_eligible(site, now) else 0
 
-        max_suspended = search_tuning.TOGETHER + (1 if is_behind else 0)
-        has_room = standing < max_suspended and length >= rules.shortest
-        duration = length if may_stand and has_room and random.random() < chance else 0
+        max_suspended = search_tuning.MAX_SUSPENDED_THREADS + (1 if is_behind else 0)
+        has_room = suspended_count < max_suspended and length >= rules.shortest
+        duration = length if may_suspend and has_room and random.random() < chance else 0
         if duration:
             self._tries[site] += 1
             if is_open_phase:
                 self._next_open = now + round(duration * search_tuning.BETWEEN_OPEN)
             else:
-                self._pay(now, duration)
-        return Draw(duration, duration + 1 + self._rest(server, now, random, is_first=is_first))
+                self._charge_budget(now, duration)
+        return StallSample(duration, duration + 1 + self._sample_rest(server, now, random, is_first=is_first))
 
-    def learn_open(self, site: str) -> None:
+    def mark_open(self, site: str) -> None:
         """Mark a site as open: other threads kept writing while one was suspended there."""
         self._open.add(site)
 
-    def _length(self, random: Random, now: int, *, is_behind: bool) -> int:
-        length = round(log_uniform(random, self._rules.shortest, self._rules.longest))
-        credit = self._rules.longest * (search_tuning.CREDIT_OF_RARE if is_behind else 1)
+    def _sample_length(self, random: Random, now: int, *, is_behind: bool) -> int:
+        length = round(log_uniform(random, self._settings.shortest, self._settings.longest))
+        credit = self._settings.longest * (search_tuning.CREDIT_OF_RARE if is_behind else 1)
         # Over budget: use only the time in which another thread is suspended anyway.
         if self._paid_until > now + credit:
             return min(length, self._covered_until - now)
         return length
 
     def _is_open_phase(self, now: int) -> bool:
-        if not self._rules.after_checkpoints or not self._open or self._rules.only:
+        if not self._settings.after_checkpoints or not self._open or self._settings.only:
             return False
-        phase_in_cycle = now // search_tuning.PHASE % search_tuning.CYCLE
-        return phase_in_cycle >= search_tuning.CYCLE - search_tuning.OPEN_PHASES
+        phase_in_cycle = now // search_tuning.PHASE_NS % search_tuning.PHASES_PER_CYCLE
+        return phase_in_cycle >= search_tuning.PHASES_PER_CYCLE - search_tuning.OPEN_PHASES
 
     def _chance(self, point: SuspensionPoint, *, is_first: bool) -> tuple[float, bool]:
         """Return the probability of a stall, and whether the site has had far fewer tries than the average.
 
         The probability halves with each try by which the site is ahead of the average.
         """
-        if self._rules.only:
+        if self._settings.only:
             return 1, False
         if is_first and not self._tries[point.site]:
-            return search_tuning.AT_FIRST_VISIT, False
-        weight = search_tuning.PLAIN_POINT if point.is_plain or point.is_standard else 1
+            return search_tuning.FIRST_VISIT_CHANCE, False
+        weight = search_tuning.PLAIN_POINT_WEIGHT if point.is_plain or point.is_standard else 1
         level = self._tries[point.site] / weight
         self._latest.append((point.site, weight))
         average = sum(self._tries[site] / its_weight for site, its_weight in self._latest) / len(self._latest)
@@ -112,25 +114,25 @@ class StallDraws:
         is_behind = level + 1 < average * search_tuning.FAR_BEHIND
         return chance, is_behind
 
-    def _is_in_turn(self, site: str, now: int) -> bool:
+    def _is_eligible(self, site: str, now: int) -> bool:
         """Return whether the site is eligible in the current phase."""
-        phase = str(now // search_tuning.PHASE)
+        phase = str(now // search_tuning.PHASE_NS)
         share = stream(self._seed, "stall", "phase", phase).choice(search_tuning.POINTS_OF_PHASE)
-        share = max(share, search_tuning.LEAST_POINTS / len(self._visits))
-        return bool(self._rules.only) or stream(self._seed, "stall", "phase", phase, site).random() < share
+        share = max(share, search_tuning.MIN_POINTS / len(self._visits))
+        return bool(self._settings.only) or stream(self._seed, "stall", "phase", phase, site).random() < share
 
-    def _pay(self, now: int, length: int) -> None:
+    def _charge_budget(self, now: int, length: int) -> None:
         """Charge a stall to the time budget. Overlapping stalls count once."""
         added = max(0, now + length - max(now, self._covered_until))
         self._covered_until = max(self._covered_until, now + length)
-        self._paid_until = max(self._paid_until, now) + int(added / self._rules.share)
+        self._paid_until = max(self._paid_until, now) + int(added / self._settings.share)
 
-    def _rest(self, server: str, now: int, random: Random, *, is_first: bool) -> int:
-        if is_first and not self._rules.only:
-            return random.randrange(search_tuning.FIRST_REST)
+    def _sample_rest(self, server: str, now: int, random: Random, *, is_first: bool) -> int:
+        if is_first and not self._settings.only:
+            return random.randrange(search_tuning.MAX_FIRST_REST_NS)
         resting = self._resting[server]
         while resting and resting[0] <= now:
             heapq.heappop(resting)
-        rest = random.randrange(2 * search_tuning.BETWEEN_VISITS * (len(resting) + 1))
+        rest = random.randrange(2 * search_tuning.VISIT_INTERVAL_NS * (len(resting) + 1))
         heapq.heappush(resting, now + rest)
         return rest

@@ -11,18 +11,18 @@ from msgspec.structs import replace
 
 from splitbrain.systems.system import FaultModel
 
-from ..family import CLOCKS, FAMILIES, LOSSY, PROCESSES, REQUESTS, STOPS, Family
+from ..family import CLOCKS, FAMILIES, LOSSY, REQUESTS, RESOURCE_FAULTS, STOPS, Family
 from ..fault import ANY_CLASS, Fault, Unit
 from ..partitions import SHAPES, Nodes
 from ..sampling import weighted
-from ..selection import away, limit, tolerates
+from ..selection import limit, max_unavailable, tolerates
 from ..selectors import reference_in
-from .admission import admit, after, objection_to
+from .admission import admit, rejection_reason, state_after
 from .cluster_state import PRIMARY_ROLES, ClusterState
 
 PER_BILLION = 1_000_000_000
-BY_SUCCESSION = ("leader", "ex-leader", "followers", "follower")
-DIRECTIONS: Mapping[str, tuple[int, ...]] = {"": (-1, 1), "ahead": (1,), "behind": (-1,)}
+SUCCESSION_SELECTORS = ("leader", "ex-leader", "followers", "follower")
+CLOCK_SHAPES: Mapping[str, tuple[int, ...]] = {"": (-1, 1), "ahead": (1,), "behind": (-1,)}
 """The shapes of clock faults, with the signs of their errors."""
 
 
@@ -55,7 +55,7 @@ def resolve(
     if fault.type == ANY_CLASS and fault.family not in REQUESTS:
         sent = {name: math.isqrt(count) for name, count in sorted(cluster.sent().items()) if count}
         fault = replace(fault, type=weighted(sent, random) if sent else "")
-    unit = _aim(fault, cluster, model, random, beyond_tolerance)
+    unit = _resolve_by_type(fault, cluster, model, random, beyond_tolerance)
     if fault.outage and (model.leaders or model.foreign):
         deposes = any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen)
         if fault.on == "leader" and fault.linger and cluster.leaders and not deposes:
@@ -65,26 +65,28 @@ def resolve(
     return unit
 
 
-def _aim(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random, beyond_tolerance: bool) -> Unit:
+def _resolve_by_type(
+    fault: Fault, cluster: ClusterState, model: FaultModel, random: Random, beyond_tolerance: bool
+) -> Unit:
     limits = None if beyond_tolerance else model
     if fault.until_served:
-        return _send_away(fault, cluster, model, random)
+        return _resolve_availability_check(fault, cluster, model, random)
     if fault.family == "idle":
         return Unit(fault=fault, nodes=tuple(sorted(cluster.groups)))
     if fault.family == "stall":  # `ThreadSuspender` has already checked the fault model and suspended the thread.
         nodes = (cluster.trigger,) if cluster.trigger else ()
         return Unit(fault=fault, nodes=nodes, chosen=nodes)
     if fault.family in STOPS:
-        return _stop(fault, cluster, limits, random)
+        return _resolve_stop(fault, cluster, limits, random)
     if fault.family in CLOCKS:
-        return _disturb_clocks(fault, cluster, limits, random)
-    if fault.family in PROCESSES:
-        return _hamper(fault, cluster, limits, random)
+        return _resolve_clock_fault(fault, cluster, limits, random)
+    if fault.family in RESOURCE_FAULTS:
+        return _resolve_resource_fault(fault, cluster, limits, random)
     if fault.family == "admin":
-        return _administer(fault, cluster, model, random)
+        return _resolve_admin_operation(fault, cluster, model, random)
     if fault.family in ("clients.timeout", "patient-clients"):
         return Unit(fault=fault)
-    unit = _disturb(fault, cluster, limits, random)
+    unit = _resolve_link_fault(fault, cluster, limits, random)
     if fault.family == "old-messages" and (model.reliable or model.fifo) and not model.sockets:
         return replace(unit, grudge=(), downgraded="links keep the order of messages here")
     if model.reliable and fault.family in LOSSY:
@@ -92,14 +94,14 @@ def _aim(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random,
     return unit
 
 
-def _stop(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
+def _resolve_stop(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
     family = fault.family
     chosen = _select(fault.on, _stoppable(family, cluster, model), cluster, random)
     nodes, reason = admit(family, chosen, cluster, model)
     if nodes or not reason:
         downgraded = f"no more, since {reason}" if reason else ""
         return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=downgraded)
-    for weaker in FAMILIES[family].weaker:
+    for weaker in FAMILIES[family].fallbacks:
         nodes, _ = admit(weaker, chosen, cluster, model)
         if nodes:
             downgraded = f"instead of {family}, since {reason}"
@@ -107,7 +109,7 @@ def _stop(fault: Fault, cluster: ClusterState, model: FaultModel | None, random:
     return Unit(fault=fault, downgraded=reason)
 
 
-def _send_away(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random) -> Unit:
+def _resolve_availability_check(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random) -> Unit:
     """Select as many servers as the system guarantees to stay available without, leaders first.
 
     Servers that have failed permanently or lost a disk already count as unavailable.
@@ -118,15 +120,17 @@ def _send_away(fault: Fault, cluster: ClusterState, model: FaultModel, random: R
     nodes = []
     for name in sorted(selected, key=lambda name: cluster.roles.get(name) not in PRIMARY_ROLES):
         group = cluster.groups.get(name, "")
-        if missing[group] < away(model.tolerance(group)) and not objection_to(fault.family, name, cluster, model):
+        if missing[group] < max_unavailable(model.tolerance(group)) and not rejection_reason(
+            fault.family, name, cluster, model
+        ):
             missing[group] += 1
             nodes.append(name)
-            cluster = after(fault.family, name, cluster)
+            cluster = state_after(fault.family, name, cluster)
     chosen = tuple(sorted(nodes))
     return Unit(fault=fault, nodes=chosen, chosen=chosen, downgraded="" if nodes else "no further server may be away")
 
 
-def _disturb_clocks(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
+def _resolve_clock_fault(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
     """Select clocks that may be skewed and do not have this fault yet.
 
     Each error is between half of the bound and the full bound, so that a fast and a slow clock differ widely.
@@ -143,7 +147,7 @@ def _disturb_clocks(fault: Fault, cluster: ClusterState, model: FaultModel | Non
 
     eligible = [name for name in sorted(cluster.groups) if name not in skewed and bound(name) > 0]
     chosen = _select_eligible(fault.on, eligible, cluster, random)
-    signs = DIRECTIONS[fault.shape]
+    signs = CLOCK_SHAPES[fault.shape]
     amounts = {name: random.choice(signs) * int(random.uniform(0.5, 1) * bound(name)) for name in chosen}
     downgraded = "" if amounts else "every clock that may go wrong is wrong already"
     return Unit(
@@ -155,7 +159,7 @@ def _disturb_clocks(fault: Fault, cluster: ClusterState, model: FaultModel | Non
     )
 
 
-def _hamper(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
+def _resolve_resource_fault(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
     """Select live servers that tolerate this resource fault and do not have it yet."""
     affected = cluster.hampered.get(fault.family, frozenset())
 
@@ -168,7 +172,7 @@ def _hamper(fault: Fault, cluster: ClusterState, model: FaultModel | None, rando
     return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=downgraded)
 
 
-def _administer(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random) -> Unit:
+def _resolve_admin_operation(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random) -> Unit:
     operation = fault.type or random.choice(sorted(model.admin) or [""])
     if operation not in model.admin or cluster.administer is None:
         offered = operation in model.admin
@@ -179,7 +183,7 @@ def _administer(fault: Fault, cluster: ClusterState, model: FaultModel, random: 
     return Unit(fault=fault, operation=operation, input=argument, downgraded=downgraded)
 
 
-def _disturb(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
+def _resolve_link_fault(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
     servers, clients = tuple(sorted(cluster.groups)), tuple(sorted(cluster.clients))
     targets_client = cluster.trigger in clients and fault.on == "trigger"
     candidates = [cluster.trigger] if targets_client and cluster.trigger else sorted(cluster.up) or list(servers)
@@ -191,7 +195,7 @@ def _disturb(fault: Fault, cluster: ClusterState, model: FaultModel | None, rand
         pairs = ((src, dst) for src in nodes.chosen for dst in sorted(receivers) if dst in (*servers, *clients))
         grudge = tuple((src, dst) for src, dst in pairs if src != dst and (src in servers or dst in servers))
     elif fault.family == "partition":
-        grudge = SHAPES[fault.shape].draw(nodes, random)
+        grudge = SHAPES[fault.shape].generate(nodes, random)
     else:
         grudge = _links_of(nodes, "" if fault.family in REQUESTS else fault.shape)
 
@@ -202,7 +206,7 @@ def _disturb(fault: Fault, cluster: ClusterState, model: FaultModel | None, rand
     return Unit(fault=fault, grudge=allowed, chosen=nodes.chosen, downgraded=downgraded)
 
 
-MESSAGES: Mapping[str, Callable[[bool, bool], bool]] = {
+MESSAGE_SHAPES: Mapping[str, Callable[[bool, bool], bool]] = {
     "": lambda src, dst: not (src and dst),
     "requests": lambda src, dst: src and not dst,
     "replies": lambda src, dst: dst and not src,
@@ -215,7 +219,7 @@ MESSAGES: Mapping[str, Callable[[bool, bool], bool]] = {
 def _links_of(nodes: Nodes, shape: str) -> tuple[tuple[str, str], ...]:
     """Return every link (src, dst) from or to a chosen node that carries messages of this shape."""
     all_nodes = sorted((*nodes.servers, *nodes.clients))
-    matches = MESSAGES[shape]
+    matches = MESSAGE_SHAPES[shape]
     chosen = set(nodes.chosen)
     clients = set(nodes.clients)
     links = (link for link in permutations(all_nodes, 2) if not chosen.isdisjoint(link))
@@ -258,7 +262,7 @@ def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: R
         if reference.kind == "rest":  # All of that fault's targets but one, preferably a follower.
             shuffled = random.sample(matches, len(matches))
             return sorted(shuffled, key=lambda name: cluster.roles.get(name) in PRIMARY_ROLES)[1:]
-    elif on in BY_SUCCESSION and on not in cluster.groups:
+    elif on in SUCCESSION_SELECTORS and on not in cluster.groups:
         matches = [name for name in candidates if name in _by_succession(on, cluster)]
         matches = random.sample(matches, 1) if matches and on == "follower" else matches
     elif on == "group":

@@ -20,11 +20,11 @@ from ..family import Family
 from ..fault import Fault, Trigger
 from ..plan import Plan
 from ..selection import limit
-from .file_points import DESTROYING
+from .file_points import DESTRUCTIVE_CALLS
 from .point_kinds import Point, kind_of
 from .primitives import FaultPrimitives
-from .suspension_points import NEVER, STALL, SuspensionDecision, SuspensionPoint, meanwhile
-from .suspension_sampling import StallDraws
+from .suspension_points import NEVER, STALL, SuspensionDecision, SuspensionPoint, describe_concurrent_activity
+from .suspension_sampling import StallSampler
 
 if TYPE_CHECKING:
     from .injector import FaultInjector
@@ -37,7 +37,7 @@ def planned_sites(plan: Plan) -> set[str]:
 
 
 @dataclass
-class _Standing:
+class _ActiveStall:
     server: str
     point: SuspensionPoint
     until: int
@@ -48,7 +48,7 @@ class _Standing:
     """The files that they have synced during the stall."""
     syncs: int = 0
     has_seen_checkpoint: bool = False
-    is_doomed: bool = False
+    is_being_killed: bool = False
 
 
 class ThreadSuspender:
@@ -63,68 +63,70 @@ class ThreadSuspender:
         self.has_seen_points = False
         self.done_at: int | None = None
         """The end of the last stall, once `Stalls.most` has been reached."""
-        self._rules = plan.stalls
+        self._settings = plan.stalls
         self._planned = planned_sites(plan)
         self._model = model and model.among(groups)
         self._groups = groups
         self._seed = seed
-        self._draws = plan.stalls and StallDraws(plan.stalls, seed)
+        self._sampler = plan.stalls and StallSampler(plan.stalls, seed)
         self._first_unit = 1 + max((fault.unit for fault in plan.faults), default=-1)
         self._units = count(self._first_unit)
-        self._drawn = 0
-        self._due: dict[tuple[str, str], int] = {}
+        self._sampled_count = 0
+        self._rest_ends: dict[tuple[str, str], int] = {}
         """When each site's rest ends (see suspension_sampling.py), on its server's clock."""
         self._syncs: Counter[str] = Counter()
         """The number of syncs by each server since it last removed, renamed or truncated a file."""
-        self._standing: dict[int, _Standing] = {}
+        self._stalls: dict[int, _ActiveStall] = {}
         self._explains = 0 < len(plan.stalls.only if plan.stalls else self._planned) <= search_tuning.EXPLAINED_SITES
         """Whether to describe stalls with source lines and with the activity of the other threads."""
 
-    def join(self, injector: "FaultInjector", levers: FaultPrimitives) -> None:
+    def attach(self, injector: "FaultInjector", primitives: FaultPrimitives) -> None:
         self._injector = injector
-        self._time = levers.time
-        self._servers = levers.servers.seen
-        assert levers.simulator is not None
-        self._simulator = levers.simulator
-        self._simulator.ask_at_stall_points(self.visit)
+        self._time = primitives.time
+        self._servers = primitives.servers.states
+        assert primitives.simulator is not None
+        self._simulator = primitives.simulator
+        self._simulator.report_stall_points(self.visit)
 
     def heal(self) -> None:
         """Stop suspending threads."""
-        self._draws = None
+        self._sampler = None
         self._planned = set()
-        self._due.clear()
+        self._rest_ends.clear()
 
     def visit(self, server: str, point: SuspensionPoint, clock: int) -> SuspensionDecision:
         """Decide on a thread that has reached a point. `clock` is the server's time at the start of its time slice."""
         self.has_seen_points = True
-        for stall in self._overtaken_at(server):
+        for stall in self._unexpired_stalls_on(server):
             stall.passed[point] = None
         if point.site in self._planned:
             rests_until = clock + 1
             may_fire = self._may_stop(server, "pause")
         else:
-            may_fire = self._draw(server, point, clock)
-            rests_until = self._due.get((server, point.site), NEVER)
+            may_fire = self._sample_stall(server, point, clock)
+            rests_until = self._rest_ends.get((server, point.site), NEVER)
         if not (may_fire and self._injector.at_point(server, point)):
             return SuspensionDecision(rests_until=rests_until)
 
         armed, _ = self._injector.points.due[server]
         fault = armed.fault
         if fault.family != STALL:
-            return SuspensionDecision(search_tuning.TO_BEGIN, rests_until, fault.unit)
-        self._standing[fault.unit] = _Standing(server, point, self._time.now + fault.lasts - search_tuning.BEFORE_END)
+            return SuspensionDecision(search_tuning.FAULT_START_WINDOW_NS, rests_until, fault.unit)
+        self._stalls[fault.unit] = _ActiveStall(
+            server, point, self._time.now + fault.lasts - search_tuning.KILL_LEAD_NS
+        )
         return SuspensionDecision(fault.lasts, rests_until, fault.unit, self._explains)
 
-    def see(self, server: str, point: Point) -> None:
+    def observe_point(self, server: str, point: Point) -> None:
         """Track the syncs and checkpoints that occur during stalls. This is called for points of every kind."""
         call, _, file = point.operation.partition(" ")
         if call == "sync":
             self._syncs[server] += 1
-            for stall in self._overtaken_at(server):
+            for stall in self._unexpired_stalls_on(server):
                 stall.synced[file] = None
                 stall.syncs += 1
-        elif call in DESTROYING and self._syncs.pop(server, 0) >= search_tuning.SYNCS_OF_CHECKPOINT:
-            for stall in self._overtaken_at(server):
+        elif call in DESTRUCTIVE_CALLS and self._syncs.pop(server, 0) >= search_tuning.SYNCS_OF_CHECKPOINT:
+            for stall in self._unexpired_stalls_on(server):
                 stall.has_seen_checkpoint = True
 
     def began(self, fault: Fault) -> None:
@@ -134,53 +136,55 @@ class ThreadSuspender:
         kill, so schedule that decision.
         """
         if fault.family != STALL:
-            for unit, stall in list(self._standing.items()):
+            for unit, stall in list(self._stalls.items()):
                 is_killed = not self._servers[stall.server].up
                 if unit in self._injector.effects and (is_killed or not self._is_tolerated(stall.server, "pause")):
                     self._injector.undo(unit)
                 elif is_killed:  # It was killed in the time slice at whose end the stall would have begun.
-                    del self._standing[unit]
+                    del self._stalls[unit]
                     self._injector.points.due.pop(stall.server, None)
-        elif self._rules and self._rules.endings and fault.unit >= self._first_unit:
-            wait = max(0, fault.lasts - search_tuning.BEFORE_END)
+        elif self._settings and self._settings.endings and fault.unit >= self._first_unit:
+            wait = max(0, fault.lasts - search_tuning.KILL_LEAD_NS)
             self._time.call(wait, self._decide_on_kill, fault.unit, wait)
 
     def ended(self, unit: int) -> None:
         """Handle the end of a fault. For a stall, resume the thread and describe the location in its effect."""
-        stall = self._standing.pop(unit, None)
+        stall = self._stalls.pop(unit, None)
         effect = self._injector.effects[unit]
         if stall is None:
             return
         self._simulator.end_stall(stall.server, unit)
-        if self._draws and stall.syncs > 1:  # The first sync may have started before the stall.
-            self._draws.learn_open(stall.point.site)
+        if self._sampler and stall.syncs > 1:  # The first sync may have started before the stall.
+            self._sampler.mark_open(stall.point.site)
         if effect.place is None or not self._explains:
             return
         files = listed("the directory" if path == "." else f"`{path}`" for path in stall.synced)
-        activity = ", and ".join(filter(None, (meanwhile(stall.point, stall.passed), files and f"synced {files}")))
+        activity = ", and ".join(
+            filter(None, (describe_concurrent_activity(stall.point, stall.passed), files and f"synced {files}"))
+        )
         others = "other threads" if " and " in activity else "another thread"
         description = stall.point.in_source() + (activity and f"; meanwhile {others} {activity}")
         effect.place = replace(effect.place, words=description)
 
-    def _draw(self, server: str, point: SuspensionPoint, clock: int) -> bool:
+    def _sample_stall(self, server: str, point: SuspensionPoint, clock: int) -> bool:
         """Randomly decide whether to stall at this visit. If so, arm a fault and return True."""
-        due = self._due.get((server, point.site), 0)
+        due = self._rest_ends.get((server, point.site), 0)
         now = self._time.now
-        if not (self._rules and self._draws) or clock < due:
+        if not (self._settings and self._sampler) or clock < due:
             return False
-        has_room = self._drawn != self._rules.most
-        may_stand = has_room and not self._servers[server].tries and self._may_stop(server, "pause")
-        duration, rest = self._draws.draw(
-            server, point, now, may_stand=may_stand, standing=len(self._standing_at(server))
+        has_room = self._sampled_count != self._settings.most
+        may_stand = has_room and not self._servers[server].start_attempts and self._may_stop(server, "pause")
+        duration, rest = self._sampler.sample(
+            server, point, now, may_suspend=may_stand, suspended_count=len(self._stalls_on(server))
         )
-        self._due[server, point.site] = min(NEVER, clock + rest)
+        self._rest_ends[server, point.site] = min(NEVER, clock + rest)
         if not duration:
             return False
         # No thread has been here since the rest ended. Counting from halfway makes the trigger survive shrinking.
         at = Trigger(moment="point", node=server, type=point.site, after=max(0, now - (clock - due) // 2))
         self._injector.arm(Fault(unit=next(self._units), family=STALL, on="trigger", at=at, lasts=duration))
-        self._drawn += 1
-        if self._drawn == self._rules.most:
+        self._sampled_count += 1
+        if self._sampled_count == self._settings.most:
             self.done_at = now + duration
         return True
 
@@ -190,38 +194,43 @@ class ThreadSuspender:
         - Other threads have synced this thread's half-finished work. The kill must come before it finishes.
         - A checkpoint has missed this thread's write, and dropped its log. The kill must come after the response.
         """
-        assert self._rules is not None
-        stall = self._standing.get(unit)
+        assert self._settings is not None
+        stall = self._stalls.get(unit)
         if stall is None:
             return
-        if not self._rules.after_checkpoints and stall.synced:
+        if not self._settings.after_checkpoints and stall.synced:
             self._kill(stall, unit, wait)
         elif stall.has_seen_checkpoint:
-            self._time.call(search_tuning.AFTER_END, self._kill, stall, unit, wait + search_tuning.AFTER_END)
+            self._time.call(search_tuning.KILL_DELAY_NS, self._kill, stall, unit, wait + search_tuning.KILL_DELAY_NS)
 
-    def _kill(self, standing: _Standing, unit: int, wait: int) -> None:
-        assert self._rules is not None
-        others = self._standing_at(standing.server)
-        is_too_early = self._rules.after_checkpoints and any(other.has_seen_checkpoint for other in others)
-        if standing.is_doomed or is_too_early or self._draws is None:
+    def _kill(self, standing: _ActiveStall, unit: int, wait: int) -> None:
+        assert self._settings is not None
+        others = self._stalls_on(standing.server)
+        is_too_early = self._settings.after_checkpoints and any(other.has_seen_checkpoint for other in others)
+        if standing.is_being_killed or is_too_early or self._sampler is None:
             return
-        family = stream(self._seed, "stall", "ending", str(unit)).choice(self._rules.endings)
-        if self._may_stop(standing.server, family) and not self._is_away(standing.server):
+        family = stream(self._seed, "stall", "ending", str(unit)).choice(self._settings.endings)
+        if self._may_stop(standing.server, family) and not self._is_unavailable(standing.server):
             at = Trigger(moment="start", follows=unit, wait=wait)
-            delay = search_tuning.AT_ONCE if family == "power" else 0
+            delay = search_tuning.INSTANT_NS if family == "power" else 0
             kill = Fault(
-                unit=next(self._units), family=family, on=standing.server, at=at, lasts=search_tuning.DOWN, delay=delay
+                unit=next(self._units),
+                family=family,
+                on=standing.server,
+                at=at,
+                lasts=search_tuning.DOWNTIME_NS,
+                delay=delay,
             )
             for other in others:  # One kill ends them all.
-                other.is_doomed = True
+                other.is_being_killed = True
             self._injector.inject(kill)
 
-    def _standing_at(self, server: str) -> list[_Standing]:
-        return [stall for stall in self._standing.values() if stall.server == server]
+    def _stalls_on(self, server: str) -> list[_ActiveStall]:
+        return [stall for stall in self._stalls.values() if stall.server == server]
 
-    def _overtaken_at(self, server: str) -> list[_Standing]:
+    def _unexpired_stalls_on(self, server: str) -> list[_ActiveStall]:
         """Return the server's stalls that are certainly still active, so that any step now is another thread's."""
-        return [stall for stall in self._standing_at(server) if self._time.now < stall.until]
+        return [stall for stall in self._stalls_on(server) if self._time.now < stall.until]
 
     def _may_stop(self, server: str, family: Family) -> bool:
         return server not in self._injector.points.due and self._is_tolerated(server, family)
@@ -231,9 +240,9 @@ class ThreadSuspender:
             return True
         group = self._groups[server]
         others = (name for name in self._groups if name != server and self._groups[name] == group)
-        stopped = sum(self._is_away(name) or bool(self._standing_at(name)) for name in others)
+        stopped = sum(self._is_unavailable(name) or bool(self._stalls_on(name)) for name in others)
         return stopped < limit(family, self._model.tolerance(group))
 
-    def _is_away(self, name: str) -> bool:
+    def _is_unavailable(self, name: str) -> bool:
         server = self._servers[name]
-        return not server.up or server.blocked or server.tries > 0
+        return not server.up or server.blocked or server.start_attempts > 0

@@ -15,7 +15,7 @@ class TriggerMatcher:
         self, primitives: FaultPrimitives, effects: Mapping[int, Effect], targets: Mapping[int, tuple[str, ...]]
     ) -> None:
         self._time = primitives.time
-        self._server_states = primitives.servers.seen
+        self._server_states = primitives.servers.states
         self._effects = effects
         self._targets = targets
 

@@ -22,28 +22,28 @@ from ..fault import ANY_CLASS, Fault, Trigger, TriggerEvent
 from ..plan import Outline, Plan
 from ..sampling import log_uniform
 from ..selection import limit
-from .long_faults import CALM, long_faults
+from .long_faults import CALM_RANGE_NS, long_faults
 from .parameters import Parameters
 
 STYLES: Final = ("other", "mishaps", "races", "mishaps", "races")
 """Seeds rotate through the styles, because a search can afford few runs. `other` uses long or dense faults."""
-DELAYS, LOSSES, KILLS = 24, 8, 3
+DELAY_COUNT, LOSS_COUNT, KILL_COUNT = 24, 8, 3
 """The number of each of these faults in a run of length `USUAL_RUN_NS`."""
-USUAL: Final = 30 * SECOND
-SHORT: Final = (700 * MILLISECOND, 2 * SECOND)
-LONG: Final = (2 * SECOND, 20 * SECOND)
+USUAL_RUN_NS: Final = 30 * SECOND
+SHORT_DELAY_NS: Final = (700 * MILLISECOND, 2 * SECOND)
+LONG_DELAY_NS: Final = (2 * SECOND, 20 * SECOND)
 """Delay ranges. A short delay lets another request overtake, and a long one outlasts a timeout or a lease."""
-BRIEF: Final = 300 * MILLISECOND
-LONGER: Final = 2
+RESPONSE_DELAY_NS: Final = 300 * MILLISECOND
+RACES_LENGTH_FACTOR: Final = 2
 """Without `--time`, a `races` run is longer by this factor. It restarts nothing, so startup dominates its cost."""
 LONG_SHARE: Final = 1 / 3
-WINDOW: Final = 6 * SECOND
+REQUEST_WAIT_NS: Final = 6 * SECOND
 """How long a fault waits for a matching request."""
-DOWN: Final = (100 * MILLISECOND, 2 * SECOND)
-NEXT_REPLICA: Final = 2 * SECOND
+DOWNTIME_RANGE_NS: Final = (100 * MILLISECOND, 2 * SECOND)
+DEPLOY_INTERVAL_NS: Final = 2 * SECOND
 FIRST_WRITES: Final = 8
 """A kill during the first start comes within this many writes."""
-STRAGGLERS: Final = (8 * SECOND, 2 * SECOND)
+STRAGGLER_LEADS_NS: Final = (8 * SECOND, 2 * SECOND)
 """How long before the end each straggler may start. The earlier one is also released later, so it arrives last."""
 
 
@@ -55,9 +55,9 @@ def is_everyday(test: Parameters) -> bool:
 def everyday_plan(test: Parameters, names: Collection[str]) -> Plan:
     """Generate the plan of a run with default faults, using only the fault types in `names`."""
     has_mishaps = _style(test) != "races"
-    if not has_mishaps and test.open_ended and not test.suite and test.expected == test.time:
-        test = replace(test, time=LONGER * test.time, expected=LONGER * test.time)
-    builder = _Day(test, names, first=0)
+    if not has_mishaps and test.open_ended and not test.suite and test.expected_time == test.time:
+        test = replace(test, time=RACES_LENGTH_FACTOR * test.time, expected_time=RACES_LENGTH_FACTOR * test.time)
+    builder = _FaultBuilder(test, names, first=0)
     ends_with_checks = not test.suite and builder.random.random() < test.sudden_ends / (2 if has_mishaps else 1)
     if ends_with_checks:
         builder.add_stragglers()
@@ -75,7 +75,7 @@ def everyday_plan(test: Parameters, names: Collection[str]) -> Plan:
 
 def named_faults(test: Parameters, names: Collection[str], first: int) -> tuple[Fault, ...]:
     """Generate the request faults and rolling deploys among `names`, with ids from `first`."""
-    builder = _Day(test, names, first)
+    builder = _FaultBuilder(test, names, first)
     builder.add_delays(with_long=True)
     builder.add_losses()
     builder.add_deployment()
@@ -86,7 +86,7 @@ def _style(test: Parameters) -> str:
     return STYLES[test.seed % len(STYLES)]
 
 
-class _Day:
+class _FaultBuilder:
     """Builds the list `faults`. Its methods skip fault types that are not in `names`."""
 
     def __init__(self, test: Parameters, names: Collection[str], first: int) -> None:
@@ -95,77 +95,84 @@ class _Day:
         self._test = test
         self._names = names
         self._first = first
-        self._length = test.expected
+        self._length = test.expected_time
 
     def add_stragglers(self) -> None:
         """Add stragglers, and make the other faults start before them, so that clients are free."""
         end = self._length
-        self._length = max(self._length // 2, self._length - STRAGGLERS[0])
+        self._length = max(self._length // 2, self._length - STRAGGLER_LEADS_NS[0])
         if "requests.delay" not in self._names:
             return
-        for lead in STRAGGLERS:
+        for lead in STRAGGLER_LEADS_NS:
             at = max(self._length, end - int(self.random.uniform(0.5, 1) * lead))
             rate = self.random.choice((0, 1))
             self._add("requests.delay", at, end + lead // 5 - at, type=ANY_CLASS, shape="requests", rate=rate)
 
     def add_delays(self, *, with_long: bool) -> None:
-        for at in self._times("requests.delay", DELAYS // 2 if with_long else DELAYS):
-            delay = self._draw(LONG if with_long and self.random.random() < LONG_SHARE else SHORT)
+        for at in self._start_times("requests.delay", DELAY_COUNT // 2 if with_long else DELAY_COUNT):
+            delay = self._sample_duration(
+                LONG_DELAY_NS if with_long and self.random.random() < LONG_SHARE else SHORT_DELAY_NS
+            )
             shape = self.random.choice(("requests", "replies") if with_long else ("requests",) * 3 + ("replies",))
-            self._add("requests.delay", at, WINDOW + delay, type=self._kind, shape=shape, delay=delay)
+            self._add("requests.delay", at, REQUEST_WAIT_NS + delay, type=self._request_type, shape=shape, delay=delay)
 
     def add_losses(self) -> None:
         """Add losses. Prefer responses, because the caller may then retry a request that has taken effect."""
-        for at in self._times("requests.loss", LOSSES):
+        for at in self._start_times("requests.loss", LOSS_COUNT):
             shape = self.random.choice(("requests", "replies", "replies"))
-            self._add("requests.loss", at, WINDOW, type=self._kind, shape=shape)
+            self._add("requests.loss", at, REQUEST_WAIT_NS, type=self._request_type, shape=shape)
 
     def add_pause(self) -> None:
         """Add pauses. Unlike request faults, they also affect services that share only files."""
-        for at in self._times("pause", 1):
-            self._add("pause", at, self._draw(SHORT), on="one")
+        for at in self._start_times("pause", 1):
+            self._add("pause", at, self._sample_duration(SHORT_DELAY_NS), on="one")
 
     def add_kills(self) -> None:
         servers = [name for group in self._groups("kill") for name in group]
-        for at in self._times("kill", KILLS):
-            start = self._at_answer(",".join(servers), at, "caught")
-            self._add("kill", start, self._draw(DOWN), on="one" if start == at else "trigger")
-        for at in self._times("kill", 1):  # A database awaits no responses, so it needs a timed kill.
-            self._add("kill", at, self._draw(DOWN), on="one")
+        for at in self._start_times("kill", KILL_COUNT):
+            start = self._trigger_at_response(",".join(servers), at, "caught")
+            self._add("kill", start, self._sample_duration(DOWNTIME_RANGE_NS), on="one" if start == at else "trigger")
+        for at in self._start_times("kill", 1):  # A database awaits no responses, so it needs a timed kill.
+            self._add("kill", at, self._sample_duration(DOWNTIME_RANGE_NS), on="one")
 
     def add_deployment(self) -> None:
         """Add rolling deploys. Prefer groups that start late: they depend on the others, and are a team's own code."""
         groups = self._groups("deploy")
         if not groups:
             return
-        for at in self._times("deploy", 1):
+        for at in self._start_times("deploy", 1):
             [[first, *others]] = self.random.choices(groups, [2**index for index in range(len(groups))])
             early = at // (1 + len(others))  # so that the run has time for the other replicas
-            start = early if self._test.suite else self._at_answer(f"{first} > all", early, "stop")
-            unit = self._add("deploy", start, DOWN[0], on=first)
+            start = early if self._test.suite else self._trigger_at_response(f"{first} > all", early, "stop")
+            unit = self._add("deploy", start, DOWNTIME_RANGE_NS[0], on=first)
             for name in others:
-                unit = self._add("deploy", Trigger(moment="stop", follows=unit, wait=NEXT_REPLICA), DOWN[0], on=name)
+                unit = self._add(
+                    "deploy",
+                    Trigger(moment="stop", follows=unit, wait=DEPLOY_INTERVAL_NS),
+                    DOWNTIME_RANGE_NS[0],
+                    on=name,
+                )
 
     def add_kills_in_first_start(self) -> None:
         if "kill" in self._names:
-            for writes in sorted(self.random.sample(range(1, FIRST_WRITES + 1), KILLS)):
-                self._add("kill", Trigger(moment="first_start", n=writes), DOWN[0], on="trigger")
+            for writes in sorted(self.random.sample(range(1, FIRST_WRITES + 1), KILL_COUNT)):
+                self._add("kill", Trigger(moment="first_start", n=writes), DOWNTIME_RANGE_NS[0], on="trigger")
 
     def add_long_fault(self) -> int:
         """Add a long fault and return the new end time. It comes last, so that no restart revives a stuck worker."""
         if (plan := long_faults(self._test)) is None:
             return self._test.time
         fault = max(plan.faults, key=lambda fault: fault.lasts)
-        at = self._test.time + WINDOW
+        at = self._test.time + REQUEST_WAIT_NS
         self._add(fault.family, at, fault.lasts, on=fault.on, shape=fault.shape)
-        return at + fault.lasts + CALM[0]
+        return at + fault.lasts + CALM_RANGE_NS[0]
 
     @property
-    def _kind(self) -> str:
+    def _request_type(self) -> str:
         """The `type` for request faults. A suite seldom repeats a request, so its faults match any type."""
         return "" if self._test.suite else ANY_CLASS
 
-    def _at_answer(self, on: str, at: int, moment: TriggerEvent) -> int | Trigger:
+    def _trigger_at_response(self, on: str, at: int, moment: TriggerEvent) -> int | Trigger:
         """Add a response delay on these links, and return a trigger that fires in the middle of the caller's work.
 
         `caught` fires while the response is in flight. `stop` fires when it has arrived, or if none came in time.
@@ -173,7 +180,15 @@ class _Day:
         """
         if "requests.delay" not in self._names:
             return at
-        unit = self._add("requests.delay", at, WINDOW, on=on, type=self._kind, shape="replies", delay=BRIEF)
+        unit = self._add(
+            "requests.delay",
+            at,
+            REQUEST_WAIT_NS,
+            on=on,
+            type=self._request_type,
+            shape="replies",
+            delay=RESPONSE_DELAY_NS,
+        )
         return Trigger(moment=moment, follows=unit, after=at)
 
     def _groups(self, family: Family) -> list[list[str]]:
@@ -183,11 +198,11 @@ class _Day:
         allowed = [group for group in dict.fromkeys(groups.values()) if limit(family, model.tolerance(group))]
         return [[name for name in groups if groups[name] == group] for group in allowed]
 
-    def _times(self, family: Family, usual: int) -> Iterator[int]:
-        count = max(1, round(usual * self._length / USUAL)) if family in self._names else 0
+    def _start_times(self, family: Family, usual: int) -> Iterator[int]:
+        count = max(1, round(usual * self._length / USUAL_RUN_NS)) if family in self._names else 0
         yield from sorted(int(self.random.uniform(0.05, 0.95) * self._length) for _ in range(count))
 
-    def _draw(self, bounds: tuple[int, int]) -> int:
+    def _sample_duration(self, bounds: tuple[int, int]) -> int:
         return int(log_uniform(self.random, *bounds))
 
     def _add(self, family: Family, at: int | Trigger, lasts: int, **fields: Any) -> int:

@@ -26,15 +26,15 @@ from ..selection import limit
 from .outages import Target
 from .schedule import clock_step
 
-CHAINED: Final = 2 / 3
+CHAINED_SHARE: Final = 2 / 3
 """The share of outages that start when the previous one ends, instead of after clients are served again."""
-AT_ONCE: Final = 1 / 2
+IMMEDIATE_SHARE: Final = 1 / 2
 """The share of chained outages that give the returning server no time to catch up."""
 
 SHORT_FAULTS: Final = {0: 1, 1: 4, 2: 2}
 FEW_SHORT_FAULTS: Final = {0: 1, 1: 1}
 """Weights for the number of short faults in an outage. External programs get fewer, because they restart slowly."""
-AIMS: Final[Mapping[tuple[TriggerEvent, str], int]] = {
+TRIGGER_AND_TARGET_WEIGHTS: Final[Mapping[tuple[TriggerEvent, str], int]] = {
     ("outage", "follower"): 3,
     ("outage", "others"): 3,
     ("outage", "unit"): 3,
@@ -46,11 +46,11 @@ AIMS: Final[Mapping[tuple[TriggerEvent, str], int]] = {
 }
 """Weights for a short fault's trigger event and target. `unit` is the outage's server, and `others` are the rest."""
 FAMILY_WEIGHTS: Final[Mapping[Family, int]] = {"kill": 4, "disk.reorder": 1, "disk.torn": 1, "pause": 1, "partition": 1}
-DAMAGE: Final[Sequence[Family]] = ("disk.torn", "disk.reorder")
+DISK_FAULTS: Final[Sequence[Family]] = ("disk.torn", "disk.reorder")
 """The disk faults, most severe first."""
 SHAPES: Final = ("isolate", "link", "deaf", "mute")
 
-WAIT: Final[Mapping[TriggerEvent, tuple[float, float]]] = {
+WAIT_RANGES: Final[Mapping[TriggerEvent, tuple[float, float]]] = {
     "outage": (1 / 500, 1 / 3),
     "failover": (1 / 10_000, 1 / 10),
     "return": (1 / 10_000, 1 / 10),
@@ -59,51 +59,57 @@ WAIT: Final[Mapping[TriggerEvent, tuple[float, float]]] = {
 ELECTION: Final = (1 / 10, 1 / 2)
 NOTICED: Final = (1 / 3, 2 / 3)
 """The delay of a late fault: `ELECTION` in an outage that waits for a failover, and `NOTICED` in a timed one."""
-LATE, LATE_IF_TIMED = 1 / 3, 5 / 6
+LATE_SHARE, LATE_SHARE_IF_TIMED = 1 / 3, 5 / 6
 """The share of late faults in these two types of outage."""
-RESTART: Final = (1 / 1000, 1 / 10)
-ABSENCE: Final = (1 / 20, 1 / 2)
+RESTART_RANGE: Final = (1 / 1000, 1 / 10)
+ABSENCE_RANGE: Final = (1 / 20, 1 / 2)
 """Fault durations. A restart tests persistence, so it is short. A pause or partition must last until it is noticed."""
 AFTER_HANDLER: Final = (1 / 1000, 1 / 100)
 
-WRONG_CLOCKS: Final[Mapping[Family, float]] = {"clock.jump": 1 / 2, "clock.drift": 1 / 2}
-AT_SYNCS: Final = 1 / 2
-RARE_KILLS: Final = 1 / 4
+CLOCK_SKEW_SHARES: Final[Mapping[Family, float]] = {"clock.jump": 1 / 2, "clock.drift": 1 / 2}
+SYNC_KILL_SHARE: Final = 1 / 2
+RARE_KILL_SHARE: Final = 1 / 4
 """The shares of outages with clock skew, with a kill during a sync, and with a kill in a rare handler."""
-POWER_FAILURE: Final = 2 / 3
-CRASH: Final = 1 / 2
+POWER_FAILURE_SHARE: Final = 2 / 3
+CRASH_SHARE: Final = 1 / 2
 """The shares of runs in which all servers restart after a rare handler, and of long chains with a crash at the end."""
-MOST_SYNCS: Final = 20
+MAX_SYNCS: Final = 20
 
 
 @dataclass(frozen=True)
-class _Draw:
+class _Context:
     """The inputs for generating faults: the system, the run's fault types and patterns, and the random stream."""
 
     target: Target
     names: Collection[str]
     random: Random
 
-    def time(self, parts: tuple[float, float]) -> int:
+    def sample_duration(self, parts: tuple[float, float]) -> int:
         """Sample a duration in nanoseconds between these fractions of the system's time scale."""
         return max(MILLISECOND, int(self.target.scale * log_uniform(self.random, *parts)))
 
-    def at(self, moment: TriggerEvent, outage: Fault) -> Trigger:
+    def sample_trigger(self, moment: TriggerEvent, outage: Fault) -> Trigger:
         """Return a trigger soon after an event of the outage, or sometimes later, once the servers have noticed it."""
         is_timed = outage.lasts <= self.target.scale
         may_be_late = moment == "outage" and not self.target.model.foreign
-        is_late = may_be_late and self.random.random() < (LATE_IF_TIMED if is_timed else LATE)
-        wait = self.time(NOTICED if is_timed else ELECTION) if is_late else self.time(WAIT[moment])
+        is_late = may_be_late and self.random.random() < (LATE_SHARE_IF_TIMED if is_timed else LATE_SHARE)
+        wait = (
+            self.sample_duration(NOTICED if is_timed else ELECTION)
+            if is_late
+            else self.sample_duration(WAIT_RANGES[moment])
+        )
         return Trigger(moment=moment, follows=outage.unit, wait=wait)
 
 
-def combined(outages: Sequence[Fault], names: Collection[str], target: Target, random: Random) -> tuple[Fault, ...]:
+def with_combined_faults(
+    outages: Sequence[Fault], names: Collection[str], target: Target, random: Random
+) -> tuple[Fault, ...]:
     """Return the outages, some of them chained, followed by the faults inside them."""
     if not outages:
         return ()
-    context = _Draw(target, names, random)
+    context = _Context(target, names, random)
     chain = _chained(outages, context)
-    generators = (_short_faults, _wrong_clocks, _kills_at_syncs, _rare_kills)
+    generators = (_short_faults, _clock_skews, _kills_at_syncs, _rare_kills)
     inside = [fault for outage in chain for generate in generators for fault in generate(outage, context)]
     inside += _power_failure(chain[-1], context)
     if len(chain) > 2:
@@ -111,27 +117,31 @@ def combined(outages: Sequence[Fault], names: Collection[str], target: Target, r
     return (*chain, *(replace(fault, unit=unit) for unit, fault in enumerate(inside, chain[-1].unit + 1)))
 
 
-def _chained(outages: Sequence[Fault], context: _Draw) -> list[Fault]:
+def _chained(outages: Sequence[Fault], context: _Context) -> list[Fault]:
     """Return the outages, with some changed to start at the `return` of the previous one."""
     random, model = context.random, context.target.model
     chain = [outages[0]]
     for before, outage in pairwise(outages):
         # An external program counts as down until it serves again, so no other server could be stopped at once.
-        if random.random() >= CHAINED or (model.foreign and before.family != "partition"):
+        if random.random() >= CHAINED_SHARE or (model.foreign and before.family != "partition"):
             chain.append(outage)
             continue
-        wait = 0 if random.random() < AT_ONCE else context.time(WAIT["return"])
+        wait = 0 if random.random() < IMMEDIATE_SHARE else context.sample_duration(WAIT_RANGES["return"])
         # The remaining servers may be unable to take over yet, and waiting for external programs is expensive.
         lasts = min(outage.lasts, 2 * context.target.scale) if model.foreign else outage.lasts
         chain.append(replace(outage, at=Trigger(moment="return", follows=before.unit, wait=wait), lasts=lasts))
     return chain
 
 
-def _short_faults(outage: Fault, context: _Draw) -> Iterator[Fault]:
+def _short_faults(outage: Fault, context: _Context) -> Iterator[Fault]:
     """Generate restarts, pauses and partitions that an outage's events trigger."""
     random, model = context.random, context.target.model
     has_failover = outage.linger and outage.lasts > context.target.scale and not model.foreign
-    weights = {(event, on): weight for (event, on), weight in AIMS.items() if has_failover or event != "failover"}
+    weights = {
+        (event, on): weight
+        for (event, on), weight in TRIGGER_AND_TARGET_WEIGHTS.items()
+        if has_failover or event != "failover"
+    }
     for _ in range(weighted(FEW_SHORT_FAULTS if model.foreign else SHORT_FAULTS, random)):
         moment, selector = weighted(weights, random)
         families = {
@@ -143,14 +153,14 @@ def _short_faults(outage: Fault, context: _Draw) -> Iterator[Fault]:
         yield Fault(
             unit=0,
             family=family,
-            at=context.at(moment, outage),
-            lasts=context.time(ABSENCE if family in ("pause", "partition") else RESTART),
+            at=context.sample_trigger(moment, outage),
+            lasts=context.sample_duration(ABSENCE_RANGE if family in ("pause", "partition") else RESTART_RANGE),
             on=f"{selector}:{outage.unit}" if selector in ("unit", "others") else selector,
             shape=random.choice(SHAPES) if family == "partition" else "",
         )
 
 
-def _can_hit(family: Family, selector: str, outage: Fault, context: _Draw) -> bool:
+def _can_hit(family: Family, selector: str, outage: Fault, context: _Context) -> bool:
     """Return whether the run uses this fault type, and it could have an effect during the outage."""
     if family not in context.names:
         return False
@@ -160,18 +170,18 @@ def _can_hit(family: Family, selector: str, outage: Fault, context: _Draw) -> bo
     return any(limit(family, tolerance) > stopped for tolerance in context.target.model.groups.values())
 
 
-def _wrong_clocks(outage: Fault, context: _Draw) -> Iterator[Fault]:
+def _clock_skews(outage: Fault, context: _Context) -> Iterator[Fault]:
     """Generate clock skew that lasts until the outage ends. This tests whether a lease expires in time."""
     random, model = context.random, context.target.model
     drift = max((tolerance.drift for tolerance in model.groups.values()), default=0)
     start = Trigger(moment="outage", follows=outage.unit)
-    for family, share in WRONG_CLOCKS.items():
+    for family, share in CLOCK_SKEW_SHARES.items():
         amount = drift if family == "clock.drift" else clock_step(model, random)
         if family in context.names and amount and random.random() < share:
             yield Fault(
                 unit=0,
                 family=family,
-                at=start if family == "clock.drift" else context.at("outage", outage),
+                at=start if family == "clock.drift" else context.sample_trigger("outage", outage),
                 lasts=outage.lasts,
                 until=Trigger(moment="stop", follows=outage.unit),
                 rate=amount if family == "clock.drift" else 0,
@@ -179,33 +189,39 @@ def _wrong_clocks(outage: Fault, context: _Draw) -> Iterator[Fault]:
             )
 
 
-def _kills_at_syncs(outage: Fault, context: _Draw) -> Iterator[Fault]:
+def _kills_at_syncs(outage: Fault, context: _Context) -> Iterator[Fault]:
     """Sometimes generate a disk fault during a sync. Without a pending write, it would be an ordinary kill."""
-    damage = [family for family in DAMAGE if family in context.names]
-    if damage and not context.target.model.foreign and context.random.random() < AT_SYNCS:
-        at = Trigger(moment="sync_start", n=int(log_uniform(context.random, 1, MOST_SYNCS)), follows=outage.unit)
-        yield Fault(unit=0, family=damage[0], at=at, lasts=context.time(RESTART), on="trigger")
+    damage = [family for family in DISK_FAULTS if family in context.names]
+    if damage and not context.target.model.foreign and context.random.random() < SYNC_KILL_SHARE:
+        at = Trigger(moment="sync_start", n=int(log_uniform(context.random, 1, MAX_SYNCS)), follows=outage.unit)
+        yield Fault(unit=0, family=damage[0], at=at, lasts=context.sample_duration(RESTART_RANGE), on="trigger")
 
 
-def _rare_kills(outage: Fault, context: _Draw) -> Iterator[Fault]:
+def _rare_kills(outage: Fault, context: _Context) -> Iterator[Fault]:
     """Sometimes generate a kill between the writes of a rarely run handler, such as the one for votes."""
-    if "between-writes" in context.names and context.random.random() < RARE_KILLS:
-        yield Fault(unit=0, family="kill", at=_rare_handler(outage, context), lasts=context.time(RESTART), on="trigger")
+    if "between-writes" in context.names and context.random.random() < RARE_KILL_SHARE:
+        yield Fault(
+            unit=0,
+            family="kill",
+            at=_rare_handler(outage, context),
+            lasts=context.sample_duration(RESTART_RANGE),
+            on="trigger",
+        )
 
 
-def _power_failure(outage: Fault, context: _Draw) -> Iterator[Fault]:
+def _power_failure(outage: Fault, context: _Context) -> Iterator[Fault]:
     """Sometimes restart all servers right after a rare handler, such as a compaction, before writes mask its bug."""
-    if "between-writes" in context.names and context.random.random() < POWER_FAILURE:
-        at = replace(_rare_handler(outage, context), wait=context.time(AFTER_HANDLER))
-        yield Fault(unit=0, family="kill", at=at, lasts=context.time(RESTART), on="all")
+    if "between-writes" in context.names and context.random.random() < POWER_FAILURE_SHARE:
+        at = replace(_rare_handler(outage, context), wait=context.sample_duration(AFTER_HANDLER))
+        yield Fault(unit=0, family="kill", at=at, lasts=context.sample_duration(RESTART_RANGE), on="all")
 
 
-def _rare_handler(outage: Fault, context: _Draw) -> Trigger:
+def _rare_handler(outage: Fault, context: _Context) -> Trigger:
     return Trigger(moment="writes", n=len(context.target.servers), follows=outage.unit)
 
 
-def _crash(outage: Fault, context: _Draw) -> Iterator[Fault]:
+def _crash(outage: Fault, context: _Context) -> Iterator[Fault]:
     """Sometimes fail a follower permanently. The other servers must recover from the outage without it."""
-    if "crash" in context.names and context.random.random() < CRASH:
+    if "crash" in context.names and context.random.random() < CRASH_SHARE:
         at = Trigger(moment="outage", follows=outage.unit)
         yield Fault(unit=0, family="crash", at=at, lasts=outage.lasts, on="follower")

@@ -47,7 +47,7 @@ def _resets(test: Parameters, others: Sequence[Fault]) -> list[Fault]:
         model=test.model,
         groups=test.groups,
         messages=(),
-        duration=test.expected,
+        duration=test.expected_time,
         random=random,
         version=test.version,
     )

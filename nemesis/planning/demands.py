@@ -12,27 +12,27 @@ from splitbrain.systems.system import FaultModel
 
 from ..fault import Fault, Trigger
 from ..sampling import log_uniform
-from ..selection import limit, promises_answers
+from ..selection import guarantees_responses, limit
 
 SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
 """The share of default (`swarm`) runs that include each demand."""
 
-RARE_KILLS = 8
+MAX_RARE_KILLS = 8
 """The maximum number of kills in rare handlers per run."""
-FOLLOWERS = 1 / 2
+FOLLOWERS_ONLY_SHARE = 1 / 2
 """The share of runs with such kills in which they spare the leaders."""
-DOWN = (5 * MILLISECOND, 300 * MILLISECOND)
+DOWNTIME_RANGE_NS = (5 * MILLISECOND, 300 * MILLISECOND)
 """How long a server is down after such a kill. The test is its recovery, so a long absence adds nothing."""
-RARE = (1, 2)
+RARE_COUNT_RANGE = (1, 2)
 """A write sequence is rare until it has occurred n times per server. Each run picks n from this range."""
-COMMON = 1_000_000
-OLD_RATE = (0.2, 1.0)
-PATIENCE = 5000 * MILLISECOND
+ANY_SEQUENCE_COUNT = 1_000_000
+REDELIVERY_RATE_RANGE = (0.2, 1.0)
+DEFAULT_FAILOVER_NS = 5000 * MILLISECOND
 """The assumed failover time of a system that declares none."""
 
 
 @dataclass(frozen=True)
-class Draw:
+class DemandContext:
     """The inputs for generating one demand.
 
     `first` is the first free fault id, `duration` the expected length of the fault phase, and `overtime` the most time
@@ -62,14 +62,14 @@ def demands(
     first = 1 + max((fault.unit for fault in schedule), default=-1)
     model = model.among(groups)
     faults: list[Fault] = []
-    for name, generate in _DRAW.items():
+    for name, generate in _GENERATORS.items():
         random = Random(f"{root} {name}")
         if name in names and (random.random() < SHARES[name] or not swarm):
-            faults += generate(Draw(model, len(groups), first + len(faults), duration, overtime, random))
+            faults += generate(DemandContext(model, len(groups), first + len(faults), duration, overtime, random))
     return tuple(faults)
 
 
-def _between_writes(context: Draw) -> list[Fault]:
+def _between_writes(context: DemandContext) -> list[Fault]:
     """Generate kills in handlers that write several times: two in any such handler, and the rest in rare ones.
 
     The first kill is armed from the start, which begins the counting of handlers. By the time the later kills are
@@ -79,7 +79,7 @@ def _between_writes(context: Draw) -> list[Fault]:
     restart once more when fault injection has ended, and clients send more requests.
     """
     random = context.random
-    down = log_uniform(random, *DOWN) * context.model.tempo
+    down = log_uniform(random, *DOWNTIME_RANGE_NS) * context.model.tempo
     faults: list[Fault] = []
 
     def kill(at: Trigger, on: str) -> int:
@@ -88,35 +88,35 @@ def _between_writes(context: Draw) -> list[Fault]:
         return faults[-1].unit
 
     for after in (0, int(context.duration * random.uniform(0.3, 1))):
-        kill(Trigger(moment="writes", n=COMMON, after=after), "trigger")
-    followers = context.servers > 1 and random.random() < FOLLOWERS
+        kill(Trigger(moment="writes", n=ANY_SEQUENCE_COUNT, after=after), "trigger")
+    followers = context.servers > 1 and random.random() < FOLLOWERS_ONLY_SHARE
     rare = Trigger(
         moment="writes",
-        n=random.randint(*RARE) * context.servers,
+        n=random.randint(*RARE_COUNT_RANGE) * context.servers,
         after=int(context.duration * random.uniform(0.1, 0.5)),
         node="followers" if followers else "",
     )
-    rare_kill_ids = [kill(rare, "trigger") for _ in range(RARE_KILLS)]
+    rare_kill_ids = [kill(rare, "trigger") for _ in range(MAX_RARE_KILLS)]
     kill(Trigger(moment="served", follows=rare_kill_ids[0]), "all")
     return faults
 
 
-def _old_messages(context: Draw) -> list[Fault]:
+def _old_messages(context: DemandContext) -> list[Fault]:
     """Generate one fault that starts at time 0, because it can redeliver only messages seen while it is active."""
-    rate = round(log_uniform(context.random, *OLD_RATE), 4)
+    rate = round(log_uniform(context.random, *REDELIVERY_RATE_RANGE), 4)
     return [
         Fault(unit=context.first, family="old-messages", at=0, lasts=context.duration + context.overtime, rate=rate)
     ]
 
 
-def _patient_clients(context: Draw) -> list[Fault]:
+def _patient_clients(context: DemandContext) -> list[Fault]:
     """Disable client timeouts. If responses are not guaranteed, wait only long enough for an old leader to return."""
-    timeout = 0 if promises_answers(context.model) else 2 * (context.model.failover or PATIENCE)
+    timeout = 0 if guarantees_responses(context.model) else 2 * (context.model.failover or DEFAULT_FAILOVER_NS)
     lasts = 2 * context.duration + context.overtime
     return [Fault(unit=context.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
 
 
-def _away(context: Draw) -> list[Fault]:
+def _availability_check(context: DemandContext) -> list[Fault]:
     """Generate the availability check: stop the leaders, and then other servers, so that each is needed once."""
     model = context.model
     if model.liveness is None:
@@ -135,9 +135,9 @@ def _away(context: Draw) -> list[Fault]:
     ]
 
 
-_DRAW: Mapping[str, Callable[[Draw], list[Fault]]] = {
+_GENERATORS: Mapping[str, Callable[[DemandContext], list[Fault]]] = {
     "between-writes": _between_writes,
     "old-messages": _old_messages,
     "patient-clients": _patient_clients,
-    "away": _away,
+    "away": _availability_check,
 }

@@ -19,15 +19,15 @@ from ..fault import Fault, Trigger, TriggerEvent
 from ..sampling import log_uniform
 from .patterns import PatternContext
 
-STEP: Final = (30 * MILLISECOND, 80 * MILLISECOND)
+STEP_RANGE_NS: Final = (30 * MILLISECOND, 80 * MILLISECOND)
 """The time between two steps of an episode. It is below an election timeout, and above a round trip."""
-TIMEOUT: Final = (60 * MILLISECOND, 120 * MILLISECOND)
+TIMEOUT_RANGE_NS: Final = (60 * MILLISECOND, 120 * MILLISECOND)
 """The client timeout while the leader is paused. Otherwise all clients would stay blocked in old operations."""
-PAUSE: Final = (1500 * MILLISECOND, 3000 * MILLISECOND)
+PAUSE_RANGE_NS: Final = (1500 * MILLISECOND, 3000 * MILLISECOND)
 """The length of the pause if no new leader is observed."""
-PACE: Final = (5_000, 50_000)
+RELEASE_BYTES_PER_SECOND: Final = (5_000, 50_000)
 """The release rate in bytes per second. The leader must handle each old response before the next arrives."""
-GAP: Final = 300 * MILLISECOND
+GAP_NS: Final = 300 * MILLISECOND
 """The quiet time before each episode."""
 
 
@@ -39,14 +39,19 @@ class _Timing:
     pace: int
 
 
-def late_answers(stage: PatternContext) -> list[Fault]:
+def late_responses(context: PatternContext) -> list[Fault]:
     """Repeat the pattern until `context.end`. Each episode starts after the previous one has ended."""
-    timing = _Timing(*(int(log_uniform(stage.random, *bounds)) for bounds in (STEP, TIMEOUT, PAUSE, PACE)))
+    timing = _Timing(
+        *(
+            int(log_uniform(context.random, *bounds))
+            for bounds in (STEP_RANGE_NS, TIMEOUT_RANGE_NS, PAUSE_RANGE_NS, RELEASE_BYTES_PER_SECOND)
+        )
+    )
     faults: list[Fault] = []
-    for earliest in range(GAP, max(stage.end, GAP + 1), 2 * GAP):
-        first = stage.first + len(faults)
-        at = Trigger(moment="stop", follows=first - 1, wait=GAP, after=earliest) if faults else earliest
-        faults += _episode(stage, timing, first, at, earliest)
+    for earliest in range(GAP_NS, max(context.end, GAP_NS + 1), 2 * GAP_NS):
+        first = context.first + len(faults)
+        at = Trigger(moment="stop", follows=first - 1, wait=GAP_NS, after=earliest) if faults else earliest
+        faults += _episode(context, timing, first, at, earliest)
     return faults
 
 

@@ -14,9 +14,9 @@ from ..fault import Fault
 from ..plan import Outline
 from ..sampling import log_uniform
 from ..selection import SWARM, demanded, parse
-from .outages import QUICK
+from .outages import QUICK_FAILOVER_NS
 from .parameters import Parameters
-from .schedule import LONGER, SECTION
+from .schedule import LONGER, SCHEDULE_LENGTH_NS
 
 SHARE: Final = 1 / 8
 """The share of short runs with default faults that get this schedule."""
@@ -24,19 +24,19 @@ SHARE_WITH_ADMIN: Final = 1 / 4
 """The same for systems with administrative operations. Their schedule has two variants, with and without a crash."""
 SHAPES: Final = ("with-one", "with-one", "isolate", "sides")
 """A run uses one of these. A deposed leader can do the most harm if it keeps a follower."""
-LASTS, GAP = (0.4, 1.0), (0.1, 0.3)
+DURATION_RANGE, GAP_RANGE = (0.4, 1.0), (0.1, 0.3)
 """The length of a partition and of the time between two, relative to the system's failover time."""
-INTERVAL: Final = (10 * MILLISECOND, 40 * MILLISECOND)
+REDELIVERY_INTERVAL_RANGE_NS: Final = (10 * MILLISECOND, 40 * MILLISECOND)
 """The time between two rounds of redelivery."""
-WITH_CRASH: Final = 1 / 2
+CRASH_SHARE: Final = 1 / 2
 """The share of runs with administrative operations in which a server first fails permanently."""
 
 
 def leader_partitions(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
     """Return this schedule, or () if the test or its seed gets the regular one."""
     is_default = test.faults == SWARM and not (test.schedule or test.has_requests)
-    is_short = outline.outages is None and test.expected < SECTION
-    if not (is_default and is_short and test.tells_roles and test.servers >= 3 and _can_redeliver(test)):
+    is_short = outline.outages is None and test.expected_time < SCHEDULE_LENGTH_NS
+    if not (is_default and is_short and test.reports_roles and test.servers >= 3 and _can_redeliver(test)):
         return ()
     model = test.model.among(test.groups)
     names = {*parse(SWARM, model), *demanded(SWARM, model)}
@@ -52,8 +52,10 @@ def redelivery(test: Parameters, unit: int) -> tuple[Fault, ...]:
     """Return a fault that delivers old messages across partitions for the whole run, or () if it is unsupported."""
     if not _can_redeliver(test):
         return ()
-    interval = int(log_uniform(stream(test.seed, "nemesis", "redelivery"), *INTERVAL) * test.model.tempo)
-    lasts = LONGER * test.expected
+    interval = int(
+        log_uniform(stream(test.seed, "nemesis", "redelivery"), *REDELIVERY_INTERVAL_RANGE_NS) * test.model.tempo
+    )
+    lasts = LONGER * test.expected_time
     return (Fault(unit=unit, family="old-messages", shape="servers", at=0, lasts=lasts, rate=1.0, delay=interval),)
 
 
@@ -62,14 +64,14 @@ def _can_redeliver(test: Parameters) -> bool:
 
 
 def _partitions(test: Parameters, names: set[str], random: Random) -> list[Fault]:
-    failover = test.model.failover or QUICK
+    failover = test.model.failover or QUICK_FAILOVER_NS
     shape = random.choice([name for name in SHAPES if name != "with-one" or test.servers > 4])
     faults: list[Fault] = []
-    at = int(failover * random.uniform(*LASTS))
-    if {"admin", "crash"} <= names and random.random() < WITH_CRASH:
+    at = int(failover * random.uniform(*DURATION_RANGE))
+    if {"admin", "crash"} <= names and random.random() < CRASH_SHARE:
         faults.append(Fault(unit=0, family="crash", on="one", at=at // 2, lasts=failover))
-    while at < LONGER * test.expected:
-        lasts, gap = (int(failover * random.uniform(*bounds)) for bounds in (LASTS, GAP))
+    while at < LONGER * test.expected_time:
+        lasts, gap = (int(failover * random.uniform(*bounds)) for bounds in (DURATION_RANGE, GAP_RANGE))
         faults.append(Fault(unit=len(faults), family="partition", on="primaries", shape=shape, at=at, lasts=lasts))
         if "admin" in names:
             faults.append(Fault(unit=len(faults), family="admin", at=at, lasts=lasts + gap // 2))

@@ -20,15 +20,15 @@ from .parameters import Parameters
 
 SHARE, FORMER_SHARE = 3 / 4, 1 / 2
 """The share of default runs without everyday faults that get such a plan. Planner 4 uses `FORMER_SHARE`."""
-COUNTS: Final = {1: 3, 2: 3, 3: 2, 4: 1}
-FAMILIES: Final[dict[Family, int]] = {"kill": 2, "pause": 1, "partition": 1}
+COUNT_WEIGHTS: Final = {1: 3, 2: 3, 3: 2, 4: 1}
+FAMILY_WEIGHTS: Final[dict[Family, int]] = {"kill": 2, "pause": 1, "partition": 1}
 """Weights for the number of faults and for their types."""
-FIRST_GROUP: Final = 2
+FIRST_GROUP_WEIGHT: Final = 2
 """The weight of the group that starts first, relative to the other groups, which depend on it."""
-LASTS: Final = (2 * SECOND, 60 * SECOND)
-CALM: Final = (3 * SECOND, 8 * SECOND)
+DURATION_RANGE_NS: Final = (2 * SECOND, 60 * SECOND)
+CALM_RANGE_NS: Final = (3 * SECOND, 8 * SECOND)
 """The ranges for a fault's duration, and for the fault-free time before and after it."""
-LONGEST: Final = 90 * SECOND
+MAX_PHASE_NS: Final = 90 * SECOND
 """The maximum length of the fault phase without `--time`."""
 
 
@@ -41,17 +41,17 @@ def long_faults(test: Parameters) -> Plan | None:
     random = stream(test.seed, "nemesis", "long faults")
     names = parse(test.faults, model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
     allowed = {group: _families(test, group, names) for group in dict.fromkeys(test.groups.values())}
-    victims = {group: 1 if index else FIRST_GROUP for index, group in enumerate(allowed) if allowed[group]}
+    victims = {group: 1 if index else FIRST_GROUP_WEIGHT for index, group in enumerate(allowed) if allowed[group]}
     if random.random() >= (SHARE if test.version >= 5 else FORMER_SHARE) or not victims:
         return None
     victim = weighted(victims, random)
-    end = LONGEST if test.open_ended else test.time
+    end = MAX_PHASE_NS if test.open_ended else test.time
     faults: list[Fault] = []
-    now = int(log_uniform(random, *CALM))
-    for unit in range(weighted(COUNTS, random)):
-        calm = int(log_uniform(random, *CALM))
-        lasts = min(int(log_uniform(random, *LASTS)), end - calm - now)
-        if lasts < LASTS[0]:
+    now = int(log_uniform(random, *CALM_RANGE_NS))
+    for unit in range(weighted(COUNT_WEIGHTS, random)):
+        calm = int(log_uniform(random, *CALM_RANGE_NS))
+        lasts = min(int(log_uniform(random, *DURATION_RANGE_NS)), end - calm - now)
+        if lasts < DURATION_RANGE_NS[0]:
             break
         family = weighted(allowed[victim], random)
         on = _targets(test, victim, family, random)
@@ -69,7 +69,7 @@ def _families(test: Parameters, group: str, names: Collection[str]) -> dict[Fami
     def is_allowed(family: Family) -> bool:
         return cuttable > {group} if family == "partition" else limit(family, model.tolerance(group)) > 0
 
-    return {family: weight for family, weight in FAMILIES.items() if family in names and is_allowed(family)}
+    return {family: weight for family, weight in FAMILY_WEIGHTS.items() if family in names and is_allowed(family)}
 
 
 def _targets(test: Parameters, group: str, family: Family, random: Random) -> str:

@@ -18,38 +18,38 @@ from ..family import Family
 from ..fault import Fault
 from ..sampling import log_uniform, weighted
 from ..selection import allowed
-from .schedule import SECTION
+from .schedule import SCHEDULE_LENGTH_NS
 
-LONGEST: Final = 80 * SECOND
+DEFAULT_OUTAGE_LIMIT_NS: Final = 80 * SECOND
 """An outage's time limit if no failover time is declared: a one-minute timer, plus time to observe its effects."""
-SHORTEST: Final = 3 * SECOND
+MIN_OUTAGE_LIMIT_NS: Final = 3 * SECOND
 """The minimum time limit. The regular schedule covers shorter faults."""
-MARGIN: Final = 3
+OUTAGE_LIMIT_FACTOR: Final = 3
 """An outage's time limit as a multiple of the declared failover time."""
-QUICK: Final = SECOND
+QUICK_FAILOVER_NS: Final = SECOND
 """Many regular faults outlast a failover of this length, so no outage is needed."""
-LINGER: Final = (400 * MILLISECOND, 800 * MILLISECOND)
+LINGER_RANGE_NS: Final = (400 * MILLISECOND, 800 * MILLISECOND)
 """The range for the minimum time that an outage continues after the failover."""
-MOST_TEMPO: Final = 6
+MAX_TEMPO: Final = 6
 
 SHARE: Final = 1 / 3
 """The share of runs with an outage if servers report no roles. Such an outage may last until its time limit."""
 SHARE_WITH_ROLES: Final = 1 / 2
 """The share for nodes and services that report roles. Database runs are few, so with roles they all have outages."""
-FULL: Final = 2 / 3
+FULL_LIMIT_SHARE: Final = 2 / 3
 """Without roles or a failover time, the share of outages with the full time limit, which covers shorter timers too."""
-WATCHED: Final = 1 / 2
+UNTIL_SERVED_SHARE: Final = 1 / 2
 """The share of outages without roles that end when clients are served again. That signal can be misleading."""
 FAMILY_WEIGHTS: Final[Mapping[Family, int]] = {"partition": 4, "kill": 1, "pause": 1}
 """Partitions find the most bugs, because an isolated server keeps serving."""
 SHAPE_WEIGHTS: Final = {"isolate": 3, "sides": 1}
 
-OF_LEADERS: Final = 2 / 5
+LEADER_SHARE: Final = 2 / 5
 """The share of a slow system's later outages that target the leader and wait for a failover."""
 SLOW_LINGER: Final = (1 / 10, 1 / 2)
-TIMED: Final = (2 / 3, 1)
+TIMED_DURATION_RANGE: Final = (2 / 3, 1)
 """As fractions of `Target.scale`: the time after a failover, and the length of a timed outage, which awaits none."""
-PARTIAL: Final = {
+TIMED_PARTITION_WEIGHTS: Final = {
     ("follower", "isolate"): 4,
     ("leader", "link"): 4,
     ("leader", "deaf"): 1,
@@ -72,12 +72,16 @@ class Target:
     model: FaultModel
     servers: Sequence[str]
     roles: bool
-    scale: int = SHORTEST
+    scale: int = MIN_OUTAGE_LIMIT_NS
 
 
-def bound(model: FaultModel) -> int:
+def outage_limit(model: FaultModel) -> int:
     """Return the maximum time that an outage waits for a failover, in nanoseconds."""
-    return LONGEST if model.failover is None else max(SHORTEST, MARGIN * model.failover)
+    return (
+        DEFAULT_OUTAGE_LIMIT_NS
+        if model.failover is None
+        else max(MIN_OUTAGE_LIMIT_NS, OUTAGE_LIMIT_FACTOR * model.failover)
+    )
 
 
 def outages(
@@ -101,7 +105,7 @@ def outages(
             _outage(first + turn, turns[turn % len(turns)], at, target, random) for turn, at in enumerate(times)
         )
 
-    needs_no_outage = model.failover is not None and model.failover <= (0 if model.foreign else QUICK)
+    needs_no_outage = model.failover is not None and model.failover <= (0 if model.foreign else QUICK_FAILOVER_NS)
     if needs_no_outage:
         return ()
 
@@ -111,7 +115,7 @@ def outages(
         chosen = [family for family in families if family != left_out]
     else:
         share = SHARE_WITH_ROLES if target.roles else SHARE
-        chances = 1 if model.interval else max(1, duration / model.tempo / SECTION)
+        chances = 1 if model.interval else max(1, duration / model.tempo / SCHEDULE_LENGTH_NS)
         certain = model.failover is not None and (model.foreign or model.interval or not swarm)
         chosen = [weighted(families, random)] if certain or random.random() > (1 - share) ** chances else []
     return tuple(_outage(unit, family, MILLISECOND, target, random) for unit, family in enumerate(chosen, first))
@@ -131,12 +135,14 @@ def slow_outages(names: Collection[str], target: Target, count: int, first: int,
     for unit in range(first, first + count):
         outage = _outage(unit, weighted(families, random), MILLISECOND, target, random)
         linger = max(outage.linger, int(target.scale * log_uniform(random, *SLOW_LINGER)))
-        if model.failover and (unit == first or random.random() < OF_LEADERS):
+        if model.failover and (unit == first or random.random() < LEADER_SHARE):
             faults.append(replace(outage, linger=linger if outage.linger else 0))
             continue
         # There may be no failover, so this outage lasts only until the timers have expired.
-        timed = replace(outage, lasts=int(target.scale * random.uniform(*TIMED)), linger=linger, timeout=0)
-        on, shape = weighted(PARTIAL, random) if outage.family == "partition" else ("follower", "")
+        timed = replace(
+            outage, lasts=int(target.scale * random.uniform(*TIMED_DURATION_RANGE)), linger=linger, timeout=0
+        )
+        on, shape = weighted(TIMED_PARTITION_WEIGHTS, random) if outage.family == "partition" else ("follower", "")
         if on == "previous":
             on = f"unit:{unit - 1}" if faults else "one"
         faults.append(replace(timed, on=on, shape=shape, linger=0 if on == "follower" else linger))
@@ -153,15 +159,15 @@ def _outage(unit: int, family: Family, at: int, target: Target, random: Random) 
     model = target.model
     real_time = model.foreign or model.interval
     shape = "isolate" if real_time else weighted(SHAPE_WEIGHTS, random)
-    linger = int(random.uniform(*LINGER) * (MOST_TEMPO if model.interval else min(model.tempo, MOST_TEMPO)))
-    lasts = bound(model)
+    linger = int(random.uniform(*LINGER_RANGE_NS) * (MAX_TEMPO if model.interval else min(model.tempo, MAX_TEMPO)))
+    lasts = outage_limit(model)
     on = "leader"
     if not target.roles:
         # Many programs begin with their first server as the leader, or with their last.
         on = weighted({target.servers[0]: 2, "primaries": 3, target.servers[-1]: 1}, random)
-        if model.failover is None and random.random() >= FULL:
-            lasts = int(log_uniform(random, SHORTEST, lasts))
-        if not real_time and random.random() >= WATCHED:
+        if model.failover is None and random.random() >= FULL_LIMIT_SHARE:
+            lasts = int(log_uniform(random, MIN_OUTAGE_LIMIT_NS, lasts))
+        if not real_time and random.random() >= UNTIL_SERVED_SHARE:
             linger = 0
     extends_timeout = not real_time and random.random() < 1 / 3
     return Fault(

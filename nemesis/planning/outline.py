@@ -22,20 +22,20 @@ from splitbrain.systems.random_streams import stream
 from ..plan import Outline
 from ..sampling import log_uniform, weighted
 from ..selection import NONE, is_swarm
-from .outages import QUICK, SHORTEST
+from .outages import MIN_OUTAGE_LIMIT_NS, QUICK_FAILOVER_NS
 from .parameters import Parameters
 
 STYLES: Final = {"episodes": 3, "slow motion": 1, "outages": 5}
-WITH_SCENARIOS: Final = {"episodes": 3, "slow motion": 1, "scenarios": 8}
+STYLES_WITH_SCENARIOS: Final = {"episodes": 3, "slow motion": 1, "scenarios": 8}
 """The styles by weight."""
-PER_SCENARIO: Final = 22
+OPERATIONS_PER_SCENARIO: Final = 22
 """About how many operations a scenario takes."""
-OUTAGES: Final = (4, 7)
+OUTAGE_COUNT_RANGE: Final = (4, 7)
 """The range for the number of outages in the `outages` style."""
-MOST, LITTLE, NAMED = 0.7, 0.05, 1 / 3
+SHARE_AFTER_ONE, SHARE_AFTER_SEVERAL, SHARE_IF_EXPLICIT = 0.7, 0.05, 1 / 3
 """The regular schedule's share of operations: after one outage, after several, and with explicit faults or time."""
-READS_FIRST: Final = 1 / 2
-STOPS_WRITING: Final = 1 / 4
+READS_FIRST_SHARE: Final = 1 / 2
+STOPS_WRITING_SHARE: Final = 1 / 4
 """The shares of runs in which clients stop writing after fault injection, or already for the last two outages."""
 
 
@@ -45,27 +45,31 @@ def outline_of(test: Parameters) -> Outline:
     random = stream(test.seed, "nemesis", "outline")
     model = test.model
     scale = _time_scale(test)
-    reads_first = random.random() < READS_FIRST
+    reads_first = random.random() < READS_FIRST_SHARE
     default = Outline(test.time, scale, for_schedule=0, reads_first=reads_first, backs_off=model.sockets)
-    if model.foreign or model.interval or model.failover is None or scale <= QUICK:
+    if model.foreign or model.interval or model.failover is None or scale <= QUICK_FAILOVER_NS:
         return default
     leader_outages = 1 if model.failover else 0
     if not test.open_ended:
-        return replace(default, outages=leader_outages, for_schedule=NAMED)
-    style = weighted(WITH_SCENARIOS if _allows_scenarios(test) else STYLES, random)
+        return replace(default, outages=leader_outages, for_schedule=SHARE_IF_EXPLICIT)
+    style = weighted(STYLES_WITH_SCENARIOS if _allows_scenarios(test) else STYLES, random)
     if style == "scenarios":
-        count = max(1, test.operations // PER_SCENARIO)
+        count = max(1, test.operations // OPERATIONS_PER_SCENARIO)
         return replace(default, outages=count, scenarios=count, reads_first=True)
     if style == "outages":
-        count = random.randint(*OUTAGES)
-        share = LITTLE if is_swarm(test.faults) else NAMED
+        count = random.randint(*OUTAGE_COUNT_RANGE)
+        share = SHARE_AFTER_SEVERAL if is_swarm(test.faults) else SHARE_IF_EXPLICIT
         several = replace(default, time=test.time + count * scale, outages=count, for_schedule=share)
-        stops_writing = random.random() < STOPS_WRITING
+        stops_writing = random.random() < STOPS_WRITING_SHARE
         return replace(several, reads_first=True, writes_until=count - 2) if stops_writing else several
-    slower = scale / QUICK
+    slower = scale / QUICK_FAILOVER_NS
     stretch = log_uniform(random, max(1, slower / 3), slower) if style == "slow motion" and test.rate is None else 1
     return replace(
-        default, time=int((test.time + 2 * scale) * stretch), outages=leader_outages, stretch=stretch, for_schedule=MOST
+        default,
+        time=int((test.time + 2 * scale) * stretch),
+        outages=leader_outages,
+        stretch=stretch,
+        for_schedule=SHARE_AFTER_ONE,
     )
 
 
@@ -81,5 +85,5 @@ def _time_scale(test: Parameters) -> int:
     """Return the failover time or an estimate. For a service without failover, the client timeout is the only hint."""
     model = test.model
     if model.failover == 0:
-        return test.timeout if model.sockets else QUICK
-    return model.failover or max(SHORTEST, int(model.tempo * SECOND))
+        return test.timeout if model.sockets else QUICK_FAILOVER_NS
+    return model.failover or max(MIN_OUTAGE_LIMIT_NS, int(model.tempo * SECOND))

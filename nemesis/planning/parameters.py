@@ -27,7 +27,7 @@ class Parameters:
     time: int
     timeout: int
     open_ended: bool
-    expected: int
+    expected_time: int
     """The length of the fault phase at the workload's usual pace."""
 
     model: FaultModel
@@ -39,7 +39,7 @@ class Parameters:
     """The classes of messages that the nodes handle."""
     is_service: bool
     """Whether the servers are asyncio services."""
-    tells_roles: bool
+    reports_roles: bool
     """Whether the servers report their roles."""
     is_inspected: bool
     """Whether the nodes are objects in the simulator, so that a fault can wait for any of their steps."""

@@ -15,24 +15,24 @@ from ..fault import Fault, Trigger, TriggerEvent
 from ..sampling import log_uniform
 from ..selection import PLANNER, limit
 
-STEP = (50 * MILLISECOND, 1500 * MILLISECOND)
+STEP_RANGE_NS = (50 * MILLISECOND, 1500 * MILLISECOND)
 """The duration of each step of a rolling partition. The range covers typical failure detection timeouts."""
-AWAY = (30 * MILLISECOND, 3000 * MILLISECOND)
+DOWNTIME_RANGE_NS = (30 * MILLISECOND, 3000 * MILLISECOND)
 """How long a targeted server is unavailable."""
-TURN = 1000 * MILLISECOND
+MAX_TURN_NS = 1000 * MILLISECOND
 """The time limit of a fault that lasts until the next leader's fault. Without a majority, there is no next leader."""
 STOPPING: Sequence[Family] = ("kill", "pause")
-SURE: Sequence[TriggerEvent] = ("before_send", "after_send", "deliver")
+CERTAIN_EVENTS: Sequence[TriggerEvent] = ("before_send", "after_send", "deliver")
 """The events that occur at every leader. Faults are chained only to these, because the others may never occur."""
-RARE: Sequence[TriggerEvent] = ("sync_start", "sync_done", "role")
-HARMLESS: Sequence[Family] = ("messages.hold", "messages.delay")
+RARE_EVENTS: Sequence[TriggerEvent] = ("sync_start", "sync_done", "role")
+LOSSLESS_FAULTS: Sequence[Family] = ("messages.hold", "messages.delay")
 """The message faults that are possible on reliable links."""
-DISTURBING: Sequence[Family] = (*HARMLESS, "messages.loss", "messages.duplicate")
-RATE = (0.1, 1.0)
-SOON = (5 * MILLISECOND, 500 * MILLISECOND)
+MESSAGE_FAULTS: Sequence[Family] = (*LOSSLESS_FAULTS, "messages.loss", "messages.duplicate")
+RATE_RANGE = (0.1, 1.0)
+SHORT_DELAY_NS = (5 * MILLISECOND, 500 * MILLISECOND)
 """In `late`, the delay from the start of the hold to the server fault, and from that fault's end to the release."""
-LATE = (50 * MILLISECOND, 3000 * MILLISECOND)
-MOST_STEPS, MOST_HITS = 12, 24
+LONG_DELAY_NS = (50 * MILLISECOND, 3000 * MILLISECOND)
+MAX_STEPS, MAX_LEADER_FAULTS = 12, 24
 """The maximum number of partitions in `moving`, and of faults in `leaders`."""
 
 
@@ -55,21 +55,21 @@ class PatternContext:
     version: int = PLANNER
 
 
-def moving(stage: PatternContext) -> list[Fault]:
+def moving(context: PatternContext) -> list[Fault]:
     """Generate a rolling partition without gaps: halves, thirds, or two sides between which servers move."""
-    random = stage.random
-    servers = sorted(stage.groups)
+    random = context.random
+    servers = sorted(context.groups)
     kind = random.choice(["random-halves", "thirds", "sides", "switch"])
     random.shuffle(servers)
     side = set(servers[: max(1, len(servers) // 2)])
-    mean_duration = log_uniform(random, *STEP)
+    mean_duration = log_uniform(random, *STEP_RANGE_NS)
     faults: list[Fault] = []
-    at = stage.start
-    while at < stage.end and len(faults) < MOST_STEPS:
+    at = context.start
+    while at < context.end and len(faults) < MAX_STEPS:
         lasts = int(mean_duration * random.uniform(0.5, 1.5))
         shape = kind if kind != "switch" else random.choice(["isolate", "sides"])
         on = {"switch": ",".join(sorted(side)), "sides": "minority"}.get(kind, "all")
-        unit = stage.first + len(faults)
+        unit = context.first + len(faults)
         faults.append(Fault(unit=unit, family="partition", at=at, lasts=lasts, on=on, shape=shape))
         at += lasts
         mover = random.choice(servers)
@@ -77,25 +77,25 @@ def moving(stage: PatternContext) -> list[Fault]:
     return faults
 
 
-def leaders(stage: PatternContext) -> list[Fault]:
+def leaders(context: PatternContext) -> list[Fault]:
     """Stop or isolate each successive leader after it has sent, received or stored a few messages.
 
     A leader then fails with its latest entry on only some followers, as in Figure 8 of the Raft paper (Ongaro,
     Ousterhout, USENIX ATC 2014). In half of the runs, each fault lasts until the next one starts, so leaders alternate.
     """
-    random = stage.random
-    fault_types = _hits(stage)
+    random = context.random
+    fault_types = _choose_fault_types(context)
     alternates = random.random() < 0.5
-    max_duration = TURN if stage.version > 2 else AWAY[1]
-    mean_duration = log_uniform(random, *AWAY)
+    max_duration = MAX_TURN_NS if context.version > 2 else DOWNTIME_RANGE_NS[1]
+    mean_duration = log_uniform(random, *DOWNTIME_RANGE_NS)
     max_events = log_uniform(random, 2, 60)
     max_wait = int(log_uniform(random, 1, 100) * MILLISECOND)
     faults: list[Fault] = []
     last: int | None = None
-    count = int(log_uniform(random, 3, MOST_HITS + 1))
-    for unit in range(stage.first, stage.first + count):
+    count = int(log_uniform(random, 3, MAX_LEADER_FAULTS + 1))
+    for unit in range(context.first, context.first + count):
         family, shape = random.choice(fault_types)
-        moment = random.choice(SURE if last is None else (*SURE, *RARE))
+        moment = random.choice(CERTAIN_EVENTS if last is None else (*CERTAIN_EVENTS, *RARE_EVENTS))
         faults.append(
             Fault(
                 unit=unit,
@@ -103,7 +103,7 @@ def leaders(stage: PatternContext) -> list[Fault]:
                 at=Trigger(
                     moment=moment,
                     n=1 if moment == "role" else int(log_uniform(random, 1, max_events + 1)),
-                    after=stage.start,
+                    after=context.start,
                     node="primaries",
                     follows=last,
                     wait=int(max_wait * random.random()) if moment == "role" else 0,
@@ -114,21 +114,21 @@ def leaders(stage: PatternContext) -> list[Fault]:
                 until=Trigger(moment="start", follows=unit + 1) if alternates else None,
             )
         )
-        last = unit if moment in SURE else last
+        last = unit if moment in CERTAIN_EVENTS else last
     return faults
 
 
-def replies(stage: PatternContext) -> list[Fault]:
+def replies(context: PatternContext) -> list[Fault]:
     """Drop responses to clients, or delay them so long that the clients retry."""
-    random = stage.random
-    family: Family = "messages.delay" if stage.model.reliable or random.random() < 0.5 else "messages.loss"
-    rate = round(log_uniform(random, *RATE), 4)
-    delay = int(log_uniform(random, *LATE)) if family == "messages.delay" else 0
+    random = context.random
+    family: Family = "messages.delay" if context.model.reliable or random.random() < 0.5 else "messages.loss"
+    rate = round(log_uniform(random, *RATE_RANGE), 4)
+    delay = int(log_uniform(random, *LONG_DELAY_NS)) if family == "messages.delay" else 0
     faults: list[Fault] = []
-    at = stage.start
-    while at < stage.end:
-        lasts = int(log_uniform(random, *LATE))
-        unit = stage.first + len(faults)
+    at = context.start
+    while at < context.end:
+        lasts = int(log_uniform(random, *LONG_DELAY_NS))
+        unit = context.first + len(faults)
         faults.append(
             Fault(unit=unit, family=family, at=at, lasts=lasts, on="all", shape="replies", rate=rate, delay=delay)
         )
@@ -136,18 +136,18 @@ def replies(stage: PatternContext) -> list[Fault]:
     return faults
 
 
-def late(stage: PatternContext) -> list[Fault]:
+def late(context: PatternContext) -> list[Fault]:
     """Hold some messages, then kill, pause or isolate a server, and deliver the messages once it is back."""
-    random = stage.random
-    fault_types = _hits(stage)
+    random = context.random
+    fault_types = _choose_fault_types(context)
     rate = round(log_uniform(random, 0.01, 0.5), 4)
     hold_shape = random.choice(["requests", "servers", ""])
     hold_selector = random.choice(["all", "all", "primaries", "one"])
-    mean_duration, mean_wait = log_uniform(random, *AWAY), log_uniform(random, *SOON)
+    mean_duration, mean_wait = log_uniform(random, *DOWNTIME_RANGE_NS), log_uniform(random, *SHORT_DELAY_NS)
     faults: list[Fault] = []
-    at = stage.start
-    while at < stage.end:
-        unit = stage.first + len(faults)
+    at = context.start
+    while at < context.end:
+        unit = context.first + len(faults)
         begin = Trigger(moment="start", follows=unit, wait=int(mean_wait * random.uniform(0.5, 1.5)))
         end = Trigger(moment="stop", follows=unit + 1, wait=int(mean_wait * random.uniform(0, 1.5)))
         longest = int(mean_duration * 2 + mean_wait * 3)
@@ -171,21 +171,21 @@ def late(stage: PatternContext) -> list[Fault]:
     return faults
 
 
-def kinds(stage: PatternContext) -> list[Fault]:
+def kinds(context: PatternContext) -> list[Fault]:
     """Hold, delay, duplicate or drop messages of up to three classes. Rare classes are as likely as common ones."""
-    random = stage.random
-    chosen = random.sample(stage.messages, min(len(stage.messages), random.randint(1, 3)))
-    disturbing = HARMLESS if stage.model.reliable else DISTURBING
+    random = context.random
+    chosen = random.sample(context.messages, min(len(context.messages), random.randint(1, 3)))
+    disturbing = LOSSLESS_FAULTS if context.model.reliable else MESSAGE_FAULTS
     families = random.sample(disturbing, random.randint(1, len(disturbing)))
-    rate, mean_duration = log_uniform(random, *RATE), log_uniform(random, *LATE)
+    rate, mean_duration = log_uniform(random, *RATE_RANGE), log_uniform(random, *LONG_DELAY_NS)
     faults: list[Fault] = []
-    at = float(stage.start)
-    while chosen and at < stage.end:
+    at = float(context.start)
+    while chosen and at < context.end:
         family = random.choice(families)
         lasts = mean_duration * random.uniform(0.5, 1.5)
         faults.append(
             Fault(
-                unit=stage.first + len(faults),
+                unit=context.first + len(faults),
                 family=family,
                 at=int(at),
                 lasts=int(lasts),
@@ -199,7 +199,7 @@ def kinds(stage: PatternContext) -> list[Fault]:
     return faults
 
 
-DRAW: Mapping[str, Callable[[PatternContext], list[Fault]]] = {
+PATTERN_GENERATORS: Mapping[str, Callable[[PatternContext], list[Fault]]] = {
     "moving": moving,
     "leaders": leaders,
     "replies": replies,
@@ -209,7 +209,7 @@ DRAW: Mapping[str, Callable[[PatternContext], list[Fault]]] = {
 """The patterns by name (nemesis/selection.py: PATTERNS)."""
 
 
-def _hits(context: PatternContext) -> Sequence[tuple[Family, str]]:
+def _choose_fault_types(context: PatternContext) -> Sequence[tuple[Family, str]]:
     """Choose the pattern's (fault type, shape) pairs: partitions, kills and pauses, or both."""
     partitions: list[tuple[Family, str]] = [
         ("partition", shape) for shape in ("isolate", "isolate-fully", "with-one", "sides", "mute", "deaf")

@@ -10,18 +10,18 @@ from msgspec import structs
 
 from splitbrain.systems.random_streams import derive, stream
 
-from ..family import OF_APPLICATIONS
+from ..family import APPLICATION_FAULTS
 from ..fault import ANY_CLASS, Fault
 from ..plan import Outline, Plan, Stalls
-from ..search_tuning import LONGEST_STALL, OF_TIMEOUT, SHORTEST_STALL
+from ..search_tuning import MAX_STALL_NS, MAX_TIMEOUT_SHARE, MIN_STALL_NS
 from ..selection import NONE, SIMULATED, SWARM, allowed, demanded, is_swarm, parse
 from .application_faults import everyday_plan, is_everyday, named_faults
-from .combinations import combined
+from .combinations import with_combined_faults
 from .connection_errors import with_connection_errors
 from .demands import demands
 from .leader_partitions import leader_partitions, redelivery
 from .long_faults import long_faults
-from .outages import MARGIN, QUICK, Target, outages, slow_outages
+from .outages import OUTAGE_LIMIT_FACTOR, QUICK_FAILOVER_NS, Target, outages, slow_outages
 from .outline import outline_of
 from .parameters import Parameters
 from .scenarios import scenarios
@@ -29,21 +29,21 @@ from .schedule import OVERTIME, upgrades
 from .schedule import plan as schedule
 
 
-def draw_plan(test: Parameters) -> Plan:
+def generate_plan(test: Parameters) -> Plan:
     """Generate a test's plan. Raise UsageError if its faults are unknown or beyond the fault model."""
     is_application = test.model.application and test.model.traced
     if is_application and test.version >= 5 and not test.schedule:
-        return _of_application(test)
-    return with_connection_errors(_usual(test), test)
+        return _application_plan(test)
+    return with_connection_errors(_standard_plan(test), test)
 
 
 def plan_with(faults: tuple[Fault, ...], test: Parameters) -> Plan:
     """Return the test's plan with these faults instead of generated ones. Releases up to 0.5 stored only faults."""
     outline = outline_of(test)
-    return Plan(faults, outline, _drawn(test, outline).traffic if outline.scenarios else ())
+    return Plan(faults, outline, _random_plan(test, outline).traffic if outline.scenarios else ())
 
 
-def _of_application(test: Parameters) -> Plan:
+def _application_plan(test: Parameters) -> Plan:
     """Generate an application's plan. A suite that fails without faults gets none, since they would mask that."""
     model = test.model.among(test.groups)
     if test.suite == 0:
@@ -52,38 +52,38 @@ def _of_application(test: Parameters) -> Plan:
         if is_everyday(test) and not (test.has_requests or test.has_upgrade):
             return everyday_plan(test, allowed(model))
         # Without a leader, `late-answers` would only block all work and make clients time out.
-        return _usual(replace(test, model=replace(test.model, holds=test.tells_roles)))
+        return _standard_plan(replace(test, model=replace(test.model, holds=test.reports_roles)))
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
-    others = [name for name in test.faults.split(",") if name.strip() not in ("requests", *OF_APPLICATIONS)]
-    plan = _usual(replace(test, faults=",".join(others) or NONE))
+    others = [name for name in test.faults.split(",") if name.strip() not in ("requests", *APPLICATION_FAULTS)]
+    plan = _standard_plan(replace(test, faults=",".join(others) or NONE))
     everyday = named_faults(test, allowed(model) if is_swarm(test.faults) else names, _next_unit(plan.faults))
     return structs.replace(plan, faults=plan.faults + everyday)
 
 
-def _usual(test: Parameters) -> Plan:
+def _standard_plan(test: Parameters) -> Plan:
     if plan := long_faults(test):
         return plan
     outline = outline_of(test)
     if faults := leader_partitions(test, outline):
         return Plan(faults, outline)
-    plan = Plan(test.schedule, outline) if test.schedule else _drawn(test, outline)
+    plan = Plan(test.schedule, outline) if test.schedule else _random_plan(test, outline)
     if not test.has_upgrade or any(fault.family == "upgrade" for fault in plan.faults):
         return plan
-    rolling = upgrades(test.names, test.expected, _next_unit(plan.faults), test.model.tempo)
+    rolling = upgrades(test.names, test.expected_time, _next_unit(plan.faults), test.model.tempo)
     return structs.replace(plan, faults=plan.faults + rolling)
 
 
 def stalls_for(timeout: int) -> Stalls:
     """Return the default thread suspension settings for this client timeout (nanoseconds)."""
-    longest = min(LONGEST_STALL, int(timeout * OF_TIMEOUT))
-    return Stalls(min(SHORTEST_STALL, longest), longest)
+    longest = min(MAX_STALL_NS, int(timeout * MAX_TIMEOUT_SHARE))
+    return Stalls(min(MIN_STALL_NS, longest), longest)
 
 
-def _drawn(test: Parameters, outline: Outline) -> Plan:
+def _random_plan(test: Parameters, outline: Outline) -> Plan:
     faults = _schedule(test, outline)
     model = test.model.among(test.groups)
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
-    target = Target(model, test.names, test.tells_roles, outline.scale)
+    target = Target(model, test.names, test.reports_roles, outline.scale)
     if not outline.scenarios:
         faults += _last_partition(test, faults)
         faults += _outages(test, outline, names, target, _next_unit(faults))
@@ -100,7 +100,7 @@ def _drawn(test: Parameters, outline: Outline) -> Plan:
 def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
     """Generate the regular schedule, followed by the demands (demands.py)."""
     model = replace(test.model, tempo=test.model.tempo * outline.stretch)
-    duration = test.expected if outline.stretch == 1 else int(test.expected * outline.stretch)
+    duration = test.expected_time if outline.stretch == 1 else int(test.expected_time * outline.stretch)
     faults = schedule(
         NONE if outline.scenarios else test.faults,
         model=model,
@@ -123,7 +123,7 @@ def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
         duration=duration,
         root=derive(test.seed, "nemesis", "demands"),
         swarm=is_swarm(test.faults),
-        overtime=(outline.outages or 0) * MARGIN * outline.scale,
+        overtime=(outline.outages or 0) * OUTAGE_LIMIT_FACTOR * outline.scale,
     )
 
 
@@ -135,8 +135,11 @@ def _last_partition(test: Parameters, faults: Sequence[Fault]) -> tuple[Fault, .
     families = {fault.family for fault in faults}
     if test.version < 5 or not test.model.last_partition or "partition" not in families:
         return ()
-    failover = test.model.failover or QUICK
-    at = max(int(OVERTIME * test.expected), *(fault.begins for fault in faults if not fault.after_heal)) + failover // 2
+    failover = test.model.failover or QUICK_FAILOVER_NS
+    at = (
+        max(int(OVERTIME * test.expected_time), *(fault.begins for fault in faults if not fault.after_heal))
+        + failover // 2
+    )
     # After a permanent failure, a majority may need the leader, so cut it off from clients instead.
     shape = "clients" if "crash" in families else "isolate"
     return (Fault(unit=_next_unit(faults), family="partition", on="primaries", shape=shape, at=at, lasts=failover),)
@@ -156,14 +159,18 @@ def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: T
         return ()
     random = stream(test.seed, "nemesis", "outages")
     if outline.outages is None:
-        faults = outages(names, target, swarm=is_swarm(test.faults), first=first, duration=test.expected, random=random)
+        faults = outages(
+            names, target, swarm=is_swarm(test.faults), first=first, duration=test.expected_time, random=random
+        )
     else:
         faults = slow_outages(names, target, outline.outages, first, random)
     # Extra faults delay the failover, which may not fit into an explicit --time. With an `interval`, faults occur one
     # at a time.
     if not faults or test.version == 2 or not test.open_ended or target.model.interval:
         return faults
-    return combined(faults, (*names, *_demanded(test)), target, stream(test.seed, "nemesis", "combinations"))
+    return with_combined_faults(
+        faults, (*names, *_demanded(test)), target, stream(test.seed, "nemesis", "combinations")
+    )
 
 
 def _next_unit(faults: Sequence[Fault]) -> int:

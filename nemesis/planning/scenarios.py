@@ -31,20 +31,28 @@ from ..selection import limit
 from .outages import Target
 from .schedule import clock_step
 
-Way = tuple[Family, str]
+OutageType = tuple[Family, str]
 """How an outage makes a server unavailable: a fault type, and for a partition its shape."""
 
-OF_LEADERS: Final[Mapping[Way, int]] = {
+LEADER_OUTAGES: Final[Mapping[OutageType, int]] = {
     ("partition", "isolate"): 8,
     ("partition", "sides"): 1,
     ("kill", ""): 1,
     ("pause", ""): 1,
 }
-IN_PART: Final[Mapping[Way, int]] = {("partition", "link"): 4, ("partition", "deaf"): 1, ("partition", "mute"): 1}
-OF_FOLLOWERS: Final[Mapping[Way, int]] = {("partition", "isolate"): 4, ("kill", ""): 1, ("pause", ""): 1}
-NOTICED_AT_ONCE: Final[Mapping[Way, int]] = {("kill", ""): 4, ("partition", "isolate"): 1, ("pause", ""): 1}
-ISOLATED: Final[Mapping[Way, int]] = {("partition", "isolate"): 1}
-IN_STORMS: Final[Mapping[Way, int]] = {("partition", "link"): 4, ("partition", "isolate"): 1, ("kill", ""): 1}
+PARTIAL_OUTAGES: Final[Mapping[OutageType, int]] = {
+    ("partition", "link"): 4,
+    ("partition", "deaf"): 1,
+    ("partition", "mute"): 1,
+}
+FOLLOWER_OUTAGES: Final[Mapping[OutageType, int]] = {("partition", "isolate"): 4, ("kill", ""): 1, ("pause", ""): 1}
+NOTICED_AT_ONCE: Final[Mapping[OutageType, int]] = {("kill", ""): 4, ("partition", "isolate"): 1, ("pause", ""): 1}
+ISOLATED: Final[Mapping[OutageType, int]] = {("partition", "isolate"): 1}
+STORM_OUTAGES: Final[Mapping[OutageType, int]] = {
+    ("partition", "link"): 4,
+    ("partition", "isolate"): 1,
+    ("kill", ""): 1,
+}
 """Weights for each type of outage. Partitions find the most bugs, because an isolated server keeps serving."""
 
 FAILOVER: Final = (3 / 2, 3 / 2)
@@ -59,16 +67,16 @@ RESTART: Final = (1 / 2000, 1 / 100)
 LATE: Final = (0.7, 0.9)
 """When to restart a server whose timers have expired, as a fraction of the outage."""
 
-DENSE: Final = SECOND
+MAX_DENSE_NS: Final = SECOND
 """The longest outage in which clients send requests at full pace."""
-STORM: Final = (DENSE / 2, DENSE)
-AFTER_HANDLER: Final = (10 * MILLISECOND, 80 * MILLISECOND)
+STORM_RANGE_NS: Final = (MAX_DENSE_NS / 2, MAX_DENSE_NS)
+AFTER_HANDLER_NS: Final = (10 * MILLISECOND, 80 * MILLISECOND)
 """Enough time to acknowledge the write that caused a rare handler to run, but not to overwrite it."""
 
 KILLS_IN_STORM: Final = 4
-IN_REACTION, IN_STORM = (2, 6), (2, 5)
+INTERRUPTION_EVENT_RANGE, STORM_EVENT_RANGE = (2, 6), (2, 5)
 """The range for the number of events that a kill waits for, in an interruption and in a storm."""
-FLOOD, LOSS, LAST_RESTART = 2 / 5, 1 / 3, 1 / 3
+FLOOD_SHARE, LOSS_SHARE, LAST_RESTART_SHARE = 2 / 5, 1 / 3, 1 / 3
 """The shares of runs that start with a flood, end with a loss, and restart all servers after fault injection."""
 
 
@@ -79,23 +87,23 @@ def scenarios(
 
     `names` lists the allowed fault types, and must include `partition`.
     """
-    plan = _Plan(names, target, first, random)
+    plan = _PlanBuilder(names, target, first, random)
     first_ones: list[_Scenario] = []
-    if count > 2 and "between-writes" in names and plan.chance(FLOOD):
+    if count > 2 and "between-writes" in names and plan.chance(FLOOD_SHARE):
         first_ones.append(_flood)  # All servers still have the same log, and would compact it at the same write.
     if target.model.failover:
         first_ones.append(_takeover)  # Every run should have a failover.
-    chosen = list(islice(chain(first_ones, _dealt(plan)), count))
-    if count > 2 and "crash" in names and plan.chance(LOSS):
+    chosen = list(islice(chain(first_ones, _shuffled_scenarios(plan)), count))
+    if count > 2 and "crash" in names and plan.chance(LOSS_SHARE):
         chosen[-1] = _loss
     for scenario in chosen:
         scenario(plan)
-    if "kill" in names and plan.chance(LAST_RESTART):
+    if "kill" in names and plan.chance(LAST_RESTART_SHARE):
         plan.kill("all", Trigger(moment="served"))
     return tuple(plan.faults), tuple(plan.traffic.items())
 
 
-class _Plan:
+class _PlanBuilder:
     """Collects the scenarios' faults, and provides helpers to generate them."""
 
     def __init__(self, names: Collection[str], target: Target, first: int, random: Random) -> None:
@@ -115,7 +123,7 @@ class _Plan:
 
     def length(self, parts: tuple[float, float]) -> int:
         """Like `time`, but always longer than `MAX_DENSE_NS`."""
-        return max(DENSE + MILLISECOND, self.time(parts))
+        return max(MAX_DENSE_NS + MILLISECOND, self.time(parts))
 
     def late_in(self, outage: Fault) -> Trigger:
         return _at("outage", outage, int(outage.lasts * self.random.uniform(*LATE)))
@@ -130,7 +138,7 @@ class _Plan:
 
     def outage(
         self,
-        ways: Mapping[Way, int],
+        weights: Mapping[OutageType, int],
         on: str,
         lasts: int,
         after: Fault | None = None,
@@ -138,7 +146,7 @@ class _Plan:
         **fields: Any,
     ) -> Fault:
         """Add an outage of a type sampled from `weights`. It starts when `after` ends, or once clients are served."""
-        allowed = {(family, shape): weight for (family, shape), weight in ways.items() if family in self.names}
+        allowed = {(family, shape): weight for (family, shape), weight in weights.items() if family in self.names}
         family, shape = weighted(allowed, self.random)
         at = MILLISECOND if after is None else _at("return", after)
         # A new write would overwrite the one from the previous outage.
@@ -149,14 +157,14 @@ class _Plan:
         return self.add(family=family, on=on, at=at, lasts=self.time(RESTART))
 
     @property
-    def most_down(self) -> int:
+    def max_down(self) -> int:
         """The number of servers that may be down at once."""
         groups = self.target.model.groups.values()
         return max(limit("kill", tolerance) for tolerance in groups) if "kill" in self.names else 0
 
     def may_kill_during(self, outage: Fault) -> bool:
         already_down = 0 if outage.family == "partition" else 1
-        return self.most_down > already_down
+        return self.max_down > already_down
 
     @property
     def worst_kill(self) -> Family:
@@ -165,74 +173,74 @@ class _Plan:
         return next((family for family in families if family in self.names), "kill")
 
 
-_Scenario = Callable[[_Plan], None]
+_Scenario = Callable[[_PlanBuilder], None]
 
 
-def _dealt(plan: _Plan) -> Iterator[_Scenario]:
+def _shuffled_scenarios(plan: _PlanBuilder) -> Iterator[_Scenario]:
     """Yield the supported scenarios from a repeatedly shuffled deck, so that a short run has few duplicates."""
     deck: list[_Scenario] = [_laggard, _laggard, _no_quorum]
-    if plan.most_down:
+    if plan.max_down:
         deck += [_storm, _storm, _storm]
     if plan.target.model.failover:
         deck += [_takeover, _partial_takeover, _partial_takeover]
-        deck += [_interruption, _interruption] if plan.most_down else []
+        deck += [_interruption, _interruption] if plan.max_down else []
     while True:
         yield from plan.random.sample(deck, len(deck))
 
 
-def _takeover(plan: _Plan, after: Fault | None = None) -> None:
+def _takeover(plan: _PlanBuilder, after: Fault | None = None) -> None:
     """Remove the leader until it is replaced. Restarted followers or fast clocks may elect a successor too early."""
     repeats = after is None and plan.chance(1 / 3)
     linger = MILLISECOND if repeats else plan.time(LINGER)  # The followers may not even know of the first commit.
-    outage = plan.outage(OF_LEADERS, "leader", plan.length(FAILOVER), after, linger=linger)
+    outage = plan.outage(LEADER_OUTAGES, "leader", plan.length(FAILOVER), after, linger=linger)
     if plan.chance(1 / 2) and plan.may_kill_during(outage):
         _restart(plan, f"others:{outage.unit}", _at("outage", outage, plan.time(AT_ONCE)))
-    _clocks_apart(plan, outage)
+    _skew_clocks(plan, outage)
     if repeats:
         _takeover(plan, outage)
     elif after is None:
         _sequel(plan, outage)
 
 
-def _partial_takeover(plan: _Plan) -> None:
+def _partial_takeover(plan: _PlanBuilder) -> None:
     """Cut only some of the leader's links, so that it may coexist with a successor. The others may restart."""
-    outage = plan.outage(IN_PART, "leader", plan.length(TIMERS), linger=plan.time(LINGER))
+    outage = plan.outage(PARTIAL_OUTAGES, "leader", plan.length(TIMERS), linger=plan.time(LINGER))
     if plan.chance(1 / 2) and plan.may_kill_during(outage):
         _restart(plan, f"others:{outage.unit}", plan.late_in(outage))
-    _clocks_apart(plan, outage)
+    _skew_clocks(plan, outage)
 
 
-def _laggard(plan: _Plan) -> None:
+def _laggard(plan: _PlanBuilder) -> None:
     """A follower misses writes, and begins an election that it cannot finish. It may restart in that state."""
-    outage = plan.outage(OF_FOLLOWERS, "follower", plan.length(TIMERS))
-    if outage.family == "partition" and plan.most_down and plan.chance(2 / 3):
+    outage = plan.outage(FOLLOWER_OUTAGES, "follower", plan.length(TIMERS))
+    if outage.family == "partition" and plan.max_down and plan.chance(2 / 3):
         plan.kill(f"unit:{outage.unit}", plan.late_in(outage))
     if not plan.target.model.failover and plan.may_kill_during(outage) and plan.chance(2 / 3):
         # Without a leader each server leads its own requests, and relies on what the others have promised.
         _restart(plan, f"others:{outage.unit}", _at("outage", outage, plan.time(AT_ONCE)))
-    _clocks_apart(plan, outage)
+    _skew_clocks(plan, outage)
     _sequel(plan, outage)
 
 
-def _interruption(plan: _Plan) -> None:
+def _interruption(plan: _PlanBuilder) -> None:
     """Interrupt a repair or election just as the outage that caused it ends. Some server must still complete it."""
-    weights = NOTICED_AT_ONCE if plan.most_down > 1 else ISOLATED
+    weights = NOTICED_AT_ONCE if plan.max_down > 1 else ISOLATED
     until = Trigger(moment="start", follows=plan.next_unit + 1)
     outage = plan.outage(
         weights, "leader", plan.length(TIMERS), traffic="rest", until=until
     )  # A write would cause syncs.
-    at = Trigger(moment="sync_start", n=plan.random.randint(*IN_REACTION), follows=outage.unit)
+    at = Trigger(moment="sync_start", n=plan.random.randint(*INTERRUPTION_EVENT_RANGE), follows=outage.unit)
     plan.kill("trigger", at, plan.worst_kill)
 
 
-def _no_quorum(plan: _Plan) -> None:
+def _no_quorum(plan: _PlanBuilder) -> None:
     """All requests time out. Afterwards the servers have to find each other again."""
     plan.outage({("partition", "thirds"): 1}, "all", plan.length(TIMERS))
 
 
-def _storm(plan: _Plan) -> None:
+def _storm(plan: _PlanBuilder) -> None:
     """Quick restarts in the middle of requests. Often one server is hit each time, so that it must recover twice."""
-    outage = plan.outage(IN_STORMS, "follower", int(plan.random.uniform(*STORM)), traffic="workload")
+    outage = plan.outage(STORM_OUTAGES, "follower", int(plan.random.uniform(*STORM_RANGE_NS)), traffic="workload")
     if not plan.may_kill_during(outage):
         return
     hits_one = plan.chance(2 / 3)
@@ -240,38 +248,38 @@ def _storm(plan: _Plan) -> None:
     node = "primaries" if hits_one and plan.target.roles else ""
     for _ in range(KILLS_IN_STORM):
         moment: TriggerEvent = "sync_start" if plan.chance(2 / 3) else "after_send"
-        at = Trigger(moment=moment, n=plan.random.randint(*IN_STORM), follows=before.unit, node=node)
+        at = Trigger(moment=moment, n=plan.random.randint(*STORM_EVENT_RANGE), follows=before.unit, node=node)
         before = plan.kill("trigger", at, plan.worst_kill if moment == "sync_start" else "kill")
         node = f"unit:{before.unit}" if hits_one else ""
     if plan.chance(2 / 3):
         _restart(plan, "all", _at("return", outage))
 
 
-def _flood(plan: _Plan) -> None:
+def _flood(plan: _PlanBuilder) -> None:
     """Servers restart in a rare handler. Or all restart just after it, before later writes repair its mistake."""
     servers = len(plan.target.servers)
     until = Trigger(moment="start", follows=plan.next_unit + 1)
-    outage = plan.outage(IN_STORMS, "follower", DENSE, traffic="flood", until=until)
+    outage = plan.outage(STORM_OUTAGES, "follower", MAX_DENSE_NS, traffic="flood", until=until)
     rare = Trigger(moment="writes", n=servers, follows=outage.unit)
     if plan.chance(2 / 3):
-        _restart(plan, "all", replace(rare, wait=int(log_uniform(plan.random, *AFTER_HANDLER))))
+        _restart(plan, "all", replace(rare, wait=int(log_uniform(plan.random, *AFTER_HANDLER_NS))))
     else:
         for _ in range(servers):
             plan.kill("trigger", rare)
 
 
-def _loss(plan: _Plan) -> None:
+def _loss(plan: _PlanBuilder) -> None:
     """Fail a follower permanently. The other servers must recover from an outage without it."""
-    outage = plan.outage(OF_LEADERS, "leader", plan.length(TIMERS))
+    outage = plan.outage(LEADER_OUTAGES, "leader", plan.length(TIMERS))
     plan.add(family="crash", on="follower", at=_at("outage", outage), lasts=outage.lasts)
 
 
-def _sequel(plan: _Plan, outage: Fault) -> None:
+def _sequel(plan: _PlanBuilder, outage: Fault) -> None:
     """Usually add a fault that makes the others depend on the returning server before it has caught up."""
     sequel = weighted({"none": 2, "restart": 4, "takeover": 1, "partner": 2}, plan.random)
-    if sequel == "restart" and plan.most_down:
+    if sequel == "restart" and plan.max_down:
         restart = _restart(plan, f"others:{outage.unit}", _at("return", outage))
-        if plan.most_down >= len(plan.target.servers) - 1 and plan.chance(2 / 3):  # Only one of them is back soon.
+        if plan.max_down >= len(plan.target.servers) - 1 and plan.chance(2 / 3):  # Only one of them is back soon.
             at = Trigger(moment="stop", follows=restart.unit)
             plan.add(family="kill", on=f"rest:{restart.unit}", at=at, lasts=plan.time(STAGGER))
     elif sequel == "takeover" and plan.target.model.failover:
@@ -280,18 +288,18 @@ def _sequel(plan: _Plan, outage: Fault) -> None:
         plan.outage({("partition", "with-one"): 1}, f"unit:{outage.unit}", plan.length(TIMERS), outage)
 
 
-def _restart(plan: _Plan, on: str, at: Trigger) -> Fault:
+def _restart(plan: _PlanBuilder, on: str, at: Trigger) -> Fault:
     """Restart several servers, in sequence and at random if they may not be down together. Return the last kill."""
     servers = len(plan.target.servers)
     kill = plan.kill(on, at)
-    if plan.most_down >= servers - 1:
+    if plan.max_down >= servers - 1:
         return kill
     for _ in range(servers - 1):
         kill = plan.kill(on, Trigger(moment="stop", follows=kill.unit, wait=plan.time(AT_ONCE)))
     return kill
 
 
-def _clocks_apart(plan: _Plan, outage: Fault) -> None:
+def _skew_clocks(plan: _PlanBuilder, outage: Fault) -> None:
     """Sometimes add the worst clock skew for a lease: the holder's clock is behind, and the others are ahead."""
     model = plan.target.model
     drift = max(tolerance.drift for tolerance in model.groups.values())

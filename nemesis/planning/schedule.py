@@ -21,43 +21,43 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel
 
-from ..family import CLASSIC, CLOCKS, FAMILIES, KILLS, PACKETS, STOPS, Family
+from ..family import BASIC_FAULTS, CLOCKS, FAMILIES, KILLS, PACKETS, STOPS, Family
 from ..fault import Fault, Trigger, TriggerEvent
 from ..partitions import SHAPES
 from ..sampling import log_uniform, weighted
 from ..selection import DEMANDS, PATTERNS, PLANNER, is_swarm, limit, parse
-from .late_responses import PACE, late_answers
-from .patterns import DRAW, STOPPING, PatternContext
+from .late_responses import RELEASE_BYTES_PER_SECOND, late_responses
+from .patterns import PATTERN_GENERATORS, STOPPING, PatternContext
 
-SECTION = 10_000 * MILLISECOND
+SCHEDULE_LENGTH_NS = 10_000 * MILLISECOND
 """The approximate length of one schedule. Each has separate parameters, fault types and patterns."""
 LONGER = 3
 """A long run has faults for this multiple of its expected time, because unserved clients send fewer requests."""
 OVERTIME = 1.25
 """A short run has faults for this multiple of its expected time. Most take even longer, and then serve clients."""
-EARLY, DRAWS = 0.6, 20
+EARLY_FRACTION, MAX_ATTEMPTS = 0.6, 20
 """Each requested fault type should start within this fraction of the first schedule. The planner retries until it does.
 """
 
-GAP = (30 * MILLISECOND, 500 * MILLISECOND)
+GAP_RANGE_NS = (30 * MILLISECOND, 500 * MILLISECOND)
 """The fault-free time between episodes. Schedules sample this and the following ranges log-uniformly."""
-LASTS = (20 * MILLISECOND, 3000 * MILLISECOND)
+DURATION_RANGE_NS = (20 * MILLISECOND, 3000 * MILLISECOND)
 """Fault durations, around typical failure detection timeouts. Shorter faults go unnoticed; longer ones add nothing."""
-MESSAGES_LAST = (200 * MILLISECOND, 3000 * MILLISECOND)
+MESSAGE_FAULT_RANGE_NS = (200 * MILLISECOND, 3000 * MILLISECOND)
 """Message and packet faults last longer: they rarely block progress, and a low rate takes time to have an effect."""
-DELAY = (2 * MILLISECOND, 1000 * MILLISECOND)
-PACKET_DELAY = (1 * MILLISECOND, 200 * MILLISECOND)
+DELAY_RANGE_NS = (2 * MILLISECOND, 1000 * MILLISECOND)
+PACKET_DELAY_RANGE_NS = (1 * MILLISECOND, 200 * MILLISECOND)
 """From another rack to another continent."""
 JITTER = (0.01, 1.0)
 """The variation of packet delays, as a fraction of the delay."""
 BANDWIDTH = (2_000, 1_000_000)
 """In bytes per second. The limits are low, because runs use little bandwidth."""
-FAR_JUMPS, FURTHEST = 2 / 3, 1 / 2
+FAR_JUMP_SHARE, MAX_JUMP_SHARE = 2 / 3, 1 / 2
 """The share of runs in which clocks jump by more than DELAY_RANGE_NS, and the share of these with the maximum jump."""
 
-TRIGGERED = 1 / 3
+TRIGGERED_SHARE = 1 / 3
 """The share of faults that wait for an event: these hit short windows, as during a sync, far sooner than timed ones."""
-MOMENTS: Mapping[TriggerEvent, tuple[int, int]] = {
+TRIGGER_EVENTS: Mapping[TriggerEvent, tuple[int, int]] = {
     "before_send": (2, 100),
     "after_send": (3, 100),
     "deliver": (2, 100),
@@ -66,48 +66,48 @@ MOMENTS: Mapping[TriggerEvent, tuple[int, int]] = {
     "role": (2, 3),
 }
 """For each trigger event, its weight and the maximum `Trigger.n`."""
-AT_CLIENTS: Sequence[TriggerEvent] = ("invoke", "complete")
+CLIENT_EVENTS: Sequence[TriggerEvent] = ("invoke", "complete")
 """The only events in `TRIGGER_EVENTS` that can be observed for external programs."""
-SYNCS: Mapping[TriggerEvent, tuple[int, int]] = {"sync_start": (1, 10), "sync_done": (1, 10)}
+SYNC_EVENTS: Mapping[TriggerEvent, tuple[int, int]] = {"sync_start": (1, 10), "sync_done": (1, 10)}
 """Additional trigger events for kills, which lose unsynced writes."""
-AT_DISK = 1 / 3
+DISK_TRIGGER_SHARE = 1 / 3
 """The share of a traced program's kills that a disk event triggers."""
-DISK_MOMENTS: Mapping[tuple[TriggerEvent, str], int] = {
+DISK_EVENT_WEIGHTS: Mapping[tuple[TriggerEvent, str], int] = {
     ("writes", "after_send"): 4,
     ("writes", "other"): 1,
     ("sync_start", ""): 2,
     ("sync_done", ""): 1,
 }
 """Weights for these events. A program that sends and then writes may have acknowledged data that it has not stored."""
-AT_BLOCKED_WRITE = 1 / 3
-BLOCKED = (2 * MILLISECOND, 20 * MILLISECOND)
+BLOCKED_WRITE_SHARE = 1 / 3
+BLOCKED_RANGE_NS = (2 * MILLISECOND, 20 * MILLISECOND)
 """The share of a single server's other kills that first block a write, and the range for how long they block it."""
 
-AT_TRIGGER = 1 / 2
+TRIGGER_TARGET_SHARE = 1 / 2
 """Of the faults that an event at a server triggers, the share that target this server."""
-MESSAGE_AIMS = {"all": 6, "primaries": 2, "one": 2}
-AIMS = {"primaries": 5, "one": 3, "minority": 2}
+MESSAGE_SELECTORS = {"all": 6, "primaries": 2, "one": 2}
+SERVER_SELECTORS = {"primaries": 5, "one": 3, "minority": 2}
 """Selector weights. Leaders are targeted most, because a split brain requires cutting off a primary."""
 SHAPE_WEIGHTS = {"isolate": 3, "sides": 3, "link": 2, "thirds": 0, "with-one": 0, "deaf-fully": 0}
 """Partition shape weights; the default is 1. A deposed primary that clients still reach exposes the most bugs. Shapes
 with weight 0 are left to patterns.
 """
 
-FURTHER = 1 / 5
+EXTRA_SHARE = 1 / 5
 """The share of `swarm` schedules that include each pattern, and each fault type outside `BASIC_FAULTS`."""
 SHARES = {"admin": 1 / 2}
 """Overrides of `EXTRA_SHARE`."""
-ALONE = 1 / 2
+LEADERS_ALONE_SHARE = 1 / 2
 """Of the schedules with the `leaders` pattern, the share that have no other faults."""
-LATE_ANSWERS = 2 / 5
+LATE_RESPONSE_SHARE = 2 / 5
 """The share of a database's schedules that consist of the pattern `late-answers`."""
-LATE_ANSWERS_WITHOUT_FAILOVER = 1 / 5
+LATE_RESPONSE_SHARE_WITHOUT_FAILOVER = 1 / 5
 """That share for a store with `failover=0`. No other default fault holds responses or shortens client timeouts."""
 DEPOSING = ("leaders", "moving", "late", *KILLS)
 """The fault types and patterns outside the basic episodes that depose leaders."""
-UNSYNCED = (100 * MILLISECOND, 2000 * MILLISECOND)
+DISK_STALL_RANGE_NS = (100 * MILLISECOND, 2000 * MILLISECOND)
 """How long before a power failure the disk stops."""
-POWER_AIMS = {"all": 3, "majority": 2, "primaries": 2, "one": 1}
+POWER_SELECTORS = {"all": 3, "majority": 2, "primaries": 2, "one": 1}
 
 
 @dataclass(frozen=True)
@@ -135,7 +135,7 @@ class Profile:
 
 
 @dataclass(frozen=True)
-class Run:
+class ScheduleContext:
     """The inputs for generating one schedule; see `plan`. `first` is the id of its first fault."""
 
     model: FaultModel
@@ -184,11 +184,11 @@ def plan(
 
     # Plan at tempo 1, and stretch the result at the end.
     expected = int(duration / model.tempo)
-    schedule_count = 1 if model.interval else max(1, round(expected / SECTION))
+    schedule_count = 1 if model.interval else max(1, round(expected / SCHEDULE_LENGTH_NS))
     if schedule_count == 1 and not model.interval:
         expected = int(OVERTIME * expected)
     section = expected // schedule_count
-    run = Run(model, groups, messages, int(section * (1 - model.rest)), beyond_tolerance, version)
+    run = ScheduleContext(model, groups, messages, int(section * (1 - model.rest)), beyond_tolerance, version)
 
     planned: list[Fault] = []
     start = 0
@@ -199,7 +199,7 @@ def plan(
             section_faults = _schedule(run, names, is_swarm(faults), random)
         else:
             section_faults = _with_each_family(run, names, random)
-        planned += [_between(start, start + run.duration, fault) for fault in section_faults]
+        planned += [_shift_into(start, start + run.duration, fault) for fault in section_faults]
         start += section
         if any(fault.family == "crash" for fault in section_faults):
             names = tuple(name for name in names if name != "crash")
@@ -227,9 +227,9 @@ def upgrades(servers: Sequence[str], duration: int, first: int, tempo: float) ->
 def clock_step(model: FaultModel, random: Random) -> int:
     """Sample a maximum clock jump in nanoseconds: often the model's limit, otherwise between a second and that."""
     furthest = _furthest_jump(model)
-    if furthest <= DELAY[1] or random.random() < FURTHEST:
+    if furthest <= DELAY_RANGE_NS[1] or random.random() < MAX_JUMP_SHARE:
         return furthest
-    return int(log_uniform(random, DELAY[1], furthest))
+    return int(log_uniform(random, DELAY_RANGE_NS[1], furthest))
 
 
 def _furthest_jump(model: FaultModel) -> int:
@@ -238,13 +238,13 @@ def _furthest_jump(model: FaultModel) -> int:
 
 def _with_far_jumps(faults: list[Fault], model: FaultModel, random: Random) -> list[Fault]:
     """In most runs, make clock jumps larger than message delays, if the model allows it."""
-    if _furthest_jump(model) <= DELAY[1] or random.random() >= FAR_JUMPS:
+    if _furthest_jump(model) <= DELAY_RANGE_NS[1] or random.random() >= FAR_JUMP_SHARE:
         return faults
     step = clock_step(model, random)
     return [replace(fault, delay=step) if fault.family == "clock.jump" else fault for fault in faults]
 
 
-def _between(start: int, end: int, fault: Fault) -> Fault:
+def _shift_into(start: int, end: int, fault: Fault) -> Fault:
     """Shift a fault into the schedule from `start` to `end`, and make it end by `end`."""
     at = fault.at
     if isinstance(at, int):
@@ -252,21 +252,21 @@ def _between(start: int, end: int, fault: Fault) -> Fault:
     return replace(fault, at=replace(at, after=at.after + start), by=end)
 
 
-def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> list[Fault]:
+def _schedule(run: ScheduleContext, names: Sequence[str], swarm: bool, random: Random) -> list[Fault]:
     """Generate one schedule: episodes of the `BASIC_FAULTS` types, episodes for each other type, then patterns.
 
     With `swarm`, use a random subset of `names`.
     """
-    classic = [family for family in CLASSIC if family in names]
-    extra_names = [name for name in (*FAMILIES, *PATTERNS) if name in names and name not in CLASSIC]
-    faults = _drawn(run, _part(classic, random) if swarm and classic else classic, run.first, random)
+    classic = [family for family in BASIC_FAULTS if family in names]
+    extra_names = [name for name in (*FAMILIES, *PATTERNS) if name in names and name not in BASIC_FAULTS]
+    faults = _episode_faults(run, _random_subset(classic, random) if swarm and classic else classic, run.first, random)
     # Each name has a separate random stream, so that its faults do not depend on the other names.
     root = random.getrandbits(64)
     streams = {name: Random(f"{root} {name}") for name in extra_names}
     late_stream = streams.pop("late-answers", None)
     if swarm and classic:
-        streams = {name: stream for name, stream in streams.items() if stream.random() < SHARES.get(name, FURTHER)}
-        if "leaders" in streams and streams["leaders"].random() < ALONE:
+        streams = {name: stream for name, stream in streams.items() if stream.random() < SHARES.get(name, EXTRA_SHARE)}
+        if "leaders" in streams and streams["leaders"].random() < LEADERS_ALONE_SHARE:
             streams = {"leaders": streams["leaders"]}
             faults = []
     # `late-answers` needs a leader that no other fault deposes. Simulated runs are cheap, so it can wait for a schedule
@@ -275,22 +275,24 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
         keeps_leader = streams.keys().isdisjoint(DEPOSING) and all(
             fault.family.startswith("messages.") for fault in faults
         )
-        if swarm and run.model.foreign and late_stream.random() < _late_answers_share(run):
+        if swarm and run.model.foreign and late_stream.random() < _late_response_share(run):
             streams = {"late-answers": late_stream}
             faults = []
         elif keeps_leader or not swarm:
             streams["late-answers"] = late_stream
     for name, stream in streams.items():
-        faults += _further(run, name, _next_unit(faults, run.first), stream)
+        faults += _extra_faults(run, name, _next_unit(faults, run.first), stream)
     return faults
 
 
-def _late_answers_share(run: Run) -> float:
+def _late_response_share(run: ScheduleContext) -> float:
     is_store_without_failover = run.model.failover == 0 and not run.model.application
-    return LATE_ANSWERS_WITHOUT_FAILOVER if run.version >= 7 and is_store_without_failover else LATE_ANSWERS
+    return (
+        LATE_RESPONSE_SHARE_WITHOUT_FAILOVER if run.version >= 7 and is_store_without_failover else LATE_RESPONSE_SHARE
+    )
 
 
-def _with_each_family(run: Run, names: Sequence[str], random: Random) -> list[Fault]:
+def _with_each_family(run: ScheduleContext, names: Sequence[str], random: Random) -> list[Fault]:
     """Generate a schedule in which each named fault type occurs early and at a fixed time.
 
     A trigger may never fire, and a run may be shorter than expected. If no attempt covers every type, return the best.
@@ -298,10 +300,14 @@ def _with_each_family(run: Run, names: Sequence[str], random: Random) -> list[Fa
     named = [family for family in FAMILIES if family in names]
     best_faults: list[Fault] = []
     best_covered = -1
-    for _ in range(DRAWS):
+    for _ in range(MAX_ATTEMPTS):
         faults = _schedule(run, names, False, random)
         pattern_units = {unit for fault in faults if fault.refers_to for unit in (fault.unit, *fault.refers_to)}
-        early = [fault for fault in faults if fault.begins <= EARLY * run.duration and fault.unit not in pattern_units]
+        early = [
+            fault
+            for fault in faults
+            if fault.begins <= EARLY_FRACTION * run.duration and fault.unit not in pattern_units
+        ]
 
         covered = 0
         for family in named:
@@ -323,7 +329,7 @@ def _without_trigger(fault: Fault) -> Fault:
     return replace(fault, at=fault.begins, on="one" if fault.on == "trigger" else fault.on)
 
 
-def _most(family: Family, run: Run) -> int | None:
+def _max_count(family: Family, run: ScheduleContext) -> int | None:
     """Return the maximum number of faults of this type in a run, or None if it is unlimited.
 
     Crashes are permanent. Beyond the model's limit they would become kills, and leave the system no time to serve.
@@ -343,13 +349,13 @@ def _stretched(fault: Fault, tempo: float) -> Fault:
     return replace(fault, at=at, lasts=int(fault.lasts * tempo), by=int(fault.by * tempo))
 
 
-def _further(run: Run, name: str, first: int, random: Random) -> list[Fault]:
+def _extra_faults(run: ScheduleContext, name: str, first: int, random: Random) -> list[Fault]:
     """Generate a pattern, or separate episodes for a fault type outside `BASIC_FAULTS`."""
     for family in FAMILIES:
         if family == name:
-            return _drawn(run, [family], first, random)[: _most(family, run)]
+            return _episode_faults(run, [family], first, random)[: _max_count(family, run)]
     start = int(random.uniform(0, run.duration / 4))
-    generate = late_answers if name == "late-answers" else DRAW[name]
+    generate = late_responses if name == "late-answers" else PATTERN_GENERATORS[name]
     return generate(
         PatternContext(
             groups=run.groups,
@@ -365,22 +371,22 @@ def _further(run: Run, name: str, first: int, random: Random) -> list[Fault]:
     )
 
 
-def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> list[Fault]:
+def _episode_faults(run: ScheduleContext, families: Sequence[Family], first: int, random: Random) -> list[Fault]:
     """Generate a sequence of episodes with these fault types, with ids from `first`."""
     if not families:
         return []
-    profile = _profile(families, run, random)
-    selectors = {family: _aims(family, run) for family in profile.families}
+    profile = _sample_profile(families, run, random)
+    selectors = {family: _selector_weights(family, run) for family in profile.families}
     weights = run.model.shapes or {name: SHAPE_WEIGHTS.get(name, 1) for name in SHAPES}
     shapes = {name: weight for name, weight in weights.items() if SHAPES[name].servers <= len(run.groups)}
     faults = []
     for unit, (family, start, lasts) in enumerate(_episodes(profile, run, random), start=first):
         if family == "partition" and not shapes:
             continue  # There are too few servers for any of the shapes.
-        at = _when(family, start, run.model, random)
-        on = _whom(at, selectors[family], random)
+        at = _sample_start(family, start, run.model, random)
+        on = _sample_selector(at, selectors[family], random)
         if family == "kill" and run.model.traced:
-            at, on = _aimed_at_disk(at, on, start, run)
+            at, on = _with_disk_trigger(at, on, start, run)
         shape = weighted(shapes, random) if family == "partition" else ""
         if family == "links.hold":
             on = random.choice((f"{on} > all", f"all > {on}"))
@@ -390,7 +396,7 @@ def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> 
                 family=family,
                 at=at,
                 lasts=lasts,
-                on=on if not shape or SHAPES[shape].aimed else "all",
+                on=on if not shape or SHAPES[shape].targeted else "all",
                 shape=shape,
                 rate=profile.rates.get(family, 0.0),
                 delay=profile.delays.get(family, 0),
@@ -401,7 +407,7 @@ def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> 
     return faults
 
 
-def _profile(families: Sequence[Family], run: Run, random: Random) -> Profile:
+def _sample_profile(families: Sequence[Family], run: ScheduleContext, random: Random) -> Profile:
     duration, interval = run.duration, run.model.interval
 
     def within(low: float, high: float, most: float = math.inf) -> int:
@@ -412,27 +418,33 @@ def _profile(families: Sequence[Family], run: Run, random: Random) -> Profile:
 
     profile = Profile(
         families=tuple(families),
-        gap=passes(*GAP, most=duration / 4),
-        lasts={family: passes(*_lengths(family), most=duration / 2) for family in families},
-        rates={family: round(log_uniform(random, *rate), 4) for family in families if (rate := FAMILIES[family].rate)},
-        delays=dict.fromkeys(("messages.delay", "messages.duplicate", "clock.jump"), within(*DELAY, most=duration / 2)),
+        gap=passes(*GAP_RANGE_NS, most=duration / 4),
+        lasts={family: passes(*_duration_range(family), most=duration / 2) for family in families},
+        rates={
+            family: round(log_uniform(random, *rate), 4) for family in families if (rate := FAMILIES[family].rate_range)
+        },
+        delays=dict.fromkeys(
+            ("messages.delay", "messages.duplicate", "clock.jump"), within(*DELAY_RANGE_NS, most=duration / 2)
+        ),
         jitters={},
         bandwidths={},
         spread=1 if interval else 0.5,
-        turns=_turns(families, run),
+        turns=_alternating_families(families, run),
     )
     if "links.hold" in families:
-        return changed(profile, bandwidths={"links.hold": random.choice((0, within(*PACE)))})
+        return changed(profile, bandwidths={"links.hold": random.choice((0, within(*RELEASE_BYTES_PER_SECOND)))})
     if "power" in families:
-        unsynced = within(*UNSYNCED)  # The disk stall must fit into the fault, which may be half as long as `lasts`.
+        unsynced = within(
+            *DISK_STALL_RANGE_NS
+        )  # The disk stall must fit into the fault, which may be half as long as `lasts`.
         lasts = profile.lasts["power"] + int(2 * unsynced / run.model.tempo)
         return changed(profile, delays={"power": unsynced}, lasts={"power": lasts})
     if "clients.timeout" in families:
-        return changed(profile, delays={"clients.timeout": within(*DELAY)})
+        return changed(profile, delays={"clients.timeout": within(*DELAY_RANGE_NS)})
     return _with_packets(profile, random) if any(family in PACKETS for family in families) else profile
 
 
-def _turns(families: Sequence[Family], run: Run) -> tuple[Family, ...]:
+def _alternating_families(families: Sequence[Family], run: ScheduleContext) -> tuple[Family, ...]:
     """Return the fault types that must alternate: kills and pauses, if only one external server may be unavailable.
 
     An external program would still be restarting at the episode's next fault, which could then have no effect.
@@ -449,7 +461,7 @@ def _turns(families: Sequence[Family], run: Run) -> tuple[Family, ...]:
 
 def _with_packets(profile: Profile, random: Random) -> Profile:
     """Add the parameters of packet faults to the profile."""
-    delay = int(log_uniform(random, *PACKET_DELAY))
+    delay = int(log_uniform(random, *PACKET_DELAY_RANGE_NS))
     delays: dict[Family, int] = dict.fromkeys(("packets.delay", "packets.reorder"), delay)
     return changed(
         profile,
@@ -459,11 +471,11 @@ def _with_packets(profile: Profile, random: Random) -> Profile:
     )
 
 
-def _lengths(family: Family) -> tuple[float, float]:
-    return MESSAGES_LAST if family.startswith(("messages.", "packets.")) else LASTS
+def _duration_range(family: Family) -> tuple[float, float]:
+    return MESSAGE_FAULT_RANGE_NS if family.startswith(("messages.", "packets.")) else DURATION_RANGE_NS
 
 
-def _episodes(profile: Profile, run: Run, random: Random) -> Iterator[tuple[Family, int, int]]:
+def _episodes(profile: Profile, run: ScheduleContext, random: Random) -> Iterator[tuple[Family, int, int]]:
     """Yield each fault's type, start and duration. In an episode, all faults start before the first one ends."""
 
     def about(time: int) -> int:
@@ -489,22 +501,22 @@ def _episodes(profile: Profile, run: Run, random: Random) -> Iterator[tuple[Fami
         start = end + about(profile.gap)
 
 
-def _when(family: Family, start: int, model: FaultModel, random: Random) -> int | Trigger:
-    if random.random() >= TRIGGERED:
+def _sample_start(family: Family, start: int, model: FaultModel, random: Random) -> int | Trigger:
+    if random.random() >= TRIGGERED_SHARE:
         return start
-    events = {**MOMENTS, **SYNCS} if family in KILLS else MOMENTS
+    events = {**TRIGGER_EVENTS, **SYNC_EVENTS} if family in KILLS else TRIGGER_EVENTS
     if model.foreign:
-        events = {moment: events[moment] for moment in AT_CLIENTS}
+        events = {moment: events[moment] for moment in CLIENT_EVENTS}
     moment = weighted({moment: weight for moment, (weight, _) in events.items()}, random)
     return Trigger(moment=moment, n=int(log_uniform(random, 1, events[moment][1] + 1)), after=start)
 
 
-def _whom(at: int | Trigger, weights: Mapping[str, int], random: Random) -> str:
+def _sample_selector(at: int | Trigger, weights: Mapping[str, int], random: Random) -> str:
     at_server = isinstance(at, Trigger) and at.moment not in ("invoke", "complete")
-    return "trigger" if at_server and random.random() < AT_TRIGGER else weighted(weights, random)
+    return "trigger" if at_server and random.random() < TRIGGER_TARGET_SHARE else weighted(weights, random)
 
 
-def _aimed_at_disk(at: int | Trigger, on: str, start: int, run: Run) -> tuple[int | Trigger, str]:
+def _with_disk_trigger(at: int | Trigger, on: str, start: int, run: ScheduleContext) -> tuple[int | Trigger, str]:
     """Return the `at` and `on` for a kill of a traced program. Some kills wait for a server to write or sync.
 
     If one thread writes while another one responds, the write usually wins the race, so some kills first block a write.
@@ -514,35 +526,35 @@ def _aimed_at_disk(at: int | Trigger, on: str, start: int, run: Run) -> tuple[in
     """
     random = Random(start)
     target = "all" if on == "all" else "trigger"
-    if random.random() < AT_DISK:
-        (moment, type_), n = weighted(DISK_MOMENTS, random), random.randint(1, 5)
+    if random.random() < DISK_TRIGGER_SHARE:
+        (moment, type_), n = weighted(DISK_EVENT_WEIGHTS, random), random.randint(1, 5)
         return Trigger(moment=moment, type=type_, n=n, after=start), target
-    if run.version > 3 and len(run.groups) == 1 and random.random() < AT_BLOCKED_WRITE:
+    if run.version > 3 and len(run.groups) == 1 and random.random() < BLOCKED_WRITE_SHARE:
         type_ = random.choice(("after_send", "other"))
-        wait = int(log_uniform(random, *BLOCKED))
+        wait = int(log_uniform(random, *BLOCKED_RANGE_NS))
         return Trigger(moment="writes", type=type_, after=start, wait=wait), target
     return at, on
 
 
-def _aims(family: Family, run: Run) -> Mapping[str, int]:
+def _selector_weights(family: Family, run: ScheduleContext) -> Mapping[str, int]:
     """Return the selector weights. All servers, or a whole group, are stopped only if some group tolerates that.
 
     Power failures and runs with `beyond_tolerance` are exempt from this rule.
     """
     if family == "power":
-        return POWER_AIMS
-    if FAMILIES[family].rate or family in (*CLOCKS, *PACKETS):
-        return MESSAGE_AIMS
+        return POWER_SELECTORS
+    if FAMILIES[family].rate_range or family in (*CLOCKS, *PACKETS):
+        return MESSAGE_SELECTORS
     sizes = Counter(run.groups.values())
     survives = run.beyond_tolerance or any(
         limit(family, run.model.tolerance(group)) >= size for group, size in sizes.items()
     )
     if family == "partition" or not survives:
-        return AIMS
-    return {**AIMS, "all": 1, "group": 1} if len(sizes) > 1 else {**AIMS, "all": 1}
+        return SERVER_SELECTORS
+    return {**SERVER_SELECTORS, "all": 1, "group": 1} if len(sizes) > 1 else {**SERVER_SELECTORS, "all": 1}
 
 
-def _part(families: Sequence[Family], random: Random) -> tuple[Family, ...]:
+def _random_subset(families: Sequence[Family], random: Random) -> tuple[Family, ...]:
     """Return a uniformly random non-empty subset of the fault types, in their original order."""
     chosen = random.randrange(1, 2 ** len(families))
     return tuple(family for position, family in enumerate(families) if chosen >> position & 1)

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 from splitbrain.histories.operation import Operation
 
-from ..formatting.implied_values import WRITERS, installs, left, observed_value, refused
-from .context import MOST_OBSERVERS
+from ..formatting.implied_values import WRITERS, installs, observed_value, refused, stored_value
+from .context import MAX_OBSERVERS
 
 
 def skipped_write(
@@ -16,14 +16,14 @@ def skipped_write(
     For example, `write 2`, `cas 2 → 4` and `cas 4 → 5` form a chain if nothing else in `scope` writes 2 or 4. No other
     write fits between its first and last operation, even one that overlaps the operation in the middle.
     """
-    writes = [op for op in counterexample if op.f in WRITERS and left(op) and op.precedes(cas)]
+    writes = [op for op in counterexample if op.f in WRITERS and stored_value(op) and op.precedes(cas)]
     indexes = {op.index for op in counterexample}
     link = cas
-    for _ in range(MOST_OBSERVERS):
+    for _ in range(MAX_OBSERVERS):
         if link.f != "cas" or refused(link) or (replaced := observed_value(link)) is None:
             break
         sources = [op for op in scope if installs(op, replaced.value) and not refused(op)]
-        if len(sources) != 1 or sources[0].index not in indexes or left(sources[0]) is None:
+        if len(sources) != 1 or sources[0].index not in indexes or stored_value(sources[0]) is None:
             break
         (link,) = sources
         if skipped := [write for write in writes if link.precedes(write)]:

@@ -16,20 +16,20 @@ def element_missing(case: AnomalyContext) -> Iterator[str]:
     adds = [op for op in case.operations if op.f == "add" and op.outcome == "ok"]
     if not all(op.f in ("add", "read") for op in case.scope):
         return
-    for reader in _answered(case, "read"):
-        elements = {*map(_key, reader.output)} if isinstance(reader.output, tuple) else None
+    for reader in _successful(case, "read"):
+        elements = {*map(_typed, reader.output)} if isinstance(reader.output, tuple) else None
         for add in adds:
-            if elements is not None and _key(add.input) not in elements and add.precedes(reader):
+            if elements is not None and _typed(add.input) not in elements and add.precedes(reader):
                 yield (
-                    f"process {reader.process} read{_of(case)} without "
-                    f"{format_value(add.input, 40)}{_at(case, reader)} "
-                    f"(already added by process {add.process}{_at(case, add)})"
+                    f"process {reader.process} read{_key_text(case)} without "
+                    f"{format_value(add.input, 40)}{_time_text(case, reader)} "
+                    f"(already added by process {add.process}{_time_text(case, add)})"
                 )
 
 
 def element_from_nowhere(case: AnomalyContext) -> Iterator[str]:
     """Describe a read or a dequeue that returned an element that was never added or enqueued."""
-    for reader in _answered(case, "read", "dequeue"):
+    for reader in _successful(case, "read", "dequeue"):
         returned: tuple[Value, ...]
         if reader.f == "dequeue":
             returned = (reader.output,)
@@ -40,10 +40,10 @@ def element_from_nowhere(case: AnomalyContext) -> Iterator[str]:
         else:
             continue
 
-        inserted = {_key(op.input) for op in case.scope if op.f == insert}
-        unexpected = next((value for value in returned if value is not None and _key(value) not in inserted), None)
+        inserted = {_typed(op.input) for op in case.scope if op.f == insert}
+        unexpected = next((value for value in returned if value is not None and _typed(value) not in inserted), None)
         if unexpected is not None:
-            where = _of(case, preposition) + _at(case, reader)
+            where = _key_text(case, preposition) + _time_text(case, reader)
             yield (
                 f"process {reader.process} {verb} {format_value(unexpected, 40)}{where}, "
                 f"which no operation in this history {insert}s"
@@ -52,14 +52,14 @@ def element_from_nowhere(case: AnomalyContext) -> Iterator[str]:
 
 def taken_twice(case: AnomalyContext) -> Iterator[str]:
     """Describe two dequeues of a value that was enqueued once."""
-    dequeues = list(_answered(case, "dequeue"))
+    dequeues = list(_successful(case, "dequeue"))
     for index, one in enumerate(dequeues):
         for other in dequeues[index + 1 :]:
             enqueue_count = _count_calls(case, "enqueue", one.output)
-            if one.output is not None and _key(one.output) == _key(other.output) and enqueue_count == 1:
+            if one.output is not None and _typed(one.output) == _typed(other.output) and enqueue_count == 1:
                 yield (
                     f"process {one.process} and process {other.process} both dequeued {format_value(one.output, 40)}"
-                    f"{_of(case, ' from ')} ({_at(case, one)[1:]}, {_at(case, other)[1:]}), "
+                    f"{_key_text(case, ' from ')} ({_time_text(case, one)[1:]}, {_time_text(case, other)[1:]}), "
                     "but it was enqueued only once"
                 )
 
@@ -69,12 +69,12 @@ def popped_twice(case: AnomalyContext) -> Iterator[str]:
     if (second := case.culprit) is None or second.f != "pop":
         return
     pushes = _count_calls(case, "push", second.output)
-    for first in _answered(case, "pop"):
-        if first is not second and _got(first, second.output) and pushes == 1:
+    for first in _successful(case, "pop"):
+        if first is not second and _returned(first, second.output) and pushes == 1:
             yield (
                 f"process {second.process} popped "
-                f"{format_value(second.output, 40)}{_of(case, ' from ')}{_at(case, second)} "
-                f"(pushed once, also popped by process {first.process}{_at(case, first)})"
+                f"{format_value(second.output, 40)}{_key_text(case, ' from ')}{_time_text(case, second)} "
+                f"(pushed once, also popped by process {first.process}{_time_text(case, first)})"
             )
 
 
@@ -85,13 +85,13 @@ def overtaken(case: AnomalyContext) -> Iterator[str]:
 
     enqueues = [op for op in case.operations if op.f == "enqueue" and op.outcome == "ok"]
     for first in enqueues:
-        dequeues_of_first = [op for op in case.scope if op.f == "dequeue" and _got(op, first.input)]
+        dequeues_of_first = [op for op in case.scope if op.f == "dequeue" and _returned(op, first.input)]
         fate = "dequeued later" if dequeues_of_first else "never dequeued"
         for second in filter(first.precedes, enqueues):
-            for taker in _answered(case, "dequeue"):
-                overtakes = _got(taker, second.input) and all(map(taker.precedes, dequeues_of_first))
+            for taker in _successful(case, "dequeue"):
+                overtakes = _returned(taker, second.input) and all(map(taker.precedes, dequeues_of_first))
                 if overtakes and _count_calls(case, "enqueue", second.input) == 1:
-                    where = _of(case, " from ") + _at(case, taker)
+                    where = _key_text(case, " from ") + _time_text(case, taker)
                     yield (
                         f"process {taker.process} dequeued {format_value(second.input, 40)}{where} "
                         f"(skipped {format_value(first.input, 40)}: enqueued earlier, {fate})"
@@ -102,19 +102,19 @@ def went_back(case: AnomalyContext) -> Iterator[str]:
     """Describe a counter read that is lower than an earlier read, although no operation decrements the counter."""
     if not all(_increases(op) for op in case.scope if op.f != "read"):
         return
-    reads = [op for op in _answered(case, "read") if type(op.output) is int]
+    reads = [op for op in _successful(case, "read") if type(op.output) is int]
     for later in reads:
         for earlier in reads:
             if earlier.precedes(later) and _number(later) < _number(earlier):
                 yield (
-                    f"process {later.process} read{_of(case, ' ', ' =')} {later.output}{_at(case, later)}, "
-                    f"expected at least {earlier.output} (read by process {earlier.process}{_at(case, earlier)})"
+                    f"process {later.process} read{_key_text(case, ' ', ' =')} {later.output}{_time_text(case, later)}, "
+                    f"expected at least {earlier.output} (read by process {earlier.process}{_time_text(case, earlier)})"
                 )
 
 
 def held_by_two(case: AnomalyContext) -> Iterator[str]:
     """Describe a lock acquisition while another process held the lock."""
-    acquired = list(_answered(case, "acquire"))
+    acquired = list(_successful(case, "acquire"))
     for second in acquired:
         for first in acquired:
             if first.process == second.process or not first.precedes(second):
@@ -122,26 +122,26 @@ def held_by_two(case: AnomalyContext) -> Iterator[str]:
             releases = [op for op in case.scope if op.f == "release" and op.process == first.process]
             if not any(first.call < op.call < (second.return_ or 0) for op in releases):
                 yield (
-                    f"process {second.process} acquired the lock{_at(case, second)} "
-                    f"(still held: acquired by process {first.process}{_at(case, first)})"
+                    f"process {second.process} acquired the lock{_time_text(case, second)} "
+                    f"(still held: acquired by process {first.process}{_time_text(case, first)})"
                 )
 
 
-def _answered(case: AnomalyContext, *functions: str) -> Iterator[Operation]:
+def _successful(case: AnomalyContext, *functions: str) -> Iterator[Operation]:
     """Yield the counterexample's successful calls of `functions`, the culprit first."""
     successful = [op for op in case.operations if op.f in functions and op.outcome == "ok"]
     yield from sorted(successful, key=lambda op: op is not case.culprit)
 
 
 def _count_calls(case: AnomalyContext, function: str, value: Value) -> int:
-    return sum(op.f == function and _key(op.input) == _key(value) for op in case.scope)
+    return sum(op.f == function and _typed(op.input) == _typed(value) for op in case.scope)
 
 
-def _got(operation: Operation, value: Value) -> bool:
-    return operation.outcome == "ok" and _key(operation.output) == _key(value)
+def _returned(operation: Operation, value: Value) -> bool:
+    return operation.outcome == "ok" and _typed(operation.output) == _typed(value)
 
 
-def _key(value: Value) -> tuple[type, Value]:
+def _typed(value: Value) -> tuple[type, Value]:
     return type(value), value
 
 
@@ -155,9 +155,9 @@ def _number(operation: Operation) -> int:
     return operation.output
 
 
-def _of(case: AnomalyContext, before: str = " ", after: str = "") -> str:
+def _key_text(case: AnomalyContext, before: str = " ", after: str = "") -> str:
     return "" if case.key is None else before + format_key(case.key) + after
 
 
-def _at(case: AnomalyContext, operation: Operation) -> str:
+def _time_text(case: AnomalyContext, operation: Operation) -> str:
     return case.clock.when(operation.completed)

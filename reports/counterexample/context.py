@@ -9,7 +9,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..formatting.implied_values import installs, observed_value, refused
 from ..formatting.times import TimeFormat
 
-MOST_OBSERVERS: Final = 30
+MAX_OBSERVERS: Final = 30
 """The maximum number of operations whose observed values are compared. Few counterexamples have more."""
 
 
@@ -33,7 +33,7 @@ class AnomalyContext:
     constraints: int
     scope: Sequence[Operation]
     clock: TimeFormat
-    answers: tuple[str, ...] = ()
+    valid_responses: tuple[str, ...] = ()
     has_tags: bool = False
     """Whether the model is an object store, whose gets return a tag as well as the value."""
     refusals: tuple[Operation, ...] = ()
@@ -44,7 +44,7 @@ class AnomalyContext:
     def observers(self) -> tuple[Operation, ...]:
         """Return the counterexample's operations that observed a value: the culprit, then the latest first."""
         seen = [operation for operation in reversed(self.operations) if observed_value(operation)]
-        return tuple(sorted(seen, key=lambda operation: operation is not self.culprit))[:MOST_OBSERVERS]
+        return tuple(sorted(seen, key=lambda operation: operation is not self.culprit))[:MAX_OBSERVERS]
 
     def may_install(self, value: Value) -> list[Operation]:
         """Return the operations that may have set the key to `value`, excluding rejected ones."""

@@ -15,7 +15,7 @@ RADIUS: Final = 20
 """The size of the graph and of a node, in pixels."""
 RED: Final = "var(--bad, #c62828)"
 
-KINDS: Final = {
+EDGE_MEANINGS: Final = {
     "ww": "the next transaction wrote after this one",
     "wr": "the next transaction read this one's write",
     "rw": "this transaction's read missed the value that the next one wrote",
@@ -23,7 +23,7 @@ KINDS: Final = {
     "realtime": "this transaction ended before the next one began",
 }
 """The meaning of each kind of edge."""
-LINE: Final = 16
+LINE_HEIGHT: Final = 16
 
 Point = tuple[float, float]
 
@@ -37,14 +37,14 @@ def cycle_svg(evidence: Evidence) -> str:
         return ""
     names = {op.index: f"T{number}" for number, op in enumerate(evidence.operations, 1)}
     cycle_indices = [edge.before for edge in evidence.cycle]
-    positions = dict(zip(cycle_indices, _places(len(cycle_indices)), strict=True))
+    positions = dict(zip(cycle_indices, _node_positions(len(cycle_indices)), strict=True))
     height = HEIGHT if len(cycle_indices) > 2 else HEIGHT // 2
     parts = [part for edge in evidence.cycle for part in _arrow(edge, positions, height)]
     parts += [part for index in cycle_indices for part in _node(names[index], positions[index], height)]
-    for kind in sorted(KINDS.keys() & {edge.kind for edge in evidence.cycle}):
-        height += LINE
+    for kind in sorted(EDGE_MEANINGS.keys() & {edge.kind for edge in evidence.cycle}):
+        height += LINE_HEIGHT
         attributes = f'text-anchor="middle" x="{WIDTH // 2}" y="{height - 4}"'
-        parts.append(f'<text {attributes} font-size="12" opacity=".75">{kind}: {KINDS[kind]}</text>')
+        parts.append(f'<text {attributes} font-size="12" opacity=".75">{kind}: {EDGE_MEANINGS[kind]}</text>')
     description = "; ".join(
         f"{names[edge.before]} before {names[edge.after]} ({edge.kind} {edge.why})" for edge in evidence.cycle
     )
@@ -55,7 +55,7 @@ def cycle_svg(evidence: Evidence) -> str:
     )
 
 
-def _places(count: int) -> Sequence[Point]:
+def _node_positions(count: int) -> Sequence[Point]:
     """Return the node positions, clockwise from the left, as fractions of the width and the height."""
     angles = [pi + 2 * pi * number / count for number in range(count)]
     return [(0.5 + 0.28 * cos(angle), 0.5 + 0.38 * sin(angle)) for angle in angles]
@@ -82,7 +82,7 @@ def _arrow(edge: Dependency, positions: dict[int, Point], height: int) -> Iterat
     end_x, end_y = _towards((bx, by), (mx, my), RADIUS + 4)
     curve = f"M{start_x:.1f} {start_y:.1f}Q{mx:.1f} {my:.1f} {end_x:.1f} {end_y:.1f}"
     yield f'<path d="{curve}" fill="none" stroke="{RED}"/>'
-    yield f'<polygon points="{_head((mx, my), (end_x, end_y))}" fill="{RED}"/>'
+    yield f'<polygon points="{_arrowhead((mx, my), (end_x, end_y))}" fill="{RED}"/>'
 
     # The label is just outside the middle of the curve.
     label_x = (ax + bx) / 4 + mx / 2 + outward_x * 8
@@ -99,7 +99,7 @@ def _towards(begin: Point, end: Point, distance: float) -> Point:
     return begin[0] + (end[0] - begin[0]) * distance / length, begin[1] + (end[1] - begin[1]) * distance / length
 
 
-def _head(begin: Point, end: Point) -> str:
+def _arrowhead(begin: Point, end: Point) -> str:
     """Return the corners of an arrowhead as SVG polygon points."""
     length = hypot(end[0] - begin[0], end[1] - begin[1]) or 1
     ux, uy = (end[0] - begin[0]) / length, (end[1] - begin[1]) / length

@@ -18,31 +18,31 @@ from splitbrain.histories.labels import Labels
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import concerning
 
-from ..formatting.clients import client_names, renamed
-from ..formatting.fault_spans import Span, active, in_words, series_in_words, spans
-from ..formatting.implied_values import READS, WRITERS, given, refused
+from ..formatting.clients import client_names, with_client_names
+from ..formatting.fault_spans import Span, active, describe_series, describe_span, spans
+from ..formatting.implied_values import READS, WRITERS, attempted_value, refused
 from ..formatting.implied_values import observed_value as shown_by
 from ..formatting.text import error_of, format_key, format_response, format_value, keyed_request, request
 from ..formatting.times import TimeFormat, format_of
 from .context import AnomalyContext
 from .cycles import cycle_svg
-from .glossary import about
+from .glossary import meaning_of
 from .messages import headline
 from .stuck_point import state_lines, stuck_headline
 
-MOST_ROWS: Final = 40
+MAX_ROWS: Final = 40
 """The maximum number of operations shown per counterexample."""
 
-WIDE: Final = 100
+TRANSACTION_WIDTH: Final = 100
 """The maximum length of a transaction's steps in a row, in characters."""
 
-SMALL: Final = 2_000
+SMALL_HISTORY: Final = 2_000
 """Below this number of operations, client names are derived from the whole history."""
 
-FEW: Final = 2
+MAX_LISTED_FAULTS: Final = 2
 """Up to this many faults of one type are listed individually. More are summarized."""
 
-ALLOWED: Final = "its value is also allowed"
+ALLOWED_REMARK: Final = "its value is also allowed"
 """The remark on a write that is listed only because the culprit could have returned its value."""
 
 _NUMBERED: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\boperations? ([0-9]{1,18}(?:, [0-9]{1,18})*)')
@@ -56,7 +56,7 @@ class OperationRow:
     index: int
     client: str
     request: str
-    answer: str
+    response: str
     time: str
     remark: str
     culprit: bool
@@ -95,7 +95,7 @@ class Explanation:
         """Return the explanation as aligned plain text, starting with the headline."""
         named = any(row.name for row in self.rows)
         cells = [
-            (*((row.name,) if named else ()), row.client, row.request, row.answer, row.time, row.remark)
+            (*((row.name,) if named else ()), row.client, row.request, row.response, row.time, row.remark)
             for row in self.rows
         ]
         widths = [max(map(len, column)) for column in zip(*cells, strict=True)] if cells else []
@@ -136,11 +136,11 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
     for evidence in verdict.evidence:
         scope = evidence.operations if evidence.sentences else _scope(evidence, history)
         if evidence.sentences:
-            explanation = _told(evidence, faults, clock)
+            explanation = _from_checker_sentences(evidence, faults, clock)
         else:
             explanation = _explanation(evidence, history, scope, faults, clock, has_tags=has_tags)
-        involved = (*scope, *filter(None, [_elsewhere(evidence, history)]))
-        names = client_names(history.operations if len(history) < SMALL else involved, history.labels)
+        involved = (*scope, *filter(None, [_write_to_another_key(evidence, history)]))
+        names = client_names(history.operations if len(history) < SMALL_HISTORY else involved, history.labels)
         results.append(_with_clients(explanation, names))
     return tuple(results)
 
@@ -153,9 +153,9 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
     if verdict.validity is not Validity.INVALID or verdict.evidence:
         return ()
     numbers = {int(number) for listing in _NUMBERED.findall(verdict.reason) for number in listing.split(", ") if number}
-    operations = [op for op in history if op.index in numbers][:MOST_ROWS] if numbers else []
+    operations = [op for op in history if op.index in numbers][:MAX_ROWS] if numbers else []
     times = {time for op in operations for time in (op.invoked, op.completed) if time is not None}
-    clock = format_of(history, origin).apart(times)
+    clock = format_of(history, origin).distinguishing(times)
     names = client_names(operations, history.labels)
     rows = (
         OperationRow(
@@ -163,7 +163,7 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
             name=f"operation {op.index}",
             client=names[op.process],
             request=keyed_request(op, 40),
-            answer=format_response(op, 40),
+            response=format_response(op, 40),
             time=clock.between(op.invoked, op.completed),
             remark=error_of(op, 80),
             culprit=False,
@@ -173,22 +173,22 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
     return Explanation("", "", "", tuple(rows), 0, "").lines()[1:]
 
 
-def around(operations: Sequence[Operation], culprit: int | None, most: int) -> slice:
+def window_around(operations: Sequence[Operation], culprit: int | None, limit: int) -> slice:
     """Return a slice of up to `limit` operations: the last ones, or earlier ones if needed to include the culprit."""
     position = next((position for position, op in enumerate(operations) if op.index == culprit), len(operations))
-    begin = max(0, len(operations) - most)
+    begin = max(0, len(operations) - limit)
     if position < begin:
-        begin = max(0, position - most * 3 // 4)
-    return slice(begin, begin + most)
+        begin = max(0, position - limit * 3 // 4)
+    return slice(begin, begin + limit)
 
 
 def _with_clients(explanation: Explanation, names: Mapping[int, str]) -> Explanation:
     return replace(
         explanation,
-        headline=renamed(explanation.headline, names),
-        title=renamed(explanation.title, names),
-        steps=tuple(renamed(step, names) for step in explanation.steps),
-        rows=tuple(replace(row, client=renamed(row.client, names)) for row in explanation.rows),
+        headline=with_client_names(explanation.headline, names),
+        title=with_client_names(explanation.title, names),
+        steps=tuple(with_client_names(step, names) for step in explanation.steps),
+        rows=tuple(replace(row, client=with_client_names(row.client, names)) for row in explanation.rows),
     )
 
 
@@ -204,16 +204,18 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
     return history.by_key().get(evidence.key) or history.operations
 
 
-def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) -> Explanation:
+def _from_checker_sentences(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) -> Explanation:
     """Build the explanation from sentences that the checker supplied."""
     headline, *steps = evidence.sentences
     operations = evidence.operations
     times = {time for op in operations for time in (op.invoked, op.completed) if time is not None}
-    row_clock = clock.apart(times)
+    row_clock = clock.distinguishing(times)
     relaxed = {op.index: op for op in evidence.relaxed}
 
     def row(number: int, operation: Operation) -> OperationRow:
-        base_row = _row(relaxed.get(operation.index, operation), replace(evidence, relaxed=()), row_clock, WIDE)
+        base_row = _row(
+            relaxed.get(operation.index, operation), replace(evidence, relaxed=()), row_clock, TRANSACTION_WIDTH
+        )
         remarks = (base_row.remark, "steps on other keys omitted" if operation.index in relaxed else "")
         time = "" if times == {clock.origin} else base_row.time  # the operations were built without times
         return replace(base_row, name=f"T{number}", time=time, remark="; ".join(filter(None, remarks)))
@@ -224,8 +226,8 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) 
         headline=headline,
         rows=tuple(row(number, op) for number, op in enumerate(operations, 1)),
         omitted=0,
-        faults=_faults_in_words(operations, faults, clock),
-        about=about(evidence.anomaly),
+        faults=_describe_active_faults(operations, faults, clock),
+        about=meaning_of(evidence.anomaly),
         steps=tuple(steps),
         cycle=cycle_svg(evidence),
     )
@@ -244,12 +246,12 @@ def _explanation(
     recorded = {operation.index: operation for operation in scope}
     operations = sorted((recorded.get(o.index, o) for o in evidence.operations), key=lambda o: o.call)
     culprit = next((operation for operation in operations if operation.index == evidence.culprit), None)
-    window = around(operations, evidence.culprit, MOST_ROWS)
-    elsewhere = _elsewhere(evidence, history)
+    window = window_around(operations, evidence.culprit, MAX_ROWS)
+    elsewhere = _write_to_another_key(evidence, history)
 
     # Also list the related writes, each with a remark.
     refusals = _refusals(evidence, operations)
-    remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED)
+    remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED_REMARK)
     if elsewhere:
         remarks[elsewhere] = f"to another key, {format_key(elsewhere.key)}"
     remarks |= dict.fromkeys(refusals, "would explain the result if it took effect")
@@ -257,8 +259,8 @@ def _explanation(
 
     # The headline has only completion times. Rows also have invocation times, so they may need more digits.
     completions = {operation.completed for operation in operations if operation.completed is not None}
-    headline_clock = clock.apart(completions)
-    row_clock = clock.apart(completions | {op.invoked for op in operations})
+    headline_clock = clock.distinguishing(completions)
+    row_clock = clock.distinguishing(completions | {op.invoked for op in operations})
     constraints = len(evidence.constraints) if evidence.is_proof else 1  # Only the culprit is certain then.
     case = AnomalyContext(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, headline_clock, evidence.answers
@@ -272,8 +274,8 @@ def _explanation(
         rows=tuple(_row(op, evidence, row_clock, remark=remarks.get(op, "")) for op in listed),
         omitted=window.start,
         later=max(0, len(operations) - window.stop),
-        faults=_faults_in_words(operations, faults, clock),
-        about=about(evidence.anomaly),
+        faults=_describe_active_faults(operations, faults, clock),
+        about=meaning_of(evidence.anomaly),
     )
     if evidence.stuck is None or culprit is None:
         return explanation
@@ -291,7 +293,7 @@ def _explanation(
     return replace(explanation, rows=rows, steps=tuple(state_lines(evidence.stuck, culprit)), omitted=0, later=0)
 
 
-def _elsewhere(evidence: Evidence, history: History) -> Operation | None:
+def _write_to_another_key(evidence: Evidence, history: History) -> Operation | None:
     return write_to_another_key(history, evidence) if evidence.anomaly == ANOTHER_KEY else None
 
 
@@ -307,10 +309,10 @@ def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[
     culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)
     if culprit is None or culprit.f not in READS:
         return
-    values = (value for op in evidence.operations for value in (given(op), shown_by(op)) if value)
+    values = (value for op in evidence.operations for value in (attempted_value(op), shown_by(op)) if value)
     unseen = set(evidence.answers) - {format_value(known.value) for known in values}
     writes = (op for op in scope if not refused(op) and not culprit.precedes(op))
-    last_writes = {format_value(written.value): write for write in writes if (written := given(write))}
+    last_writes = {format_value(written.value): write for write in writes if (written := attempted_value(write))}
     yield from (write for text, write in last_writes.items() if text in unseen)
 
 
@@ -335,7 +337,7 @@ def _row(
         index=operation.index,
         client=f"process {operation.process}",
         request=request(operation, width),
-        answer=format_response(
+        response=format_response(
             operation, width, has_result=operation.index == evidence.culprit and bool(evidence.answers)
         ),
         time=clock.between(operation.invoked, operation.completed),
@@ -344,21 +346,23 @@ def _row(
     )
 
 
-def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat) -> str:
+def _describe_active_faults(operations: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat) -> str:
     if not operations or faults is None:
         return ""
     first = min(operation.invoked for operation in operations)
     last = max(max(operation.invoked, operation.completed or 0) for operation in operations)
     active_faults = active(faults, first, last)
     if not active_faults:
-        clock = clock.apart({first, last})
+        clock = clock.distinguishing({first, last})
         return f"No fault was active between {clock.at(first)} and {clock.at(last)}."
     families = Counter(fault.family for fault in active_faults)
-    descriptions = [in_words(fault, clock) for fault in active_faults if families[fault.family] <= FEW]
+    descriptions = [
+        describe_span(fault, clock) for fault in active_faults if families[fault.family] <= MAX_LISTED_FAULTS
+    ]
     frequent = (
         [fault for fault in active_faults if fault.family == family]
         for family, count in families.items()
-        if count > FEW
+        if count > MAX_LISTED_FAULTS
     )
-    descriptions += [series_in_words(series, clock) for series in frequent]
+    descriptions += [describe_series(series, clock) for series in frequent]
     return f"Active faults: {'; '.join(descriptions)}."

@@ -70,7 +70,7 @@ MEANINGS: Final[Mapping[str, str]] = {
     ),
 }
 
-OF_TRANSACTIONS: Final[Mapping[str, str]] = {
+TRANSACTION_MEANINGS: Final[Mapping[str, str]] = {
     "G0": "Dirty write: transactions overwrite each other's writes in a cycle.",
     "G1a": "Aborted read: a transaction read a value that an aborted transaction had written.",
     "G1b": "Intermediate read: a transaction read a value that its writer overwrote before it committed.",
@@ -99,7 +99,7 @@ OF_TRANSACTIONS: Final[Mapping[str, str]] = {
 """The meanings of transaction anomalies, which docs/reference/models.md lists in a table."""
 
 
-def about(anomaly: str) -> str:
+def meaning_of(anomaly: str) -> str:
     """Return the anomaly's meaning, or "" for an unknown name, such as one from a user's model."""
     kind = anomaly.partition(" (")[0].removesuffix("-process").removesuffix("-realtime")
-    return MEANINGS.get(anomaly) or OF_TRANSACTIONS.get(kind, "")
+    return MEANINGS.get(anomaly) or TRANSACTION_MEANINGS.get(kind, "")

@@ -11,22 +11,30 @@ from typing import Final
 from splitbrain.checkers.models.values import same
 from splitbrain.histories.operation import Operation, Value
 
-from ..formatting.implied_values import WRITERS, can_be_composed, given, installs, left, observed_value, refused
+from ..formatting.implied_values import (
+    WRITERS,
+    attempted_value,
+    can_be_composed,
+    installs,
+    observed_value,
+    refused,
+    stored_value,
+)
 from ..formatting.text import either, format_key, format_response, format_value, noun, request
 from . import collection_messages
 from .cas_chains import skipped_write
-from .context import MOST_OBSERVERS, AnomalyContext
+from .context import MAX_OBSERVERS, AnomalyContext
 
-LONGEST_TEXT: Final = 2_000
+MAX_SEARCHED_CHARS: Final = 2_000
 """Values with more characters are not searched for duplicate appends."""
 
-LONGEST_EXPECTED: Final = 60
+MAX_EXPECTED_CHARS: Final = 60
 """A longer list of allowed results is left out of a sentence that names the conflicting operation."""
 
 
 def headline(case: AnomalyContext) -> str:
     """Return one sentence that describes the violation."""
-    finders = (_of_conditions,) if case.has_tags else (*SENTENCES.get(case.anomaly, ()), *ANY)
+    finders = (_conditional_write,) if case.has_tags else (*FINDERS_BY_ANOMALY.get(case.anomaly, ()), *COMMON_FINDERS)
     return next(chain.from_iterable(finder(case) for finder in finders), None) or _generic(case)
 
 
@@ -36,14 +44,14 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
         has_appends = any(operation.f == "append" for operation in case.scope)
         if isinstance(value, str) and has_appends:
             if not can_be_composed(value, case.scope):
-                yield f"{_did(case, reader)}, which no sequence of puts and appends{_of_key(case, ' on ')} produces"
+                yield f"{_observation_text(case, reader)}, which no sequence of puts and appends{_key_text(case, ' on ')} produces"
         elif not attempts and value is not None:
-            written = (left.value for op in case.scope if (left := given(op)) is not None)
+            written = (left.value for op in case.scope if (left := attempted_value(op)) is not None)
             lookalike = next(
                 (other for other in written if type(other) is not type(value) and str(other) == str(value)), None
             )
-            yield f"{_did(case, reader)}, but " + (
-                f"no operation writes {format_value(value, 40)}{_of_key(case, ' to ')}"
+            yield f"{_observation_text(case, reader)}, but " + (
+                f"no operation writes {format_value(value, 40)}{_key_text(case, ' to ')}"
                 if lookalike is None
                 else f"{format_value(lookalike, 40)} was written: {format_value(value, 40)} has a different type"
             )
@@ -52,20 +60,20 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
 def _another_type(case: AnomalyContext) -> Iterator[str]:
     """Describe a value that was read with a different type than it was written with, such as 1.0 for 1."""
     for reader, value in _observations(case):
-        written = [left.value for op in case.try_to_install(value) if (left := given(op)) is not None]
+        written = [left.value for op in case.try_to_install(value) if (left := attempted_value(op)) is not None]
         if written and not any(same(other, value) for other in written):
             other = format_value(written[0], 40)
-            yield f"{_did(case, reader)}, but {other} was written: {format_value(value, 40)} has a different type"
+            yield f"{_observation_text(case, reader)}, but {other} was written: {format_value(value, 40)} has a different type"
 
 
 def _refused_yet_visible(case: AnomalyContext) -> Iterator[str]:
-    for reader, observation, verb, attempts in _finds(case):
+    for reader, observation, verb, attempts in _observed_writes(case):
         if all(refused(attempt) for attempt in attempts):
             if len(attempts) == 1:
                 (only,) = attempts
                 yield (
-                    f"{observation}, but the only operation that {verb}, {_whose(only, reader)}, "
-                    f"{_refusal(only)}{_at(case, only)}"
+                    f"{observation}, but the only operation that {verb}, {_attributed(only, reader)}, "
+                    f"{_refusal(only)}{_time_text(case, only)}"
                 )
             else:
                 yield f"{observation}, but every operation that {verb} failed"
@@ -75,8 +83,8 @@ def _explained_by_refusal(case: AnomalyContext) -> Iterator[str]:
     if case.culprit is not None and len(case.refusals) == 1:
         (write,) = case.refusals
         yield (
-            f"{_did(case, case.culprit)}, which is possible if {_whose(write, case.culprit)} took effect "
-            f"(reported as failed{_at(case, write)})"
+            f"{_observation_text(case, case.culprit)}, which is possible if {_attributed(write, case.culprit)} took effect "
+            f"(reported as failed{_time_text(case, write)})"
         )
 
 
@@ -86,14 +94,14 @@ def _of_another_key(case: AnomalyContext) -> Iterator[str]:
     if case.culprit is not None and write is not None and seen is not None:
         value = format_value(seen.value, 40)
         yield (
-            f"{_did(case, case.culprit)}, but no operation writes {value}{_of_key(case, ' to ')}: "
+            f"{_observation_text(case, case.culprit)}, but no operation writes {value}{_key_text(case, ' to ')}: "
             f"process {write.process} {'wrote' if write.outcome == 'ok' else 'tried to write'} {value} "
-            f"to {format_key(write.key)}{_at(case, write)}"
+            f"to {format_key(write.key)}{_time_text(case, write)}"
         )
 
 
 def _read_before_write(case: AnomalyContext) -> Iterator[str]:
-    for reader, observation, verb, all_attempts in _finds(case):
+    for reader, observation, verb, all_attempts in _observed_writes(case):
         attempts = [attempt for attempt in all_attempts if not refused(attempt)] or all_attempts
         if all(reader.precedes(attempt) for attempt in attempts):
             first = min(attempts, key=lambda attempt: attempt.call)
@@ -106,13 +114,15 @@ def _read_before_write(case: AnomalyContext) -> Iterator[str]:
 def _overwritten(case: AnomalyContext) -> Iterator[str]:
     """Describe a read of a value that was definitely overwritten before the read began, and not written again."""
     # The report's title names the expected value, so cite the write of that value if possible.
-    expected = [op for op in case.scope if (written := left(op)) and format_value(written.value) in case.answers]
+    expected = [
+        op for op in case.scope if (written := stored_value(op)) and format_value(written.value) in case.valid_responses
+    ]
     earlier = [op for op in expected if case.culprit is not None and op.precedes(case.culprit)]
     candidates = (*_latest_first(earlier)[:1], *_latest_first(case.operations))
     for reader, value in _observations(case):
         writers = case.may_install(value)
         for newer in candidates:
-            new_value = left(newer)
+            new_value = stored_value(newer)
             if new_value is None or new_value.value == value or not newer.precedes(reader):
                 continue
             if all(writer.precedes(newer) or reader.precedes(writer) for writer in writers):
@@ -127,11 +137,11 @@ def _seen_replaced(case: AnomalyContext) -> Iterator[str]:
             if newer == value or not other.precedes(reader):
                 continue
             if all(writer.precedes(other) or reader.precedes(writer) for writer in writers):
-                yield f"{_with_expected(case, reader)} (earlier: {_did(case, other)})"
+                yield f"{_with_expected(case, reader)} (earlier: {_observation_text(case, other)})"
             for older, before in _observations(case):
                 if before == value and older.precedes(other) and len(writers) == 1:
                     yield (
-                        f"{_with_expected(case, reader)} (earlier: {_did(case, older)}, then {_did(case, other)}); "
+                        f"{_with_expected(case, reader)} (earlier: {_observation_text(case, older)}, then {_observation_text(case, other)}); "
                         f"{_only_one_writes(case, value)}"
                     )
 
@@ -153,13 +163,13 @@ def _skipped_by_chain(case: AnomalyContext) -> Iterator[str]:
     if culprit is not None and (skipped := skipped_write(culprit, case.operations, case.scope)):
         start, write = skipped
         yield (
-            f"{_did(case, culprit)} ({_acknowledged(case, write)}); "
+            f"{_observation_text(case, culprit)} ({_acknowledged(case, write)}); "
             f"the replaced value derives from the older {noun(start, 40)}"
         )
 
 
 def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
-    winners = [o for o in case.operations if o.f == "cas" and not refused(o) and o.outcome == "ok"][-MOST_OBSERVERS:]
+    winners = [o for o in case.operations if o.f == "cas" and not refused(o) and o.outcome == "ok"][-MAX_OBSERVERS:]
     for position, first in enumerate(winners):
         for second in winners[position + 1 :]:
             old, other = observed_value(first), observed_value(second)
@@ -171,34 +181,34 @@ def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
             why = _only_one_writes(case, old.value) if writers else f"no operation writes {format_value(old.value, 40)}"
             yield (
                 f"process {first.process} and process {second.process} both succeeded in replacing"
-                f"{_of_key(case, ' ', ' =')} {format_value(old.value, 40)} ({request(first, 40)}{_at(case, first)}, "
-                f"{request(second, 40)}{_at(case, second)}), but {why}"
+                f"{_key_text(case, ' ', ' =')} {format_value(old.value, 40)} ({request(first, 40)}{_time_text(case, first)}, "
+                f"{request(second, 40)}{_time_text(case, second)}), but {why}"
             )
 
 
-def _of_conditions(case: AnomalyContext) -> Iterator[str]:
+def _conditional_write(case: AnomalyContext) -> Iterator[str]:
     """Describe the culprit's response from an object store. The rows show the other operations."""
     culprit = case.culprit
-    on = _of_key(case, " on ")
+    on = _key_text(case, " on ")
     if culprit is None or culprit.f == "get" or case.constraints == 1:
         return
     operation = f"process {culprit.process}'s `{request(culprit, 40)}`{on}"
     outcome = "was rejected" if culprit.output is False else "succeeded"
     conclusion = f"these {case.constraints} operations are not linearizable"
-    yield f"{operation} {outcome}{_at(case, culprit)}, so {conclusion}"
+    yield f"{operation} {outcome}{_time_text(case, culprit)}, so {conclusion}"
 
 
 def _appended_twice(case: AnomalyContext) -> Iterator[str]:
     inputs = dict.fromkeys(o.input for o in case.operations if o.f == "append")
     pieces = [piece for piece in inputs if isinstance(piece, str) and piece]
     for reader, value in islice(_observations(case), 3):
-        if not isinstance(value, str) or len(value) > LONGEST_TEXT:
+        if not isinstance(value, str) or len(value) > MAX_SEARCHED_CHARS:
             continue
         for piece in pieces:
             sources = [o for o in case.scope if o.f == "append" and o.input == piece]
             twice = value.count(piece) > 1 and len(sources) == 1
             if twice and not can_be_composed(value, case.scope, piece):
-                yield f"{_did(case, reader)} (duplicate: {format_value(piece, 40)}, appended once)"
+                yield f"{_observation_text(case, reader)} (duplicate: {format_value(piece, 40)}, appended once)"
 
 
 def _another_total(case: AnomalyContext) -> Iterator[str]:
@@ -211,8 +221,8 @@ def _another_total(case: AnomalyContext) -> Iterator[str]:
             continue
         if (total > other_total) == (case.anomaly == "money appeared"):
             yield (
-                f"{_did(case, case.culprit)}, a total of {total} (process {other.process} read a total of "
-                f"{other_total}{_at(case, other)})"
+                f"{_observation_text(case, case.culprit)}, a total of {total} (process {other.process} read a total of "
+                f"{other_total}{_time_text(case, other)})"
             )
 
 
@@ -227,26 +237,32 @@ def _total(operation: Operation) -> int | None:
 
 def _generic(case: AnomalyContext) -> str:
     subject = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
-    if case.culprit is not None and case.culprit.f == "cas" and case.answers == ("false",):
-        return f"{_did(case, case.culprit)}, but the compare-and-set should have returned false"
-    if case.culprit is not None and case.answers:
-        return f"{_did(case, case.culprit)}; expected {either(case.answers)}"
+    if case.culprit is not None and case.culprit.f == "cas" and case.valid_responses == ("false",):
+        return f"{_observation_text(case, case.culprit)}, but the compare-and-set should have returned false"
+    if case.culprit is not None and case.valid_responses:
+        return f"{_observation_text(case, case.culprit)}; expected {either(case.valid_responses)}"
     if case.culprit is not None and case.constraints == 1:
-        return f"{_did(case, case.culprit)}, which no linearization allows"
+        return f"{_observation_text(case, case.culprit)}, which no linearization allows"
     if case.culprit is not None and (observed_value(case.culprit) or case.culprit.f not in WRITERS):
-        return f"{_did(case, case.culprit)}, so {subject} are not linearizable"
-    return f"there is no linearization of {subject}{_of_key(case, ' on ')}"
+        return f"{_observation_text(case, case.culprit)}, so {subject} are not linearizable"
+    return f"there is no linearization of {subject}{_key_text(case, ' on ')}"
 
 
 Finder = Callable[[AnomalyContext], Iterator[str]]
 
-ANY: Final[tuple[Finder, ...]] = (_overwritten, _seen_replaced, _lost_append, _appended_twice, _skipped_by_chain)
+COMMON_FINDERS: Final[tuple[Finder, ...]] = (
+    _overwritten,
+    _seen_replaced,
+    _lost_append,
+    _appended_twice,
+    _skipped_by_chain,
+)
 """The finders for all anomalies, tried after the specific ones.
 
 `_never_written` is not among them, because only the checker knows the initial value.
 """
 
-SENTENCES: Final[dict[str, tuple[Finder, ...]]] = {
+FINDERS_BY_ANOMALY: Final[dict[str, tuple[Finder, ...]]] = {
     "value nobody wrote": (_another_type, _never_written),
     "refused, yet visible": (_refused_yet_visible, _explained_by_refusal),
     "value of another key": (_of_another_key,),
@@ -276,14 +292,14 @@ def _observations(case: AnomalyContext) -> Iterator[tuple[Operation, Value]]:
             yield operation, seen.value
 
 
-def _finds(case: AnomalyContext) -> Iterator[tuple[Operation, str, str, list[Operation]]]:
+def _observed_writes(case: AnomalyContext) -> Iterator[tuple[Operation, str, str, list[Operation]]]:
     """Yield `(reader, observation text, verb phrase, attempted writes)` for each observed value with such attempts.
 
     If the counterexample has appends, yield a tuple for each appended piece in the value instead.
     """
     appended = dict.fromkeys(o.input for o in case.operations if o.f == "append")
     for reader, value in _observations(case):
-        seen = _did(case, reader)
+        seen = _observation_text(case, reader)
         if not appended:
             attempts = case.try_to_install(value)
             if attempts:
@@ -311,22 +327,22 @@ def _mentions(operation: Operation, piece: str) -> bool:
     return not isinstance(operation.input, str) or piece in operation.input
 
 
-def _did(case: AnomalyContext, operation: Operation) -> str:
+def _observation_text(case: AnomalyContext, operation: Operation) -> str:
     """Describe the value that an operation observed, as in `process 3 read x = 4 at 1.204 s`, or else its response."""
     seen = observed_value(operation)
     if seen is None:
-        request_text = f"{request(operation, 40)}{_of_key(case, ' on ')}"
-        response = format_response(operation, 60, has_result=operation == case.culprit and bool(case.answers))
+        request_text = f"{request(operation, 40)}{_key_text(case, ' on ')}"
+        response = format_response(operation, 60, has_result=operation == case.culprit and bool(case.valid_responses))
         result = format_value(operation.output) if isinstance(operation.output, bool) else response
-        return f"process {operation.process}'s {request_text} returned {result}{_at(case, operation)}"
-    value_text = f"{_of_key(case, ' ', ' =')} {format_value(seen.value, 40)}"
+        return f"process {operation.process}'s {request_text} returned {result}{_time_text(case, operation)}"
+    value_text = f"{_key_text(case, ' ', ' =')} {format_value(seen.value, 40)}"
     verb = "read" if operation.f in ("read", "get") else "observed"
-    if operation.f == "cas" and left(operation) is not None:
-        request_text = f"{request(operation, 40)}{_of_key(case, ' on ')}"
-        return f"process {operation.process}'s {request_text} succeeded{_at(case, operation)}"
+    if operation.f == "cas" and stored_value(operation) is not None:
+        request_text = f"{request(operation, 40)}{_key_text(case, ' on ')}"
+        return f"process {operation.process}'s {request_text} succeeded{_time_text(case, operation)}"
     if operation.f == "append":
         verb = f"appended {format_value(operation.input, 40)} and got"
-    return f"process {operation.process} {verb}{value_text}{_at(case, operation)}"
+    return f"process {operation.process} {verb}{value_text}{_time_text(case, operation)}"
 
 
 def _refusal(operation: Operation) -> str:
@@ -335,12 +351,16 @@ def _refusal(operation: Operation) -> str:
 
 def _with_expected(case: AnomalyContext, reader: Operation) -> str:
     """For example `process 3 read x = 4 at 1.204 s, expected 7`. Only the culprit's allowed results are known."""
-    expected = either(case.answers) if case.answers and reader is case.culprit and reader.f != "cas" else ""
-    return _did(case, reader) + (f", expected {expected}" if 0 < len(expected) <= LONGEST_EXPECTED else "")
+    expected = (
+        either(case.valid_responses) if case.valid_responses and reader is case.culprit and reader.f != "cas" else ""
+    )
+    return _observation_text(case, reader) + (
+        f", expected {expected}" if 0 < len(expected) <= MAX_EXPECTED_CHARS else ""
+    )
 
 
 def _acknowledged(case: AnomalyContext, write: Operation) -> str:
-    return f"already acknowledged: {noun(write, 40)} by process {write.process}{_at(case, write)}"
+    return f"already acknowledged: {noun(write, 40)} by process {write.process}{_time_text(case, write)}"
 
 
 def _only_one_writes(case: AnomalyContext, value: Value) -> str:
@@ -348,7 +368,7 @@ def _only_one_writes(case: AnomalyContext, value: Value) -> str:
     return f"only one operation writes {format_value(value, 40)}" + (" without failing" if has_failed_writers else "")
 
 
-def _whose(operation: Operation, reader: Operation) -> str:
+def _attributed(operation: Operation, reader: Operation) -> str:
     description = noun(operation, 40)
     return (
         f"its own {description}"
@@ -357,9 +377,9 @@ def _whose(operation: Operation, reader: Operation) -> str:
     )
 
 
-def _of_key(case: AnomalyContext, before: str, after: str = "") -> str:
+def _key_text(case: AnomalyContext, before: str, after: str = "") -> str:
     return "" if case.key is None else before + format_key(case.key) + after
 
 
-def _at(case: AnomalyContext, operation: Operation) -> str:
+def _time_text(case: AnomalyContext, operation: Operation) -> str:
     return case.clock.when(operation.completed)

@@ -14,13 +14,13 @@ STATE_WIDTH: Final = 120
 """Longer responses and states are shortened."""
 
 
-def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when: str) -> str:
+def stuck_headline(evidence: Evidence, stuck: StuckPoint, culprit: Operation, when: str) -> str:
     """Return a headline such as `process 3's balance returned 57 at 1.2 s; expected 112 or 120`.
 
     Only `evidence.answers` lists all valid responses. The responses from `stuck.states` are shown as examples.
     """
-    output = elided(value_text(wrong.output))
-    result = f"process {wrong.process}'s {keyed_request(wrong, WIDTH)} returned {output}{when}"
+    output = elided(value_text(culprit.output))
+    result = f"process {culprit.process}'s {keyed_request(culprit, WIDTH)} returned {output}{when}"
     if evidence.answers:
         return f"{result}; expected {either([*map(elided, evidence.answers)])}"
     examples = [*dict.fromkeys(elided(candidate.expected) for candidate in stuck.states if candidate.expected)]
@@ -29,10 +29,10 @@ def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when
     return f"{result}, which no linearization allows"
 
 
-def state_lines(stuck: StuckPoint, wrong: Operation) -> Iterator[str]:
+def state_lines(stuck: StuckPoint, culprit: Operation) -> Iterator[str]:
     """Yield a line that says where the search stopped, then a line for each possible state."""
     progress = (
-        f"The search linearized {pluralize(stuck.linearized, 'operation')} and got stuck at operation {wrong.index}."
+        f"The search linearized {pluralize(stuck.linearized, 'operation')} and got stuck at operation {culprit.index}."
     )
     yield f"{progress} Possible states there include:" if stuck.states else progress
     for candidate in stuck.states:

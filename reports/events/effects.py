@@ -14,10 +14,10 @@ from .schema import AFTER_SYNC, COMPLETES, Change, Event, FileCall, Json, Send
 from .state import field_changes
 from .values import compact, has_key, is_key, path_text
 
-LONGEST_VALUE: Final = 32
-LONGEST_CHANGE: Final = 38
-LONGEST_RESPONSE: Final = 120
-MOST_LISTED: Final = 3
+MAX_VALUE_CHARS: Final = 32
+MAX_CHANGE_CHARS: Final = 38
+MAX_RESPONSE_CHARS: Final = 120
+MAX_LISTED: Final = 3
 """The maximum number of changes, files, message types or fields in one list."""
 
 
@@ -46,11 +46,11 @@ def effects_of(event: Event, context: RowContext) -> Effects:
     responses = _responses(event, context)
     peer_messages = _peer_messages(event, context)
     if context.is_about_state:
-        main += other_changes[:MOST_LISTED] + peer_messages
+        main += other_changes[:MAX_LISTED] + peer_messages
     elif not main and not responses:
         main += other_changes[:1] + peer_messages
     main += responses
-    others = [*key_changes[:MOST_LISTED], *other_changes[:MOST_LISTED], *disk, *peer_messages]
+    others = [*key_changes[:MAX_LISTED], *other_changes[:MAX_LISTED], *disk, *peer_messages]
     main = main or list(others)
 
     # For a handler without a visible effect, show the conditions that explain this.
@@ -109,7 +109,7 @@ def _memory_changes(event: Event, context: RowContext) -> tuple[list[str], list[
             continue
         fields = list(field_changes(change))
         is_about_key = any(is_key(field.path[-1], context.keys) for field in fields)
-        is_small = change.after is UNSET or compact(change.after, LONGEST_VALUE)
+        is_small = change.after is UNSET or compact(change.after, MAX_VALUE_CHARS)
         changes += [change] if len(fields) > 1 and is_small and not is_about_key else fields
     of_keys: list[str] = []
     by_variable: dict[tuple[str, ...], Change] = {}
@@ -117,11 +117,11 @@ def _memory_changes(event: Event, context: RowContext) -> tuple[list[str], list[
         if any(is_key(segment, context.keys) for segment in change.path[1:]):
             key = change.path[-1].removeprefix(".")
             is_data = key in context.keys and change.path[:-1] == context.data_path
-            of_keys.append(_change(key if is_data else path_text(change.path), change, 2 * LONGEST_CHANGE))
+            of_keys.append(_change_text(key if is_data else path_text(change.path), change, 2 * MAX_CHANGE_CHARS))
         elif not context.is_timestamp(change.after, event):
             by_variable.setdefault(change.variable, change)
-    others = list(by_variable.values())[:MOST_LISTED]
-    return of_keys, [_change(path_text(change.path), change, LONGEST_CHANGE) for change in others]
+    others = list(by_variable.values())[:MAX_LISTED]
+    return of_keys, [_change_text(path_text(change.path), change, MAX_CHANGE_CHARS) for change in others]
 
 
 def _by_relevance(changes: list[Change], keys: Sequence[str]) -> list[Change]:
@@ -138,7 +138,7 @@ def _is_empty(value: Json) -> bool:
     return value in (UNSET, None, [], {})
 
 
-def _change(name: str, change: Change, limit: int) -> str:
+def _change_text(name: str, change: Change, limit: int) -> str:
     """Describe a change with whole values. To stay within the limit, omit the old value, and then the new one."""
     room = max(limit - len(name), limit // 4)
     if change.appended is not UNSET:
@@ -157,7 +157,7 @@ def _disk_effects(event: Event, context: RowContext) -> Iterator[str]:
         return
     if event.files:
         files = sorted(event.files, key=lambda file: file.call == "create")
-        yield from map(file_text, files[:MOST_LISTED])
+        yield from map(file_text, files[:MAX_LISTED])
         if event.synced:
             yield "syncs"
         return
@@ -165,14 +165,16 @@ def _disk_effects(event: Event, context: RowContext) -> Iterator[str]:
     # A path of length 2, such as ("disk", ".log"), is a whole storage key.
     if event.kind == "kill":
         names = [
-            f"deletion of {_name(change)}" for change in changes if change.before is UNSET and len(change.path) == 2
+            f"deletion of {_storage_key(change)}"
+            for change in changes
+            if change.before is UNSET and len(change.path) == 2
         ]
-        written = [_name(change) for change in changes if change.before is not UNSET or len(change.path) > 2]
+        written = [_storage_key(change) for change in changes if change.before is not UNSET or len(change.path) > 2]
         if changes:
             yield f"loses unsynced {_listed(written + names)}"
         return
-    deleted = [_name(change) for change in changes if change.after is UNSET and len(change.path) == 2]
-    stored = [_name(change) for change in changes if _name(change) not in deleted]
+    deleted = [_storage_key(change) for change in changes if change.after is UNSET and len(change.path) == 2]
+    stored = [_storage_key(change) for change in changes if _storage_key(change) not in deleted]
     if stored:
         yield f"stores {_listed(stored)}, {'syncs' if event.synced else 'no sync'}"
     elif event.synced:
@@ -183,15 +185,15 @@ def _disk_effects(event: Event, context: RowContext) -> Iterator[str]:
         yield f"deletes {_listed(deleted)} from disk"
 
 
-def _name(change: Change) -> str:
+def _storage_key(change: Change) -> str:
     """Return the storage key of a disk change."""
     return "".join(change.path[1:2]).strip('.["]')
 
 
 def _listed(names: Sequence[str]) -> str:
     distinct = list(dict.fromkeys(names))
-    omitted = len(distinct) - MOST_LISTED
-    return ", ".join(distinct[:MOST_LISTED]) + (f" and {omitted} more" if omitted > 0 else "")
+    omitted = len(distinct) - MAX_LISTED
+    return ", ".join(distinct[:MAX_LISTED]) + (f" and {omitted} more" if omitted > 0 else "")
 
 
 def _is_response(send: Send, context: RowContext) -> bool:
@@ -203,7 +205,9 @@ def _responses(event: Event, context: RowContext) -> list[str]:
         return []
     sends = [send for send in event.sends if _is_response(send, context)]
     has_several_receivers = len({send.to for send in sends}) > 1
-    responses = [_sent(send, event, context) + (f" to {send.to}" if has_several_receivers else "") for send in sends]
+    responses = [
+        _send_text(send, event, context) + (f" to {send.to}" if has_several_receivers else "") for send in sends
+    ]
     return list(dict.fromkeys(responses))
 
 
@@ -212,18 +216,18 @@ def _peer_messages(event: Event, context: RowContext) -> list[str]:
     if event.kind == "send" or not sends:
         return []
     if len(sends) == 1 and not event.changes and event.node not in context.clients:
-        return [_sent(sends[0], event, context)]
+        return [_send_text(sends[0], event, context)]
     return [f"sends {_listed([send.message.type for send in sends])}"]
 
 
-def _sent(send: Send, event: Event, context: RowContext) -> str:
+def _send_text(send: Send, event: Event, context: RowContext) -> str:
     message = send.message
-    data = truncate_text(message.data, LONGEST_RESPONSE)
+    data = truncate_text(message.data, MAX_RESPONSE_CHARS)
     if message.is_decoded and not message.fields:
         return data
     fields = message_fields(message, event.node, send.to, event, context)
     short_fields = [field for field in fields if is_short(field)]
-    if not short_fields and fields and len(fields[0]) <= LONGEST_CHANGE:
+    if not short_fields and fields and len(fields[0]) <= MAX_CHANGE_CHARS:
         short_fields = fields[:1]
     return " ".join(filter(None, ("sends", message.type, *short_fields, data)))
 

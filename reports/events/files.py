@@ -9,7 +9,7 @@ import msgspec
 
 from ..formatting.text import encodable
 
-LEVEL: Final = 3
+GZIP_LEVEL: Final = 3
 """The gzip level. It compresses to a ninth, in a fifth of the time that it takes to write the lines."""
 
 
@@ -39,7 +39,7 @@ def _encodable(value: Any) -> Any:
 
 def compressed(rows: Iterable[object]) -> bytes:
     """Encode the rows as gzipped JSON Lines. The result can be appended to another gzip file."""
-    return gzip.compress(b"".join(map(as_line, rows)), LEVEL, mtime=0)
+    return gzip.compress(b"".join(map(as_line, rows)), GZIP_LEVEL, mtime=0)
 
 
 def rows_in(compressed: bytes) -> Iterator[Any]:
@@ -47,7 +47,7 @@ def rows_in(compressed: bytes) -> Iterator[Any]:
     yield from msgspec.json.Decoder().decode_lines(gzip.decompress(compressed))
 
 
-def opened(path: Path) -> IO[str]:
+def open_text(path: Path) -> IO[str]:
     """Open a text file or, if it does not exist, its compressed version, such as `messages.jsonl.gz`."""
     gzip_path = path.with_name(f"{path.name}.gz")
     return path.open(encoding="utf-8") if path.exists() else gzip.open(gzip_path, "rt", encoding="utf-8")

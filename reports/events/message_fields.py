@@ -6,8 +6,8 @@ from .row_context import RowContext
 from .schema import Event, Json, Message
 from .values import compact, words_in
 
-LONGEST_FIELD: Final = 60
-SHORT_FIELD: Final = 20
+MAX_FIELD_CHARS: Final = 60
+SHORT_FIELD_CHARS: Final = 20
 """A field of up to this length in a request or response is shown at every width, and so is a null."""
 
 _MAELSTROM_IDS: Final = ("msg_id", "in_reply_to")
@@ -30,7 +30,7 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
             continue
         if (is_request and value is None) or (name in _MAELSTROM_IDS and client in context.clients):
             continue
-        text = compact(value, LONGEST_FIELD)
+        text = compact(value, MAX_FIELD_CHARS)
         if text is None:
             continue
         if is_request and _is_operation_word(value, context):
@@ -47,7 +47,7 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
 
 
 def is_short(field: str) -> bool:
-    return len(field) <= SHORT_FIELD or field.endswith("=null")
+    return len(field) <= SHORT_FIELD_CHARS or field.endswith("=null")
 
 
 def _is_operation_word(value: Json, context: RowContext) -> bool:

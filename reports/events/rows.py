@@ -17,7 +17,7 @@ from .schema import Change, Event, Json, Message, Trace
 from .values import is_word, path_text, text
 
 NEMESIS: Final = "nemesis"
-LONGEST: Final = 300
+MAX_PAYLOAD_CHARS: Final = 300
 """The maximum length of a payload or a log line in a row. The event itself has the complete data."""
 
 
@@ -112,7 +112,7 @@ def change_text(change: Change, limit: int = 40) -> str:
     return f"{path_text(change.path)}: {truncate_text(before, limit)} → {truncate_text(after, limit)}"
 
 
-def _place(event: Event) -> str:
+def _nodes_text(event: Event) -> str:
     if event.sender:
         return f"{event.sender} → {event.node}"
     if event.kind == "send" and event.sends:
@@ -123,7 +123,7 @@ def _place(event: Event) -> str:
 
 
 def _event_cells(event: Event, context: RowContext) -> Cells:
-    nodes = _place(event)
+    nodes = _nodes_text(event)
     if event.kind == "send" and event.sends:
         return _message_cells(event.sends[0].message, event.node, event.sends[0].to, event, context)
     if event.message is not None:
@@ -131,14 +131,14 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
     if event.kind == "file" and event.files:
         file = event.files[0]
         label = f"{file_text(file)}:" if file.data else file_text(file)
-        return Cells(nodes, label, payload=truncate_text(file.data, LONGEST), note=event.text)
+        return Cells(nodes, label, payload=truncate_text(file.data, MAX_PAYLOAD_CHARS), note=event.text)
     if event.kind == "role":
         return Cells(nodes, "role", note=role_change(event) + (" (polled)" if event.approximate_time else ""))
     if event.kind == "timer":
         return Cells(nodes, "timer", note=event.text)
     if event.kind in ("log", "event", "crash"):
-        return Cells(nodes, event.kind, payload=truncate_text(event.text, LONGEST))
-    return Cells(nodes, truncate_text(event.text, 2 * LONGEST) or event.kind)
+        return Cells(nodes, event.kind, payload=truncate_text(event.text, MAX_PAYLOAD_CHARS))
+    return Cells(nodes, truncate_text(event.text, 2 * MAX_PAYLOAD_CHARS) or event.kind)
 
 
 def _message_cells(message: Message, sender: str, receiver: str, event: Event, context: RowContext) -> Cells:
@@ -147,11 +147,11 @@ def _message_cells(message: Message, sender: str, receiver: str, event: Event, c
     size = pluralize(message.size, "byte") if message.size and not message.fields else ""
     fields = tuple(message_fields(message, sender, receiver, event, context))
     return Cells(
-        _place(event),
+        _nodes_text(event),
         f"{fate} {name}".strip(),
         fields=fields,
         required_fields=sum(map(is_short, fields)) if {sender, receiver} & context.clients else 0,
-        payload=truncate_text(message.data, LONGEST) or size,
+        payload=truncate_text(message.data, MAX_PAYLOAD_CHARS) or size,
         note=event.text,
     )
 
@@ -175,4 +175,4 @@ def _code(event: Event, context: RowContext) -> str:
 
 
 def _field_text(value: Json) -> str:
-    return truncate_text(value, LONGEST) if is_word(value) else text(value, LONGEST)
+    return truncate_text(value, MAX_PAYLOAD_CHARS) if is_word(value) else text(value, MAX_PAYLOAD_CHARS)

@@ -11,7 +11,7 @@ from splitbrain.histories.operation import Operation
 from .text import sanitize_text
 
 _CLIENT: Final = re.compile(r"c[0-9]{1,6}")
-_SAYS_IT: Final = re.compile(r"(?i)client|proc|session|thread|worker")
+_SELF_DESCRIBING: Final = re.compile(r"(?i)client|proc|session|thread|worker")
 """Matches names that need no `client` prefix."""
 _PROCESS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\bprocess ([0-9]{1,18})\b')
 """Matches `process N`. It also consumes quoted strings, so that their content is not renamed."""
@@ -44,9 +44,9 @@ def _nodes_are_clients(pairs: set[tuple[int, str]]) -> bool:
 def _name(client: int | str) -> str:
     if isinstance(client, int):
         return f"process {client}"
-    return sanitize_text(client, 60) if _SAYS_IT.match(client) else f"client {sanitize_text(client, 60)}"
+    return sanitize_text(client, 60) if _SELF_DESCRIBING.match(client) else f"client {sanitize_text(client, 60)}"
 
 
-def renamed(text: str, names: Mapping[int, str]) -> str:
+def with_client_names(text: str, names: Mapping[int, str]) -> str:
     """Replace each `process N` in the text with its client's name."""
     return _PROCESS.sub(lambda match: names.get(int(match[1]), match[0]) if match[1] else match[0], text)

@@ -73,7 +73,7 @@ def fault_label(effect: Effect) -> str:
     return name + REJECTING_SUFFIX if effect.detail.endswith(REJECTING_SUFFIX) else name
 
 
-def in_words(fault: Span, clock: TimeFormat) -> str:
+def describe_span(fault: Span, clock: TimeFormat) -> str:
     """Format a fault with its targets and times, as in `partition {s1} / {s2, s3} (0.500–2.000 s)`."""
     detail = truncate_text(format_fault_detail(fault.detail) or ", ".join(fault.targets), 200)
     return (
@@ -82,7 +82,7 @@ def in_words(fault: Span, clock: TimeFormat) -> str:
     )
 
 
-def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
+def describe_series(faults: Sequence[Span], clock: TimeFormat) -> str:
     """Summarize several faults of one type, as in `4 kill faults on s1, s3 (0.500–6.000 s)`."""
     stops = [fault.stop for fault in faults if fault.stop is not None]
     times = clock.between(min(fault.start for fault in faults), max(stops) if len(stops) == len(faults) else None)

@@ -15,7 +15,7 @@ WRITERS: Final = frozenset({"write", "put"})
 READS: Final = frozenset({"read", "get"})
 
 
-class Shown(Struct, frozen=True):
+class KnownValue(Struct, frozen=True):
     """A value that an operation read or wrote. The wrapper distinguishes a null value from no value."""
 
     value: Value
@@ -49,40 +49,40 @@ def _next_version(operation: Operation) -> Value:
     return operation.input
 
 
-def given(operation: Operation) -> Shown | None:
+def attempted_value(operation: Operation) -> KnownValue | None:
     """Return the value that a write, put or compare-and-set tried to store. Return None for other operations."""
     if operation.f in WRITERS:
-        return Shown(operation.input)
+        return KnownValue(operation.input)
     if operation.f == "cas" and isinstance(operation.input, tuple) and len(operation.input) == 2:
-        return Shown(operation.input[1])
+        return KnownValue(operation.input[1])
     return None
 
 
-def observed_value(operation: Operation) -> Shown | None:
+def observed_value(operation: Operation) -> KnownValue | None:
     """Return the value that the operation observed, or None if it proves no value."""
     if operation.outcome != "ok":
         return None
     if operation.f in READS:
-        return Shown(operation.output)
+        return KnownValue(operation.output)
     if operation.f == "cas" and isinstance(operation.input, tuple) and len(operation.input) == 2:
         if operation.output is True:
-            return Shown(operation.input[0])
-        return None if operation.output in (False, None) else Shown(operation.output)
+            return KnownValue(operation.input[0])
+        return None if operation.output in (False, None) else KnownValue(operation.output)
     if operation.f == "append" and isinstance(operation.output, str):
-        return Shown(operation.output)
+        return KnownValue(operation.output)
     return None
 
 
-def left(operation: Operation) -> Shown | None:
+def stored_value(operation: Operation) -> KnownValue | None:
     """Return the value that an acknowledged operation stored, or None if it stored none or the value is unknown."""
     if operation.outcome != "ok" or refused(operation):
         return None
     if operation.f in WRITERS:
-        return None if operation.output is False else Shown(operation.input)  # A versioned put may miss.
+        return None if operation.output is False else KnownValue(operation.input)  # A versioned put may miss.
     if operation.f == "cas" and isinstance(operation.input, tuple) and len(operation.input) == 2:
-        return Shown(operation.input[1])
+        return KnownValue(operation.input[1])
     if operation.f == "append" and isinstance(operation.output, str):
-        return Shown(operation.output)
+        return KnownValue(operation.output)
     return None
 
 

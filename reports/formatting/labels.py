@@ -44,7 +44,7 @@ def status_name(status: str) -> str:
     return STATUSES.get(status, status)
 
 
-def shown_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
+def display_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
     """Yield a run's parameters for display. The mode is stored as `world`, and the mode `real` as `local`.
 
     A parameter with several values, such as a database's limits, stores its name only with the first.

@@ -7,7 +7,7 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation, Value
 
-RARE: Final = 3
+MAX_OCCURRENCES: Final = 3
 """A value that occurs in more operations than this does not identify them."""
 
 _WORD: Final = re.compile(r"\w+(?:[-.:]\w+)*")
@@ -23,7 +23,7 @@ _NO_VALUES: Final = re.compile(
 """Matches counts, codes, times and process ids, which could be mistaken for the small values of operations."""
 
 
-def named_by(text: str, operations: Sequence[Operation]) -> dict[str, list[Operation]]:
+def operations_by_mentioned_value(text: str, operations: Sequence[Operation]) -> dict[str, list[Operation]]:
     """Map each rare value in the text, in order, to the operations that have it as their key, input or output."""
     by_value: defaultdict[str, dict[int, Operation]] = defaultdict(dict)
     for op in operations:
@@ -34,7 +34,11 @@ def named_by(text: str, operations: Sequence[Operation]) -> dict[str, list[Opera
         # An output counts if no request has that value, such as the id of a new order.
         if isinstance(op.output, int | str) and str(op.output) not in request_values:
             by_value[str(op.output)][op.index] = op
-    return {word: [*by_value[word].values()] for word in words_of(text) if 0 < len(by_value.get(word, ())) <= RARE}
+    return {
+        word: [*by_value[word].values()]
+        for word in words_of(text)
+        if 0 < len(by_value.get(word, ())) <= MAX_OCCURRENCES
+    }
 
 
 def words_of(text: str) -> Iterator[str]:

@@ -4,26 +4,26 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-LOOKED_AT: Final = 1000
+MAX_INPUT_CHARS: Final = 1000
 """The maximum number of input characters to process, because a message may quote a large value."""
-LONGEST: Final = 160
+MAX_OUTPUT_CHARS: Final = 160
 """The maximum length of a normalized message."""
 
-_INSIDE: Final = re.compile(r"\([^()]*\)")
-_WHEN: Final = re.compile(r" at (?:\d+ ns|\d+\.\d{3} s(?=: ))\b")
-_PARTICULAR: Final = re.compile(r"'[^']*'|\"[^\"]*\"|\b(?:None|True|False)\b|\S*\d\S*")
+_PARENTHESIZED: Final = re.compile(r"\([^()]*\)")
+_TIMESTAMP: Final = re.compile(r" at (?:\d+ ns|\d+\.\d{3} s(?=: ))\b")
+_VARIABLE_PART: Final = re.compile(r"'[^']*'|\"[^\"]*\"|\b(?:None|True|False)\b|\S*\d\S*")
 """Matches literals and words that contain a digit, such as numbers, times and node names."""
 _GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")
 
 
 def normalize_message(sentence: str, names: Iterable[str] = ()) -> str:
     """Remove the parts that vary between runs: numbers, literals, the given `names` and text in parentheses."""
-    sentence = sentence[:LOOKED_AT]
-    while (shorter := _INSIDE.sub("", sentence)) != sentence:
+    sentence = sentence[:MAX_INPUT_CHARS]
+    while (shorter := _PARENTHESIZED.sub("", sentence)) != sentence:
         sentence = shorter
-    sentence = _WHEN.sub("", sentence)
+    sentence = _TIMESTAMP.sub("", sentence)
     for name in filter(None, names):
         sentence = re.sub(rf"(?<!\w){re.escape(name)}(?!\w)", "…", sentence)
-    sentence = _PARTICULAR.sub("…", sentence)
+    sentence = _VARIABLE_PART.sub("…", sentence)
     sentence = _GAP.sub(" … ", sentence)
-    return " ".join(sentence.split())[:LONGEST].rstrip()
+    return " ".join(sentence.split())[:MAX_OUTPUT_CHARS].rstrip()

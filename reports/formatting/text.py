@@ -9,7 +9,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from .implied_values import READS, WRITERS
 
-SHOWN: Final = 4
+TAIL_ELEMENTS: Final = 4
 """The number of trailing elements shown when a transaction read a long list."""
 
 OK: Final = "ok"
@@ -31,14 +31,14 @@ def duration(nanoseconds: float | None) -> str:
     return f"{nanoseconds / 1e9:.2f} s"
 
 
-def pluralize(number: int, what: str) -> str:
+def pluralize(number: int, singular: str) -> str:
     """Format a count with its noun: `1 fault`, `1,200 faults`."""
-    return f"{number:,} {what}{'' if number == 1 else 's'}"
+    return f"{number:,} {singular}{'' if number == 1 else 's'}"
 
 
-def either(answers: Sequence[str]) -> str:
+def either(alternatives: Sequence[str]) -> str:
     """Join alternatives, as in `1, 2 or 3`."""
-    *most, last = (sanitize_text(text, 40) for text in answers)
+    *most, last = (sanitize_text(text, 40) for text in alternatives)
     return f"{', '.join(most)} or {last}" if most else last
 
 
@@ -88,7 +88,7 @@ def printable_json(text: str) -> str:
 
 
 _STEP_VERBS = {"w": "write", "r": "read", "d": "delete", "del": "delete", "range": "scan"}
-_ASKED = {
+_STEP_FORMATS = {
     "read": "read {1}",
     "exists": "find {1}",
     "scan": "scan {1}",
@@ -107,7 +107,9 @@ def request(operation: Operation, limit: int = 60) -> str:
     """Format the request without its key: `write 7`, `compare-and-set 3 → 4`, `read`, `transfer 1 from 4 to 3`."""
     value = operation.input
     if operation.f == "txn" and (steps := _steps(value)):
-        return sanitize_text(", ".join(_ASKED.get(f, "{0} {2} to {1}").format(f, *rest) for f, *rest in steps), limit)
+        return sanitize_text(
+            ", ".join(_STEP_FORMATS.get(f, "{0} {2} to {1}").format(f, *rest) for f, *rest in steps), limit
+        )
     if operation.f == "transfer" and isinstance(value, tuple) and len(value) == 3:
         source, target, amount = (format_value(part, limit) for part in value)
         return f"transfer {amount} from {source} to {target}"
@@ -165,8 +167,8 @@ def _range(bounds: Value) -> str:
 
 def _elements(value: Value) -> str:
     """Format a value. A long list keeps its first element and its last ones: `[1, …, 7, 8, 9, 10]`."""
-    if isinstance(value, tuple) and len(value) > SHOWN + 2:
-        return f"[{format_value(value[0])}, …, {format_value(value[-SHOWN:])[1:]}"
+    if isinstance(value, tuple) and len(value) > TAIL_ELEMENTS + 2:
+        return f"[{format_value(value[0])}, …, {format_value(value[-TAIL_ELEMENTS:])[1:]}"
     return format_value(value)
 
 

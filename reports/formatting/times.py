@@ -11,13 +11,13 @@ from splitbrain.histories.history import History
 from splitbrain.histories.labels import NO_LABELS, Labels
 from splitbrain.support.units import SECOND
 
-SHORTEST: Final = 2_000
+MIN_MEASURED_GAP_NS: Final = 2_000
 """If operations are fewer nanoseconds apart on average, their timestamps are treated as sequence numbers."""
 
-LONGEST: Final = SECOND * SECOND
+MIN_EPOCH_TIME_NS: Final = SECOND * SECOND
 """Larger timestamps count from the Unix epoch, not from the start of a test."""
 
-_DAY: Final = 86_400 * SECOND
+_DAY_NS: Final = 86_400 * SECOND
 _WORDS: Final = {"numbers": "time", "positions": "event"}
 _LEGENDS: Final = {
     "clock": "Times are seconds since the run began.",
@@ -46,7 +46,7 @@ class TimeFormat(Struct, frozen=True):
         """Whether times are shown in seconds since the origin."""
         return self.labels.times in ("clock", "nanoseconds")
 
-    def apart(self, times: Set[int]) -> "TimeFormat":
+    def distinguishing(self, times: Set[int]) -> "TimeFormat":
         """Return this format with the fewest decimals (3, 6 or 9) that distinguish all the `times`."""
         for digits in (3, 6):
             candidate = replace(self, digits=digits)
@@ -82,7 +82,7 @@ class TimeFormat(Struct, frozen=True):
         if self.is_in_seconds:
             return f"{(time - self.origin) / SECOND:.{self.digits}f}"
         if kind == "dates":
-            seconds, fraction = divmod((time + self.labels.zone) % _DAY, SECOND)
+            seconds, fraction = divmod((time + self.labels.zone) % _DAY_NS, SECOND)
             digits = f"{fraction:09}".rstrip("0").ljust(3, "0")
             return f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}.{digits}"
         if kind == "numbers":
@@ -94,7 +94,7 @@ def format_of(history: History, origin: int | None = None) -> TimeFormat:
     """Return a history's time format. A run's times count from `origin`, which defaults to the history's start."""
     labels = history.labels
     origin = history.began if origin is None else origin
-    if labels.times == "nanoseconds" and (history.span[0] >= LONGEST or not has_durations(history)):
+    if labels.times == "nanoseconds" and (history.span[0] >= MIN_EPOCH_TIME_NS or not has_durations(history)):
         labels = replace(labels, times="numbers")
     if labels.times == "clock":
         return TimeFormat(history.span[0] if origin is None else origin)
@@ -104,4 +104,4 @@ def format_of(history: History, origin: int | None = None) -> TimeFormat:
 def has_durations(history: History) -> bool:
     """Return whether the history has measured times, so that latencies and rates are meaningful."""
     first, last = history.span
-    return history.labels.times == "clock" or last - first >= SHORTEST * len(history)
+    return history.labels.times == "clock" or last - first >= MIN_MEASURED_GAP_NS * len(history)

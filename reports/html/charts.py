@@ -15,7 +15,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 
-from ..formatting.fault_spans import active, in_words, spans
+from ..formatting.fault_spans import active, describe_span, spans
 from ..formatting.text import duration, truncate_text
 from ..metrics.latency import Intervals, quantiles, rates
 from ..model.checked_run import CheckedRun
@@ -25,15 +25,15 @@ SPAN: Final = WIDTH - LEFT - RIGHT
 LATENCY_HEIGHT, RATE_HEIGHT, EXTRA_ROW = 180, 50, 18
 """Heights in pixels. An extra row holds zero or infinite latencies, which a logarithmic scale cannot show."""
 
-MOST_KINDS: Final = 5
+MAX_KINDS: Final = 5
 """The maximum number of operation types. If there are more, the rarest share the last plot."""
-MOST_EXACT: Final = 5000
+MAX_EXACT_POINTS: Final = 5000
 """Above this number of operations, points move sideways by up to one pixel, so that more of them merge."""
-MOST_SPARSE: Final = 250
+MAX_SPARSE_POINTS: Final = 250
 """Above this number of operations, points are smaller, and the quantile lines are drawn on top of them."""
-MOST_BARS, MOST_ROWS = 100, 4
+MAX_BARS, MAX_ROWS = 100, 4
 """If a lane needs more bars or rows than this, its bars are merged and lose their labels."""
-MOST_LANES: Final = 16
+MAX_LANES: Final = 16
 """The maximum number of fault lanes, and of leader lanes. The excess is merged into the last lane."""
 
 T = TypeVar("T")
@@ -69,7 +69,7 @@ class Plot:
 
 
 @dataclass(frozen=True)
-class Kind:
+class OperationPlots:
     """The two plots of one kind of operation."""
 
     name: str
@@ -93,7 +93,7 @@ class Charts:
     ticks: Mapping[int, str]
     lanes: Sequence[Lane]
     shades: Sequence[Sequence[Bar]]
-    kinds: Sequence[Kind]
+    kinds: Sequence[OperationPlots]
     violation: tuple[int, str] | None
     interval: float
     unit: int | None
@@ -109,8 +109,10 @@ def charts(run: CheckedRun, axis: Axis) -> Charts:
         by_f[operation.f].append(operation)
     commonest_first = {f: by_f[f] for f in sorted(by_f, key=lambda f: (-len(by_f[f]), f))}
     kinds = [
-        Kind(name, len(group), _latency_plot(group, axis, intervals, scale, run.culprit), _rate_plot(group, intervals))
-        for name, group in _at_most(MOST_KINDS, commonest_first).items()
+        OperationPlots(
+            name, len(group), _latency_plot(group, axis, intervals, scale, run.culprit), _rate_plot(group, intervals)
+        )
+        for name, group in _at_most(MAX_KINDS, commonest_first).items()
     ]
     faults = _lanes("fault", _fault_bars(run, axis))
     violated_at = run.violated_at
@@ -171,7 +173,7 @@ class LatencyScale:
 def _latency_plot(
     operations: Sequence[Operation], axis: Axis, intervals: Intervals, scale: LatencyScale, culprit: Operation | None
 ) -> Plot:
-    step = 1 if len(operations) <= MOST_EXACT else 2
+    step = 1 if len(operations) <= MAX_EXACT_POINTS else 2
     points: defaultdict[str, set[tuple[int, int]]] = defaultdict(set)
     ring = None
     for operation in operations:
@@ -182,7 +184,7 @@ def _latency_plot(
             ring = x, y
     # Failures are drawn over successes, and the small squares of `fail` over the large dots of `info`.
     outcomes = [outcome for outcome in ("ok", "info", "fail") if outcome in points]
-    is_sparse = len(operations) <= MOST_SPARSE
+    is_sparse = len(operations) <= MAX_SPARSE_POINTS
     size_class = " sparse" if is_sparse else ""
     dots = {f"points {outcome}{size_class}": _dots(points[outcome]) for outcome in outcomes}
     lines = {
@@ -243,7 +245,7 @@ def _steps(values: Sequence[T | None], y: Callable[[T], int]) -> str:
 def _fault_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
     for fault in active(spans(run.history.nemesis, run.record.effects), axis.first, axis.last):
         label = truncate_text(format_fault_detail(fault.detail) or " ".join(fault.targets), 80)
-        yield fault.family, Bar(_x(axis, fault.start), _x(axis, fault.stop), label, in_words(fault, axis.clock))
+        yield fault.family, Bar(_x(axis, fault.start), _x(axis, fault.stop), label, describe_span(fault, axis.clock))
 
 
 def _leader_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
@@ -259,12 +261,12 @@ def _lanes(css_class: str, bars: Iterable[tuple[str, Bar]]) -> list[Lane]:
     by_name: defaultdict[str, list[Bar]] = defaultdict(list)
     for name, bar in sorted(bars, key=lambda named: named[0]):
         by_name[name].append(bar)
-    return [Lane(name, css_class, _rows(group)) for name, group in _at_most(MOST_LANES, by_name).items()]
+    return [Lane(name, css_class, _rows(group)) for name, group in _at_most(MAX_LANES, by_name).items()]
 
 
 def _rows(bars: Sequence[Bar]) -> list[list[Bar]]:
     """Put each bar into the first row that is free at its start."""
-    if len(bars) > MOST_BARS:
+    if len(bars) > MAX_BARS:
         return [_merged(bars)]
     rows: list[list[Bar]] = []
     for bar in sorted(bars, key=lambda bar: bar.start):
@@ -272,7 +274,7 @@ def _rows(bars: Sequence[Bar]) -> list[list[Bar]]:
             free.append(bar)
         else:
             rows.append([bar])
-    return rows if len(rows) <= MOST_ROWS else [_merged(bars)]
+    return rows if len(rows) <= MAX_ROWS else [_merged(bars)]
 
 
 def _merged(bars: Iterable[Bar]) -> list[Bar]:

@@ -12,7 +12,7 @@ from typing import Final
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.linearizability.partial_linearization.dead_end import Refusal, return_of
-from splitbrain.checkers.linearizability.partial_linearization.find import WINDOW, Order, longest_order
+from splitbrain.checkers.linearizability.partial_linearization.find import WINDOW_OPERATIONS, Order, longest_order
 from splitbrain.checkers.linearizability.partial_linearization.state_text import (
     expected_outputs,
     expected_text,
@@ -20,7 +20,7 @@ from splitbrain.checkers.linearizability.partial_linearization.state_text import
     value_text,
 )
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
-from splitbrain.checkers.linearizability.ties import loosened, settled
+from splitbrain.checkers.linearizability.ties import overlap_ties, resolve_ties
 from splitbrain.checkers.models import values
 from splitbrain.checkers.models.model import Model, State
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -28,17 +28,17 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ..counterexample.stuck_point import elided
-from ..formatting.clients import client_names, renamed
+from ..formatting.clients import client_names, with_client_names
 from ..formatting.text import OK, format_key, format_response, request, sanitize_text, truncate_text
 from ..formatting.times import format_of
 from ..model.checked_run import CheckedRun
 from .order_layout import Bar, Layout, layout
 
-KEYS, STATES = 3, 8
+MAX_KEYS, MAX_STATES = 3, 8
 """The maximum number of keys to draw, and of states to list for a violation."""
-SECONDS, SECONDS_PER_OPERATION = 3.0, 1e-4
+BASE_BUDGET_SECONDS, SECONDS_PER_OPERATION = 3.0, 1e-4
 """The CPU time budget for finding the linearizations of one page."""
-LONG: Final = 160
+MAX_TEXT_CHARS: Final = 160
 """Longer states and responses are shortened."""
 
 
@@ -92,9 +92,9 @@ def linearization_of(
 
 
 def _linearization(run: CheckedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
-    deadline = Deadline(Budget(seconds=None), SECONDS + SECONDS_PER_OPERATION * len(history))
+    deadline = Deadline(Budget(seconds=None), BASE_BUDGET_SECONDS + SECONDS_PER_OPERATION * len(history))
     if history.coarse and verdict:
-        history, _ = settled(model, history, deadline.left())
+        history, _ = resolve_ties(model, history, deadline.left())
     objects: defaultdict[Value, list[Operation]] = defaultdict(list)
     for op in history.operations:
         if op.f in model.functions:
@@ -103,10 +103,10 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
 
     # For each culprit, the partial linearization that the checker has already found.
     culprits = {proof.culprit: proof.stuck.partial if proof.stuck else () for proof in verdict.evidence}
-    formatter = _Words(run, history, model)
+    formatter = _DrawingBuilder(run, history, model)
     drawings = []
-    for key in keys[:KEYS]:
-        operations, before = loosened(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
+    for key in keys[:MAX_KEYS]:
+        operations, before = overlap_ties(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
         suspect = next((op for op in operations if op.index in culprits), None)
         partial = culprits[suspect.index] if suspect and not history.coarse else ()
         order = longest_order(model, operations, deadline, suspect, before, partial)
@@ -124,7 +124,7 @@ def _invalid_keys(run: CheckedRun, verdict: Verdict) -> list[Value]:
     return list(dict.fromkeys((*proven, *(row["key"] for row in rows if row["validity"] == Validity.INVALID))))
 
 
-class _Words:
+class _DrawingBuilder:
     """Formats the operations and states of a run for a drawing."""
 
     def __init__(self, run: CheckedRun, history: History, model: Model) -> None:
@@ -140,13 +140,15 @@ class _Words:
         geometry = layout(list(self._placed(order)), list(self._unplaced(order, operations)))
         if dead_end is None:
             return Drawing(key_text, order, geometry)
-        states = [self._row(refusal, dead_end.operation) for refusal in dead_end.refusals[:STATES]]
-        return Drawing(key_text, order, geometry, self._by(dead_end.operation), self._by(dead_end.unplaced), states)
+        states = [self._row(refusal, dead_end.operation) for refusal in dead_end.refusals[:MAX_STATES]]
+        return Drawing(
+            key_text, order, geometry, self._attributed(dead_end.operation), self._attributed(dead_end.unplaced), states
+        )
 
     def _placed(self, order: Order) -> Iterator[Bar]:
         first = len(order.operations) - len(order.points) + 1
         for number, point in enumerate(order.points, first):
-            before, after = _apart(self._states(point.before), self._states(point.after))
+            before, after = _shorten_to_difference(self._states(point.before), self._states(point.after))
             remark = "" if point.operation.outcome == "ok" else " (no response, so it may take effect at any time)"
             facts = {"Position": f"{number:,}{remark}", "State before": before, "State after": after}
             yield self._bar(point.operation, "placed", facts, after if after != before or number == first else "")
@@ -159,11 +161,11 @@ class _Words:
         last = return_of(end.operation) if end else inf
         if end is not None and end.operation.index not in placed:
             placed.add(end.operation.index)
-            rows = (self._row(refusal, end.operation) for refusal in end.refusals[:STATES])
+            rows = (self._row(refusal, end.operation) for refusal in end.refusals[:MAX_STATES])
             yield self._bar(end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
         others = [op for op in operations if op.index not in placed and op.call < last]
         visible = [op for op in others if (op.return_ or op.call) >= first]
-        for op in visible[-WINDOW // 2 :]:
+        for op in visible[-WINDOW_OPERATIONS // 2 :]:
             yield self._bar(op, "unplaced", {"Not linearized": _WHY_UNPLACED[op.outcome]})
 
     def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
@@ -174,7 +176,13 @@ class _Words:
         facts = {**facts, **{label: text for label, text in details.items() if text}}
         label = _label(operation, 26, has_result=self._has_result(operation))
         return Bar(
-            operation, self._names[operation.process], role, label, elided(state, 20), self._by(operation), facts
+            operation,
+            self._names[operation.process],
+            role,
+            label,
+            elided(state, 20),
+            self._attributed(operation),
+            facts,
         )
 
     def _row(self, refusal: Refusal, culprit: Operation) -> StateRow:
@@ -186,31 +194,33 @@ class _Words:
                 origin += ", which got no response"
         else:
             origin = "the initial state" if refusal.state == self._model.initial else "an earlier operation"
-        return StateRow(sanitize_text(self._states([refusal.state]), LONG), origin, self._reason(refusal, culprit))
+        return StateRow(
+            sanitize_text(self._states([refusal.state]), MAX_TEXT_CHARS), origin, self._reason(refusal, culprit)
+        )
 
     def _reason(self, refusal: Refusal, culprit: Operation) -> str:
         if refusal.displaces is not None:
-            return f"the response fits, but then {self._by(refusal.displaces)} cannot be linearized"
+            return f"the response fits, but then {self._attributed(refusal.displaces)} cannot be linearized"
         outputs = expected_outputs(self._model, refusal.state, culprit)
         if not outputs:
-            return f"in this state, the model does not allow {self._by(culprit)}"
-        if len(outputs) == 1 and (elements := _other_elements(outputs[0], culprit.output)):
+            return f"in this state, the model does not allow {self._attributed(culprit)}"
+        if len(outputs) == 1 and (elements := _set_difference_text(outputs[0], culprit.output)):
             return f"the response {elements}"
-        allowed = renamed(expected_text(self._model, refusal.state, culprit), self._names)
+        allowed = with_client_names(expected_text(self._model, refusal.state, culprit), self._names)
         if not allowed:
             return (
                 "the model does not allow the response "
-                f"{format_response(culprit, LONG, has_result=self._has_result(culprit))} here"
+                f"{format_response(culprit, MAX_TEXT_CHARS, has_result=self._has_result(culprit))} here"
             )
-        allowed, actual = _apart(allowed, value_text(culprit.output))
+        allowed, actual = _shorten_to_difference(allowed, value_text(culprit.output))
         return f"expected {allowed}, got {actual}"
 
-    def _by(self, operation: Operation) -> str:
-        label = _label(operation, LONG, has_result=self._has_result(operation))
+    def _attributed(self, operation: Operation) -> str:
+        label = _label(operation, MAX_TEXT_CHARS, has_result=self._has_result(operation))
         return f"{self._names[operation.process]}'s {label}"
 
     def _states(self, states: Sequence[State]) -> str:
-        described = (renamed(state_text(self._model, state), self._names) for state in states)
+        described = (with_client_names(state_text(self._model, state), self._names) for state in states)
         return " or ".join(dict.fromkeys(described))
 
 
@@ -230,23 +240,27 @@ def _label(operation: Operation, limit: int, *, has_result: bool) -> str:
     return truncate_text(request_text, limit) + ("" if response == OK else f" → {elided(response, limit)}")
 
 
-def _other_elements(allowed: object, actual: Value) -> str:
+def _set_difference_text(allowed: object, actual: Value) -> str:
     """Describe how a response differs from the allowed set, as in `lacks {3}`. Return "" if that does not apply."""
     if not (isinstance(allowed, frozenset) and isinstance(actual, tuple)):
         return ""
-    if not values.SIMPLE.issuperset(map(type, (*allowed, *actual))):
+    if not values.SIMPLE_TYPES.issuperset(map(type, (*allowed, *actual))):
         return ""  # A model may represent complex elements differently.
     differences = {"lacks": allowed.difference(actual), "unexpectedly contains": frozenset(actual) - allowed}
     return " and ".join(
-        f"{verb} {truncate_text(value_text(elements), LONG // 2)}" for verb, elements in differences.items() if elements
+        f"{verb} {truncate_text(value_text(elements), MAX_TEXT_CHARS // 2)}"
+        for verb, elements in differences.items()
+        if elements
     )
 
 
-def _apart(one: str, other: str) -> tuple[str, str]:
+def _shorten_to_difference(one: str, other: str) -> tuple[str, str]:
     """Return both texts. If either is long, shorten both to the part around their first difference."""
-    if max(len(one), len(other)) <= LONG:
+    if max(len(one), len(other)) <= MAX_TEXT_CHARS:
         return one, other
     differences = (index for index, (a, b) in enumerate(zip_longest(one, other)) if a != b)
-    skipped = max(0, next(differences, 0) - LONG // 4)
+    skipped = max(0, next(differences, 0) - MAX_TEXT_CHARS // 4)
     lead = "…" if skipped else ""
-    return truncate_text(lead + one[skipped:], LONG // 2), truncate_text(lead + other[skipped:], LONG // 2)
+    return truncate_text(lead + one[skipped:], MAX_TEXT_CHARS // 2), truncate_text(
+        lead + other[skipped:], MAX_TEXT_CHARS // 2
+    )

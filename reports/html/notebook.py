@@ -13,7 +13,7 @@ from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
-from ..counterexample.explain import around, explain
+from ..counterexample.explain import explain, window_around
 from ..formatting.clients import client_names
 from ..formatting.fault_spans import spans
 from ..formatting.labels import verdict_label
@@ -26,18 +26,18 @@ from .colours import FAULT, OUTCOMES
 from .templating import render_template
 from .timeline import Axis
 
-MOST: Final = 60
+MAX_OPERATIONS: Final = 60
 """The maximum number of operations in a timeline."""
-WIDTH, ROW, LEFT = 860, 26, 90
+WIDTH, ROW_HEIGHT, LEFT = 860, 26, 90
 """The timeline's width, the row height, and the width of the process names, in pixels."""
 COLOURS: Final = {"valid": "#2e8540", "invalid": "#c0392b", "crashed": "#c0392b"}
 
 
 def history_html(history: History) -> str:
     """Render a history's summary and a timeline of its first operations."""
-    operations = history.operations[:MOST]
-    more = f"<p>The first {MOST} are shown.</p>" if len(history) > MOST else ""
-    return f"<div><p>{escape(repr(history))}</p>{picture(operations, history, frozenset())}{more}</div>"
+    operations = history.operations[:MAX_OPERATIONS]
+    more = f"<p>The first {MAX_OPERATIONS} are shown.</p>" if len(history) > MAX_OPERATIONS else ""
+    return f"<div><p>{escape(repr(history))}</p>{timeline_svg(operations, history, frozenset())}{more}</div>"
 
 
 def verdict_html(verdict: Verdict, history: History | None) -> str:
@@ -79,11 +79,11 @@ def _evidence(verdicts: Sequence[Verdict], history: History, began: int | None) 
             text = "\n".join(explain(replace(verdict, evidence=(evidence,)), history, began))
             yield f'<pre style="white-space:pre-wrap">{escape(text)}</pre>'
             operations = sorted(evidence.operations, key=lambda operation: operation.call)
-            visible = operations[around(operations, evidence.culprit, MOST)]
-            yield picture(visible, history, frozenset({evidence.culprit}), began)
+            visible = operations[window_around(operations, evidence.culprit, MAX_OPERATIONS)]
+            yield timeline_svg(visible, history, frozenset({evidence.culprit}), began)
 
 
-def picture(
+def timeline_svg(
     operations: Sequence[Operation], history: History, culprits: frozenset[int], began: int | None = None
 ) -> str:
     """Render a timeline with one row per process. Faults are shaded, and culprits are outlined."""
@@ -110,7 +110,7 @@ class _Timeline:
         self._last = max(max(op.invoked, op.completed or 0) for op in operations)
         processes = dict.fromkeys(op.process for op in operations)
         self._rows = {process: row for row, process in enumerate(processes)}
-        self.height = ROW * len(self._rows)
+        self.height = ROW_HEIGHT * len(self._rows)
 
     def fault_shades(self) -> Iterator[str]:
         for fault in spans(self._history.nemesis):
@@ -135,20 +135,20 @@ class _Timeline:
         names = client_names(self._history.operations, self._history.labels)
         for process, row in self._rows.items():
             name = escape(names.get(process, f"process {process}"))
-            yield f'<text x="0" y="{row * ROW + 17}" fill="currentColor">{name}</text>'
+            yield f'<text x="0" y="{row * ROW_HEIGHT + 17}" fill="currentColor">{name}</text>'
 
     def bars(self, culprits: frozenset[int]) -> Iterator[str]:
         """Yield a bar for each operation. Its label goes inside it, or else after it if there is room."""
         next_bar_x = self._next_bar_positions()
         for op in self._operations:
             x = self._x(op.invoked)
-            y = self._rows[op.process] * ROW + 3
+            y = self._rows[op.process] * ROW_HEIGHT + 3
             width = max(3.0, self._x(self._last if op.completed is None else op.completed) - x)
             text = escape(label(op))
             when = escape(self._clock.between(op.invoked, op.completed))
             outline = ' stroke="#c0392b" stroke-width="2.5"' if op.index in culprits else ""
             yield (
-                f'<rect x="{x}" y="{y}" width="{width:.1f}" height="{ROW - 6}" rx="3" '
+                f'<rect x="{x}" y="{y}" width="{width:.1f}" height="{ROW_HEIGHT - 6}" rx="3" '
                 f'fill="{OUTCOMES[op.outcome]}" fill-opacity="0.55"{outline}><title>{text}, {when}</title></rect>'
             )
 

@@ -11,7 +11,7 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation
 
-ROW, BAR, LETTER = 44, 22, 7.3
+ROW_HEIGHT, BAR_HEIGHT, LETTER_WIDTH = 44, 22, 7.3
 """Pixels, as in linearization.css: the heights of a row and of a bar, and the width of a letter."""
 GAP: Final = 9
 """Pixels between two events."""
@@ -65,10 +65,10 @@ def layout(placed: Sequence[Bar], others: Sequence[Bar]) -> Layout:
     titles = sorted(set(rows.values()), key=lambda row: (len(row[0]), row))
     boxes = []
     for number, bar in enumerate(bars):
-        top = titles.index(rows[number]) * ROW + 4
-        point = (points[number], top + BAR) if number in points else None
+        top = titles.index(rows[number]) * ROW_HEIGHT + 4
+        point = (points[number], top + BAR_HEIGHT) if number in points else None
         boxes.append(Box(bar, lefts[number], rights[number], top, point))
-    return Layout([client for client, _ in titles], boxes, max(rights.values()) + 4 * GAP, len(titles) * ROW + 4)
+    return Layout([client for client, _ in titles], boxes, max(rights.values()) + 4 * GAP, len(titles) * ROW_HEIGHT + 4)
 
 
 def _spread(bars: Sequence[Bar]) -> tuple[dict[int, int], ...]:
@@ -85,7 +85,7 @@ def _spread(bars: Sequence[Bar]) -> tuple[dict[int, int], ...]:
     lefts, points, rights = (dict[int, int]() for _ in range(3))
 
     def end_of_label(number: int) -> int:
-        return lefts[number] + round(LETTER * max(len(bars[number].label), len(bars[number].state))) + 14
+        return lefts[number] + round(LETTER_WIDTH * max(len(bars[number].label), len(bars[number].state))) + 14
 
     x = 0
     free: defaultdict[str, int] = defaultdict(int)  # where the last label of each client ends

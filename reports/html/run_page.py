@@ -9,7 +9,7 @@ from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
 
 from ..events.schema import Trace
-from ..formatting.clients import names_in_file, renamed
+from ..formatting.clients import names_in_file, with_client_names
 from ..model.checked_run import CheckedRun, reduction
 from ..model.record import Grade, Liveness, RunRecord
 from ..model.server_record import ServerRecord
@@ -83,12 +83,12 @@ def render_check(
     from `began` (nanoseconds), which defaults to the first event.
     """
     names = names_in_file(history.labels)
-    verdicts = [replace(verdict, reason=renamed(verdict.reason, names)) for verdict in verdicts]
+    verdicts = [replace(verdict, reason=with_client_names(verdict.reason, names)) for verdict in verdicts]
     first, last = history.span if history.operations else (0, 0)
     grade, reason = graded
     record = RunRecord(
         grade=grade,
-        sentence=renamed(reason, names),
+        sentence=with_client_names(reason, names),
         facts=(("history", label), ("operations", f"{len(history.operations):,}"), *facts),
         command="",
         again="",
@@ -101,6 +101,6 @@ def render_check(
         crashes=run.crashes if run else (),
         event_log="",
         beyond=tuple(beyond),
-        warnings=tuple(renamed(warning, names) for warning in warnings),
+        warnings=tuple(with_client_names(warning, names) for warning in warnings),
     )
     return render(record, history, verdicts, checkers=checkers, adapted=adapted)

@@ -76,7 +76,7 @@ def _environment() -> Environment:
     environment.filters.update(clipped=truncate_text, counted=pluralize, duration=duration, either=either)
     environment.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
     environment.filters.update(with_code=_with_code, verdict=labels.verdict_name, status=labels.status_name)
-    environment.filters.update(failure=labels.group_name, fault=labels.fault_name, facts=labels.shown_facts)
+    environment.filters.update(failure=labels.group_name, fault=labels.fault_name, facts=labels.display_facts)
     return environment
 
 

@@ -26,22 +26,22 @@ from ..model.server_record import ServerRecord
 WIDTH, LEFT, RIGHT, ROW = 1200, 150, 50, 24
 """The image width, its margins and the row height, in pixels."""
 
-ROLE_LAG: Final = 500 * MILLISECOND
+ROLE_LAG_NS: Final = 500 * MILLISECOND
 """Real servers are polled for their roles a few times a second, so a role change may be recorded this much later."""
 
-MOST_ROWS: Final = 24
+MAX_ROWS: Final = 24
 """If a history has more processes than this, they share rows."""
-MOST_LABELLED: Final = 2000
+MAX_LABELLED: Final = 2000
 """Above this number of operations, bars are merged and have no labels."""
-NARROWER: Final = {"info": 11, "fail": 6}
+STROKE_WIDTHS: Final = {"info": 11, "fail": 6}
 """Stroke widths in pixels for merged bars. Failures are drawn on top of successes, and must not hide them."""
 STAIRS: Final = (-8, -4, 0, 4, 8)
 """Vertical offsets in pixels, which stagger short bars that would otherwise touch."""
-MARK: Final = 4
+MARKER_WIDTH: Final = 4
 """Events share a marker if they fall in the same column of this width, in pixels."""
-MOST_TITLED: Final = 3
+MAX_TOOLTIP_EVENTS: Final = 3
 """The maximum number of events in a marker's tooltip."""
-LETTER: Final = 6.7
+LETTER_WIDTH: Final = 6.7
 """The width of a label character in pixels, as in page.css."""
 
 
@@ -104,15 +104,15 @@ def timeline(
 ) -> Markup:
     """Draw the operations, with the counterexample in red. With `cycle`, label its transactions and their edges."""
     clients = sorted({names[op.process] for op in operations}, key=lambda name: (len(name), name))
-    rows = {client: position % MOST_ROWS for position, client in enumerate(clients)}
-    titles = [f"{name}, …" if n + MOST_ROWS < len(clients) else name for n, name in enumerate(clients[:MOST_ROWS])]
+    rows = {client: position % MAX_ROWS for position, client in enumerate(clients)}
+    titles = [f"{name}, …" if n + MAX_ROWS < len(clients) else name for n, name in enumerate(clients[:MAX_ROWS])]
 
     # `bars` has the x ranges to merge, by row and CSS class. `by_row` has the operations that get separate bars.
     bars: defaultdict[tuple[int, str], set[tuple[int, int]]] = defaultdict(set)
     by_row: defaultdict[int, list[Operation]] = defaultdict(list)
     for op in operations:
         row = rows[names[op.process]]
-        if len(operations) > MOST_LABELLED:
+        if len(operations) > MAX_LABELLED:
             bars[row, op.outcome].add((axis.x(op.invoked), axis.x(op.completed)))
         else:
             by_row[row].append(op)
@@ -123,20 +123,20 @@ def timeline(
         if title not in titles:
             titles.append(title)
         bars[titles.index(title), css_class].add((axis.x(start), axis.x(stop)))
-    events = _events(axis, servers, titles)
+    events = _event_markers(axis, servers, titles)
 
     parts = [
         f'<text y="{row * ROW + 16}">{escape(truncate_text(title, 20))}</text>' for row, title in enumerate(titles)
     ]
-    parts += _bars(bars)
-    parts += (path for row, row_operations in by_row.items() for path in _own_bars(axis, row_operations, row))
+    parts += _merged_bars(bars)
+    parts += (path for row, row_operations in by_row.items() for path in _separate_bars(axis, row_operations, row))
     parts += events
 
     indexes: set[int] = set()
     if evidence is not None:
         indexes = {evidence.culprit, *(op.index for op in evidence.operations[-100:])}
         highlighted = [(op, rows[names[op.process]]) for op in operations if op.index in indexes]
-        parts += (_proof(axis, op, row, has_result=has_result(op)) for op, row in highlighted)
+        parts += (_counterexample_bar(axis, op, row, has_result=has_result(op)) for op, row in highlighted)
         parts += _cycle(axis, evidence, highlighted) if cycle else ()
     if not cycle:
         shows_keys = len({op.key for op in operations}) > 1
@@ -145,18 +145,20 @@ def timeline(
     return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
 
 
-def _events(axis: Axis, servers: ServerRecord | None, titles: list[str]) -> list[str]:
+def _event_markers(axis: Axis, servers: ServerRecord | None, titles: list[str]) -> list[str]:
     """Return markers with tooltips for the servers' events, and append their row titles to `titles`."""
     texts_by_marker: defaultdict[tuple[str, int], list[str]] = defaultdict(list)
     events = servers.events if servers else ()
     for event in events:
         if axis.first <= event.time <= axis.last:
             x = axis.x(event.time)
-            texts_by_marker[f"{event.server} events", x - x % MARK].append(f"{axis.clock.at(event.time)} {event.text}")
+            texts_by_marker[f"{event.server} events", x - x % MARKER_WIDTH].append(
+                f"{axis.clock.at(event.time)} {event.text}"
+            )
     titles += sorted({title for title, _ in texts_by_marker})
     markers = []
     for (title, x), texts in texts_by_marker.items():
-        lines = [truncate_text(text, 120) for text in texts[:MOST_TITLED]]
+        lines = [truncate_text(text, 120) for text in texts[:MAX_TOOLTIP_EVENTS]]
         lines += [f"and {len(texts) - len(lines):,} more"] if len(texts) > len(lines) else []
         tooltip = escape("\n".join(lines))
         markers.append(
@@ -190,14 +192,14 @@ def _backdrop(axis: Axis, faults: Sequence[Span], servers: ServerRecord | None) 
         yield _BackdropBar(fault.family, "fault", fault.start, fault.stop)
 
 
-def _bars(bars: Mapping[tuple[int, str], Iterable[tuple[int, int]]]) -> Iterator[str]:
+def _merged_bars(bars: Mapping[tuple[int, str], Iterable[tuple[int, int]]]) -> Iterator[str]:
     """Yield a path for each row and CSS class, widest first, so that the narrowest is on top."""
-    for row, css_class in sorted(bars, key=lambda bar: (-NARROWER.get(bar[1], ROW), bar)):
-        style = f' style="stroke-width:{NARROWER[css_class]}"' if css_class in NARROWER else ""
+    for row, css_class in sorted(bars, key=lambda bar: (-STROKE_WIDTHS.get(bar[1], ROW), bar)):
+        style = f' style="stroke-width:{STROKE_WIDTHS[css_class]}"' if css_class in STROKE_WIDTHS else ""
         yield f'<path class="{css_class}"{style} d="{_path(row, bars[row, css_class])}"/>'
 
 
-def _own_bars(axis: Axis, operations: Sequence[Operation], row: int) -> Iterator[str]:
+def _separate_bars(axis: Axis, operations: Sequence[Operation], row: int) -> Iterator[str]:
     """Return a row's unmerged bars. A bar that touches the next is shortened or, if it is too short, staggered."""
     paths: defaultdict[str, str] = defaultdict(str)
     starts = [*(axis.x(op.invoked) for op in operations), WIDTH]
@@ -235,7 +237,7 @@ def _labels(
         stop = min(max(axis.x(op.completed), start + 2), following)
         prefix = f"{truncate_text(str(op.key), 12)}: " if shows_keys and op.key is not None else ""
         text = truncate_text(prefix + label(op), 40)
-        width = round(LETTER * len(text)) + 6
+        width = round(LETTER_WIDTH * len(text)) + 6
         is_isolated = free_from + 1 < start and stop + 1 < following
         if width <= stop - start:
             x = start
@@ -253,7 +255,7 @@ def _labels(
         yield f'<text class="{css_class}" x="{x + 3}" y="{row * ROW + 16}">{escape(text)}</text>'
 
 
-def _proof(axis: Axis, operation: Operation, row: int, *, has_result: bool) -> str:
+def _counterexample_bar(axis: Axis, operation: Operation, row: int, *, has_result: bool) -> str:
     title = escape(
         truncate_text(f"{keyed_request(operation)}: {format_response(operation, has_result=has_result)}", 200)
     )
@@ -291,4 +293,4 @@ def _leading_role(servers: ServerRecord | None, server: str, time: int) -> str:
     roles = servers.roles if servers else ()
     earlier_roles = [span for span in roles if span.server == server and span.start < time]
     last = max(earlier_roles, key=lambda span: span.start, default=None)
-    return last.role if last and last.role in PRIMARY_ROLES and last.end > time - ROLE_LAG else ""
+    return last.role if last and last.role in PRIMARY_ROLES and last.end > time - ROLE_LAG_NS else ""

@@ -3,32 +3,36 @@
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from splitbrain.nemesis.scene import Ending, Way
+from splitbrain.nemesis.scene import DepartureFault, Ending
 
 from ..formatting.text import pluralize
 
-MOST_TOLD: Final = 6
+MAX_REPORTED_CHANGES: Final = 6
 """A longer sequence is not reported, because most of its steps are unrelated to the failure."""
 
-_LEFT: Final[dict[Way, str]] = {"partition": "was isolated", "kill": "was killed", "pause": "was paused"}
+_DEPARTURE_PHRASES: Final[dict[DepartureFault, str]] = {
+    "partition": "was isolated",
+    "kill": "was killed",
+    "pause": "was paused",
+}
 
 
-class Change(NamedTuple):
+class QuorumChange(NamedTuple):
     """The quorum change that ended a churn step. `returner` is "" if no server rejoined."""
 
     packets: int
     is_in_write: bool
     leaver: str
-    way: Way
+    departure: DepartureFault
     returner: str
     restarted: tuple[str, ...] = ()
     loses_power: bool = False
     ending: Ending = "packets"
 
     @property
-    def words(self) -> str:
+    def description(self) -> str:
         """For example: after 5 more packets, n2 was isolated, n3 returned, n1 restarted."""
-        parts = [self._when(), f"{self.leaver} {_LEFT[self.way]}"]
+        parts = [self._when(), f"{self.leaver} {_DEPARTURE_PHRASES[self.departure]}"]
         if self.returner:
             parts.append(f"{self.returner} returned")
         if servers := " and ".join(self.restarted):
@@ -46,5 +50,5 @@ class Change(NamedTuple):
         return f"after {pluralize(self.packets, 'more packet')}"
 
 
-def place_of_walk(changes: Sequence[Change]) -> str:
-    return "; ".join(change.words for change in changes) if len(changes) <= MOST_TOLD else ""
+def describe_fault_sequence(changes: Sequence[QuorumChange]) -> str:
+    return "; ".join(change.description for change in changes) if len(changes) <= MAX_REPORTED_CHANGES else ""

@@ -15,7 +15,7 @@ from splitbrain.nemesis.fault import Effect
 from ..formatting.text import pluralize
 from .suspension import stall_sentence
 
-LISTED: Final = 12
+MAX_LISTED_FILES: Final = 12
 """The number of files that a summary lists."""
 
 
@@ -83,26 +83,26 @@ class SiteCoverage:
             file, _, new_name = files.partition(" to ")
             calls[file][operation in self.interrupted].append(f"{call} to {new_name}" if new_name else call)
         ordered = sorted(calls, key=lambda file: (not calls[file][False], file))
-        for file in ordered[:LISTED]:
+        for file in ordered[:MAX_LISTED_FILES]:
             parts = (("interrupted", calls[file][True]), ("not interrupted", calls[file][False]))
             name = "the server's directory" if file == "." else file
             yield f"{name}: " + "; ".join(f"{label} {', '.join(names)}" for label, names in parts if names)
-        if len(ordered) > LISTED:
-            yield f"… and {pluralize(len(ordered) - LISTED, 'more file')}: see `sites` in the output of --json"
+        if len(ordered) > MAX_LISTED_FILES:
+            yield f"… and {pluralize(len(ordered) - MAX_LISTED_FILES, 'more file')}: see `sites` in the output of --json"
 
 
-def faults_at_place(effects: Iterable[Effect], blamed: int) -> tuple[list[Effect], bool]:
+def last_faults_at_points(effects: Iterable[Effect], count: int) -> tuple[list[Effect], bool]:
     """Return the last `count` faults at crash or suspension points, and whether the run has no other such faults."""
     at_points = [effect for effect in effects if effect.place is not None]
-    if 0 < blamed < len(at_points) and all(effect.family == "stall" for effect in at_points):
+    if 0 < count < len(at_points) and all(effect.family == "stall" for effect in at_points):
         # Fault localization suspends threads many times at each point. Keep only the last suspension.
         last_at = {effect.place.site: effect for effect in at_points if effect.place}
         at_points = sorted(last_at.values(), key=lambda effect: effect.started or 0)
-    last_faults = at_points[-blamed:] if blamed else []
-    return last_faults, len(at_points) <= blamed
+    last_faults = at_points[-count:] if count else []
+    return last_faults, len(at_points) <= count
 
 
-def place_label(effects: Iterable[Effect]) -> str:
+def location_label(effects: Iterable[Effect]) -> str:
     """Return the label for the `place` of a failed run that had these faults."""
     families = {effect.family for effect in effects if effect.place is not None}
     if "stall" in families:
@@ -110,7 +110,7 @@ def place_label(effects: Iterable[Effect]) -> str:
     return "Crash point" if families else "Fault sequence"
 
 
-def place_sentence(effects: Iterable[Effect], others: Sequence[Effect] = ()) -> str:
+def describe_locations(effects: Iterable[Effect], others: Sequence[Effect] = ()) -> str:
     """Describe where the faults began, as in "n2 was killed after it created `log.7`"."""
     parts = []
     for effect in effects:

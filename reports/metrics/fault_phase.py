@@ -11,14 +11,14 @@ from splitbrain.nemesis.fault import Effect
 from ..formatting.text import duration
 from ..model.record import RunRecord
 
-PARTS: Final = 20
+SLICE_COUNT: Final = 20
 """The number of equal time slices into which the fault phase is divided."""
-ENOUGH: Final = 20
+MIN_OPERATIONS: Final = 20
 """With fewer operations than this, a single success counts as sufficient availability."""
 
 
 @dataclass(frozen=True)
-class Served:
+class SliceCounts:
     """The numbers of invoked and successful operations in each of the `SLICE_COUNT` time slices.
 
     The slices cover the time from the first fault to the end of the fault phase.
@@ -28,21 +28,21 @@ class Served:
     succeeded: tuple[int, ...]
 
     @property
-    def parts(self) -> int:
+    def served_slices(self) -> int:
         """The number of slices in which an operation succeeded."""
         return sum(map(bool, self.succeeded))
 
     @property
-    def hardly(self) -> bool:
+    def is_barely_served(self) -> bool:
         """Whether the slices with a success are fewer than a tenth of the slices with an invocation.
 
         Below `MIN_OPERATIONS`, one success is enough.
         """
-        required = sum(map(bool, self.invoked)) / 10 if sum(self.invoked) >= ENOUGH else any(self.invoked)
-        return self.parts < required
+        required = sum(map(bool, self.invoked)) / 10 if sum(self.invoked) >= MIN_OPERATIONS else any(self.invoked)
+        return self.served_slices < required
 
 
-def over(history: History, healed_at: int) -> int:
+def fault_phase_end(history: History, healed_at: int) -> int:
     """Return the end of the fault phase: just after its last operation, and no later than `healed_at`.
 
     In real time, `healed_at` can be much later, because ending all faults takes a while.
@@ -52,25 +52,25 @@ def over(history: History, healed_at: int) -> int:
     return min(healed_at, last + 1)
 
 
-def served(history: History, effects: Iterable[Effect], healed_at: int | None) -> Served | None:
+def count_by_slice(history: History, effects: Iterable[Effect], healed_at: int | None) -> SliceCounts | None:
     """Count the operations in each slice. Return None if no fault began, or if fault injection never ended."""
     disturbing = (effect for effect in effects if effect.family != "patient-clients")
     first = min((effect.started for effect in disturbing if effect.started is not None), default=None)
     if first is None or healed_at is None or first >= healed_at:
         return None
     operations = [operation for operation in history.operations if operation.invoked < healed_at]
-    end = max(first + 1, over(history, healed_at))
-    invoked, succeeded = [0] * PARTS, [0] * PARTS
+    end = max(first + 1, fault_phase_end(history, healed_at))
+    invoked, succeeded = [0] * SLICE_COUNT, [0] * SLICE_COUNT
     for operation in operations:
         if first <= operation.invoked < end:
-            invoked[(operation.invoked - first) * PARTS // (end - first)] += 1
+            invoked[(operation.invoked - first) * SLICE_COUNT // (end - first)] += 1
         completed = operation.completed
         if operation.outcome == "ok" and completed is not None and first <= completed < end:
-            succeeded[(completed - first) * PARTS // (end - first)] += 1
-    return Served(tuple(invoked), tuple(succeeded))
+            succeeded[(completed - first) * SLICE_COUNT // (end - first)] += 1
+    return SliceCounts(tuple(invoked), tuple(succeeded))
 
 
-def in_force(effects: Iterable[Effect], last: int, first: int = 0) -> tuple[int, int]:
+def fault_activity(effects: Iterable[Effect], last: int, first: int = 0) -> tuple[int, int]:
     """Return the total time with an active fault, and the longest time without one, in nanoseconds.
 
     Only the time from `first` to `last` counts. Permanent failures are excluded, because they never end.
@@ -96,16 +96,16 @@ def under_faults(record: RunRecord, history: History) -> Sequence[str]:
 
 
 def _sentences(record: RunRecord, history: History) -> Iterator[str]:
-    counts = served(history, record.effects, record.healed_at)
+    counts = count_by_slice(history, record.effects, record.healed_at)
     if counts is None or record.healed_at is None:
         return
-    end = over(history, record.healed_at)
-    active, longest = in_force(record.effects, end, record.started_at)
+    end = fault_phase_end(history, record.healed_at)
+    active, longest = fault_activity(record.effects, end, record.started_at)
     share = f"{active / (end - record.started_at):.0%}"
     yield f"faults were active for {share} of the fault phase; the longest time without one was {duration(longest)}"
     if record.waited:
         yield f"faults were delayed by {duration(record.waited)} in total while the system recovered"
-    yield f"successes during the fault phase: |{_sparkline(counts.succeeded)}| (in {counts.parts} of {PARTS} slices)"
+    yield f"successes during the fault phase: |{_sparkline(counts.succeeded)}| (in {counts.served_slices} of {SLICE_COUNT} slices)"
 
 
 def _sparkline(counts: Sequence[int]) -> str:

@@ -15,7 +15,7 @@ QUANTILES: Final = {0.5: "median", 0.95: "95 %", 0.99: "99 %"}
 
 
 @dataclass(frozen=True)
-class Count:
+class LatencyStats:
     """The statistics of one operation type and outcome. Latencies are nanoseconds, or None without any response."""
 
     f: str
@@ -52,7 +52,7 @@ class Intervals:
         return position if position < self.number else self.number - 1
 
 
-def counts(operations: Iterable[Operation]) -> tuple[Count, ...]:
+def counts(operations: Iterable[Operation]) -> tuple[LatencyStats, ...]:
     """Return a row for each operation type and outcome, sorted by type, then in the order ok, fail, info."""
     latencies: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
     totals: Counter[tuple[str, str]] = Counter()
@@ -100,8 +100,8 @@ def rates(operations: Iterable[Operation], intervals: Intervals) -> dict[str, li
     return {outcome: [count / seconds for count in ended[outcome]] for outcome in OUTCOMES if outcome in ended}
 
 
-def _count(f: str, outcome: str, number: int, ordered: Sequence[int]) -> Count:
-    return Count(
+def _count(f: str, outcome: str, number: int, ordered: Sequence[int]) -> LatencyStats:
+    return LatencyStats(
         f=f,
         outcome=outcome,
         count=number,

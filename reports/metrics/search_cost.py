@@ -25,7 +25,7 @@ class SearchCost(Struct, frozen=True, omit_defaults=True):
 
 
 @dataclass
-class Efforts:
+class SearchTotals:
     """The totals of many search runs. `scenes` counts quorum changes."""
 
     runs: Counter[RunKind] = field(default_factory=Counter)

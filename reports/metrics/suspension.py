@@ -5,10 +5,10 @@ from typing import Final
 
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.search_tuning import AFTER_END
+from splitbrain.nemesis.search_tuning import KILL_DELAY_NS
 from splitbrain.support.units import MILLISECOND, SECOND
 
-RECENT: Final = SECOND
+CRASH_WINDOW_NS: Final = SECOND
 """A crash up to this long after a suspension may have been caused by it."""
 
 
@@ -26,13 +26,13 @@ def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
 def kills_during(stall: Effect, effects: Sequence[Effect]) -> Iterator[Effect]:
     """Return the faults that killed the server while its thread was suspended, or just after."""
     kills = (effect for effect in effects if effect.family in KILLS and {*effect.targets} & {*stall.targets})
-    return (kill for kill in kills if _covers(stall, kill.started or 0, AFTER_END))
+    return (kill for kill in kills if _covers(stall, kill.started or 0, KILL_DELAY_NS))
 
 
 def stall_before_crash(server: str, time: int, effects: Sequence[Effect]) -> str:
     """Return a warning if the server crashed during or just after a thread suspension, or "" otherwise."""
     stalls = [effect for effect in effects if effect.family == "stall" and effect.place and server in effect.targets]
-    recent = [stall for stall in stalls if _covers(stall, time, RECENT)]
+    recent = [stall for stall in stalls if _covers(stall, time, CRASH_WINDOW_NS)]
     if not recent:
         return ""
     return (

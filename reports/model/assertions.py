@@ -51,7 +51,7 @@ class Share(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.met:,} of {pluralize(self.runs, 'run')} ({percent}%)"
 
 
-class Shares:
+class AssertionCoverage:
     """Counts the runs of one system that met each assertion."""
 
     def __init__(self) -> None:

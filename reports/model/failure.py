@@ -26,12 +26,14 @@ FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
 
 MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
 """The names for a read that misses a write. Later reads decide between them."""
-LONGEST_TERM: Final = 3
+MAX_TERM_WORDS: Final = 3
 """An anomaly of up to this many words is included in the failure's name, as in `set: lost`."""
 
 IGNORED_PREFIX: Final = "ignored: "
 """The label of the warnings in `RunRecord.ignored`."""
-UNWEIGHED: Final = "the search skipped time or used larger sizes, and no rerun has ruled that out as the cause"
+CONTROL_PENDING_WARNING: Final = (
+    "the search skipped time or used larger sizes, and no rerun has ruled that out as the cause"
+)
 """The warning for the doubt `control-pending`."""
 
 
@@ -134,7 +136,7 @@ def failures_of(run: Graded) -> Iterator[Failure]:
     if record.grade not in ("invalid", "crashed"):
         return
     invalid = [verdict for verdict in run.verdicts if verdict.validity is Validity.INVALID]
-    yield from (_of_answer(verdict, run) for verdict in sorted(invalid, key=lambda verdict: not verdict.evidence))
+    yield from (_of_verdict(verdict, run) for verdict in sorted(invalid, key=lambda verdict: not verdict.evidence))
     yield from inner_failures(record.crashes, record.findings)
     liveness = record.liveness
     if liveness.promised and not liveness.met:
@@ -151,7 +153,7 @@ def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Ite
     )
 
 
-def first_sign(run: Graded) -> Failure | None:
+def underlying_failure(run: Graded) -> Failure | None:
     """Return a failed run's crash, broken invariant or failed check if it has one, or else its main failure.
 
     Runs are named and grouped by this, because a bug that breaks an invariant is visible to clients only in some runs.
@@ -160,10 +162,10 @@ def first_sign(run: Graded) -> Failure | None:
     return failure and next(inner_failures(run.record.crashes, run.record.findings), failure)
 
 
-def fails_alike(run: Graded, repeat: Graded) -> bool:
+def has_same_failure(run: Graded, rerun: Graded) -> bool:
     """Return whether `run` failed and its rerun has the same failure."""
     failure = failure_of(run)
-    return failure is not None and failure.is_same(failure_of(repeat))
+    return failure is not None and failure.is_same(failure_of(rerun))
 
 
 def cause(run: Graded) -> str:
@@ -173,7 +175,7 @@ def cause(run: Graded) -> str:
     linearizable: stale read, of get
     """
     record = run.record
-    if sign := first_sign(run):
+    if sign := underlying_failure(run):
         return sign.cause
     if "unclear-response" in record.doubts:
         return f"unknown: {record.reason_code.replace('-', ' ')}"
@@ -189,16 +191,16 @@ def cause_formerly(run: Graded) -> str:
 
     They had less exact names for some anomalies, and also named runs after ignored invariants.
     """
-    sign = first_sign(run)
+    sign = underlying_failure(run)
     earliest = min(run.record.findings, key=lambda finding: finding.time, default=None)
     if sign is not None and sign.kind != "crash" and earliest is not None and earliest.is_ignored:
         return _of_finding(earliest).cause
     if sign is None or sign.evidence is None or not sign.evidence.formerly:
         return ""
-    return f"{sign.finder}: {sign.evidence.formerly}{_shown_by(sign.operation)}"
+    return f"{sign.finder}: {sign.evidence.formerly}{_operation_suffix(sign.operation)}"
 
 
-def _of_answer(verdict: Verdict, run: Graded) -> Failure:
+def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
     """Build the failure for an invalid verdict. Without a counterexample, use its first finding or its reason."""
     evidence: Evidence | None
     if verdict.evidence:
@@ -215,8 +217,8 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
 
     operations = evidence.operations if evidence else ()
     time = max((op.completed or op.invoked for op in operations), default=run.record.ended_at)
-    message = f"{verdict.checker}: {reason}{_shown_by(operation)}"
-    is_term = "…" not in reason and len(reason.split()) <= LONGEST_TERM
+    message = f"{verdict.checker}: {reason}{_operation_suffix(operation)}"
+    is_term = "…" not in reason and len(reason.split()) <= MAX_TERM_WORDS
     if operation:
         name = anomaly
     elif is_term:
@@ -249,5 +251,5 @@ def _without_gaps(text: str) -> str:
     return " ".join(text.replace("…", "").split()).strip(": ")
 
 
-def _shown_by(operation: str) -> str:
+def _operation_suffix(operation: str) -> str:
     return f", of {operation}" if operation else ""

@@ -8,7 +8,7 @@ import msgspec
 from ..formatting.labels import fault_name
 from ..formatting.text import pluralize
 
-MOST_NAMED_TYPES: Final = 2
+MAX_NAMED_TYPES: Final = 2
 
 
 class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
@@ -77,7 +77,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
         if not self.episodes:
             return f"no faults; {failovers}" if self.failovers else "no faults"
         faults = pluralize(self.faults, "fault")
-        if len(self.episodes) > MOST_NAMED_TYPES:
+        if len(self.episodes) > MAX_NAMED_TYPES:
             faults += f" of {len(self.episodes)} types"
         else:
             faults += f" ({', '.join(map(fault_name, self.episodes))})"

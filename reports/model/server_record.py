@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 
-LONGEST_EXCERPT: Final = 700
+MAX_EXCERPT_ENTRIES: Final = 700
 """The maximum number of entries in a traffic excerpt."""
 
 

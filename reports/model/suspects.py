@@ -18,7 +18,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..formatting.implied_values import READS
 from ..formatting.operation_values import written
 
-TRIED: Final = 5
+MAX_FINDINGS: Final = 5
 """The maximum number of findings examined per checker."""
 
 
@@ -26,19 +26,22 @@ def named_operations(verdicts: Sequence[Verdict], history: History) -> Iterator[
     """Yield an `Evidence` for the operations that invalid verdicts without a counterexample name."""
     for verdict in verdicts:
         if verdict.validity is Validity.INVALID and not verdict.evidence:
-            yield from _named(verdict, history)
+            yield from _evidence_of_findings(verdict, history)
 
 
-def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
+def _evidence_of_findings(verdict: Verdict, history: History) -> Iterator[Evidence]:
     """Yield an `Evidence` for each of the first findings. By default, the operation that ended last is the culprit."""
     findings = verdict.details.get("findings") or stored_text.findings_in(verdict.reason)
     if not isinstance(findings, Sequence):
         return
     by_index = {operation.index: operation for operation in history.operations}
-    for finding in cast(Sequence[Mapping[str, object]], findings[:TRIED]):
+    for finding in cast(Sequence[Mapping[str, object]], findings[:MAX_FINDINGS]):
         indexes = cast(Sequence[int], finding.get("operations", ()))
         operations = [
-            part for index in indexes if index in by_index for part in _parts(by_index[index], finding.get("value"))
+            part
+            for index in indexes
+            if index in by_index
+            for part in _steps_with_value(by_index[index], finding.get("value"))
         ]
         if not operations:
             continue
@@ -67,7 +70,7 @@ def _found_empty(key: Value, history: History) -> list[Operation]:
     return [op for op in history.operations if op.key == key and leaves_empty(op)][-1:]
 
 
-def _parts(operation: Operation, value: object) -> Iterator[Operation]:
+def _steps_with_value(operation: Operation, value: object) -> Iterator[Operation]:
     """Yield the steps of a transaction that concern `value`, as separate operations. Yield other operations whole.
 
     If the transaction wrote the value, these are all its writes to that key. Otherwise, it is the first matching read.

@@ -8,7 +8,7 @@ from ..events.rows import Cells, Row
 
 Scalar = bool | int | float | str | None
 
-MOST_ROWS: Final = 14
+MAX_MAIN_ROWS: Final = 14
 """The number of key events that the terminal shows without `-v`."""
 
 
@@ -121,7 +121,7 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
         if self.table:
             return list(self.table)
         best_first = sorted(self.sentences, key=lambda step: (not step.is_failure, step.rank, -step.time))
-        return [_stored_row(step, is_minor=step in best_first[MOST_ROWS:]) for step in self.sentences]
+        return [_stored_row(step, is_minor=step in best_first[MAX_MAIN_ROWS:]) for step in self.sentences]
 
     @property
     def main_rows(self) -> list[TableRow]:

@@ -15,7 +15,7 @@ from splitbrain.histories.operation import Operation
 from ..counterexample.cas_chains import skipped_write
 from ..counterexample.explain import explanations
 from ..formatting.clients import client_names
-from ..formatting.implied_values import left, observed_value
+from ..formatting.implied_values import observed_value, stored_value
 from ..formatting.text import (
     OK,
     either,
@@ -27,7 +27,7 @@ from ..formatting.text import (
     sanitize_text,
     truncate_text,
 )
-from .failure import Failure, Graded, failure_of, first_sign
+from .failure import Failure, Graded, failure_of, underlying_failure
 from .record import Crash, Finding, RunRecord
 
 HANDOUT: Final = "handout"
@@ -108,7 +108,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 def violation_of(run: Graded) -> Violation | None:
     """Describe the run's failure. Return None unless the run is invalid or crashed."""
     failure = failure_of(run)
-    sign = first_sign(run)
+    sign = underlying_failure(run)
     if failure is None or sign is None:
         return None
     return msgspec.structs.replace(_described(failure, run), name=sign.name)
@@ -117,15 +117,15 @@ def violation_of(run: Graded) -> Violation | None:
 def _described(failure: Failure, run: Graded) -> Violation:
     match failure.source:
         case Verdict() as verdict if verdict.evidence:
-            return _proven(verdict, run)
+            return _with_counterexample(verdict, run)
         case Verdict() as verdict:
-            return _named(verdict, failure.evidence, run.history)
+            return _without_counterexample(verdict, failure.evidence, run.history)
         case Crash() as crash:
             return _of_crash(crash)
         case Finding(node=node, sentence=sentence):
             return Violation(kind=failure.kind, found_by=failure.finder, sentence=sentence, summary=sentence, node=node)
     liveness = run.record.liveness
-    prefix = f"the system did not {_unkept_promise(run.record)}: "
+    prefix = f"the system did not {_violated_guarantee(run.record)}: "
     sentence = prefix + sanitize_text(liveness.sentence)
     summary = prefix + sanitize_text(liveness.summary or liveness.sentence)
     return Violation(kind="liveness", found_by="liveness", sentence=sentence, summary=summary)
@@ -143,11 +143,11 @@ def _of_crash(crash: Crash) -> Violation:
     )
 
 
-def _proven(verdict: Verdict, run: Graded) -> Violation:
+def _with_counterexample(verdict: Verdict, run: Graded) -> Violation:
     evidence = verdict.evidence[0]
     (explanation,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
     sentence, *lines = explanation.lines()
-    violation = _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
+    violation = _response_violation(verdict, evidence, evidence.anomaly, sentence, lines)
 
     # Find the lines of the two conflicting operations. Only the line about faults follows the rows.
     rows_end = len(lines) - 1 if explanation.faults else len(lines)
@@ -156,18 +156,18 @@ def _proven(verdict: Verdict, run: Graded) -> Violation:
     return msgspec.structs.replace(violation, crux=crux, summary=explanation.title or sentence)
 
 
-def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violation:
+def _without_counterexample(verdict: Verdict, named: Evidence | None, history: History) -> Violation:
     """Describe a verdict without a counterexample. `named` has the operations that it mentions, if any."""
     if named is None:
         return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason, summary=verdict.reason)
     culprit = next(op for op in named.operations if op.index == named.culprit)
     client = client_names(history.operations, history.labels)[culprit.process]
-    description = f"{client}'s {truncate_text(keyed_request(culprit), 30)} returned {_answer(culprit)}"
+    description = f"{client}'s {truncate_text(keyed_request(culprit), 30)} returned {_short_response(culprit)}"
     finding = verdict.details.get("first_finding") or verdict.reason
-    return _wrong_answer(verdict, named, "checker", f"{description} ({finding})")
+    return _response_violation(verdict, named, "checker", f"{description} ({finding})")
 
 
-def _unkept_promise(record: RunRecord) -> str:
+def _violated_guarantee(record: RunRecord) -> str:
     """Return the liveness guarantee that the system violated, as a verb phrase."""
     since = record.liveness.since or 0
     if any(effect.stopped is None or effect.stopped > since for effect in record.absences(record.effects)):
@@ -175,7 +175,7 @@ def _unkept_promise(record: RunRecord) -> str:
     return "recover after the faults had ended" if record.faults_begun else "serve its clients, even without faults"
 
 
-def _answer(operation: Operation) -> str:
+def _short_response(operation: Operation) -> str:
     """Format the response. For a list that is too long to show, give only its length."""
     text = format_response(operation, 200)
     is_long = len(text) > 40 and isinstance(operation.output, tuple) and operation.f != "txn"
@@ -185,8 +185,8 @@ def _answer(operation: Operation) -> str:
 
 
 def _value_after(operation: Operation) -> str | None:
-    """Return the value that the operation wrote or read, in the notation of `Evidence.answers`."""
-    known = left(operation) or observed_value(operation)
+    """Return the value that the operation wrote or read, in the notation of `Evidence.read_texts`."""
+    known = stored_value(operation) or observed_value(operation)
     return None if known is None else format_value(known.value)
 
 
@@ -203,7 +203,7 @@ def _contradicted_index(evidence: Evidence, culprit: Operation | None) -> int | 
     return max(candidates, key=lambda op: op.return_ or 0).index if candidates else None
 
 
-def _wrong_answer(
+def _response_violation(
     verdict: Verdict, evidence: Evidence, kind: str, sentence: str, lines: Sequence[str] = ()
 ) -> Violation:
     culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)

@@ -15,9 +15,9 @@ from ..model.trace_summary import TableRow, TraceSummary
 from ..model.violation import Violation
 from .event_table import conclusion_lines, state_lines, table_lines
 from .line import Line
-from .verbose import TONES, evidence_lines, finding_lines, headline, place_lines, raw_response_lines
+from .verbose import TONES, evidence_lines, finding_lines, headline, location_lines, raw_response_lines
 
-MOST_EVIDENCE_LINES: Final = 12
+MAX_EVIDENCE_LINES: Final = 12
 LABEL_WIDTH: Final = len("Reproduce:  ")
 
 
@@ -56,7 +56,7 @@ def failure_facts(record: RunRecord, violation: Violation) -> list[Line]:
     if violation.kind != "crash" and (name := failure_name(violation)):
         lines.append(Line(f"Failure name: {name}"))
     lines += conclusion_lines(record.story) if record.story else []
-    lines += place_lines(record)
+    lines += location_lines(record)
     return [replace(line, text=f"  {line.text}") for line in lines]
 
 
@@ -85,7 +85,7 @@ def command_line(label: str, command: str) -> Line:
     return Line(f"{label}: ".ljust(LABEL_WIDTH) + command, "command")
 
 
-def again_lines(record: RunRecord) -> list[Line]:
+def reproduce_lines(record: RunRecord) -> list[Line]:
     """Return the command that reruns the run."""
     if not record.command:
         return []
@@ -129,7 +129,7 @@ def _unlisted_finding(record: RunRecord, violation: Violation, rows: Sequence[Ta
 
 def _shortened(evidence: list[Line], crux: Sequence[int]) -> list[Line]:
     """Drop the first lines of a long counterexample, but keep the two conflicting operations in `crux`."""
-    excess = len(evidence) - MOST_EVIDENCE_LINES
+    excess = len(evidence) - MAX_EVIDENCE_LINES
     if excess <= 1:
         return evidence
     cut = [position for position in range(len(evidence)) if position not in crux][:excess]

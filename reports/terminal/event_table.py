@@ -17,8 +17,8 @@ WIDTH: Final = 120
 """The width of a table that is not printed to a terminal."""
 
 WIDTH_FOR_CODE: Final = 110
-NARROWEST_COLUMN: Final = 20
-LONGEST_PAYLOAD: Final = 160
+MIN_COLUMN_WIDTH: Final = 20
+MAX_PAYLOAD_CHARS: Final = 160
 _GAP: Final = "  "
 
 
@@ -28,7 +28,7 @@ class Columns:
 
     origin: int
     time: int
-    place: int
+    node: int
     event: int
     effect: int = 0
     code: int = 0
@@ -41,7 +41,7 @@ class Columns:
         code = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
         code = min(code, width // 3)
         code_with_gap = code + len(_GAP) if code else 0
-        room = max(NARROWEST_COLUMN, width - time - node_width - 3 * len(_GAP) - code_with_gap)
+        room = max(MIN_COLUMN_WIDTH, width - time - node_width - 3 * len(_GAP) - code_with_gap)
         columns = cls(origin, time, node_width, room, code=code)
 
         # Divide the remaining room between the event and effect columns.
@@ -49,10 +49,10 @@ class Columns:
         shared = room - len(_GAP)
         if code and not with_effects:  # Keep the code next to its event.
             longest = max(len(row.cells.as_row.text) for row in rows)
-            return replace(columns, event=min(room, max(longest, NARROWEST_COLUMN)))
-        if not with_effects or shared < 2 * NARROWEST_COLUMN:
+            return replace(columns, event=min(room, max(longest, MIN_COLUMN_WIDTH)))
+        if not with_effects or shared < 2 * MIN_COLUMN_WIDTH:
             return columns
-        event_widths = range(NARROWEST_COLUMN, shared - NARROWEST_COLUMN + 1)
+        event_widths = range(MIN_COLUMN_WIDTH, shared - MIN_COLUMN_WIDTH + 1)
         layouts = (replace(columns, event=event, effect=shared - event) for event in event_widths)
         return min(layouts, key=lambda layout: sum(map(layout._cost, with_effects)))
 
@@ -103,7 +103,7 @@ class Columns:
         return f"{event:{self.event}}{_GAP}{effect}"
 
     def _line(self, marker: str, time: str, node: str, body: str, code: str) -> str:
-        cells = [time.rjust(self.time), node.ljust(self.place), body.ljust(self._body_width)]
+        cells = [time.rjust(self.time), node.ljust(self.node), body.ljust(self._body_width)]
         return f"{marker} {_GAP.join([*cells, code] if self.code else cells)}".rstrip()
 
 
@@ -120,33 +120,33 @@ def table_lines(rows: Sequence[TableRow], origin: int, width: int = WIDTH) -> It
             yield from columns.lines(row)
 
 
-def state_lines(story: TraceSummary, width: int = WIDTH) -> Iterator[Line]:
+def state_lines(summary: TraceSummary, width: int = WIDTH) -> Iterator[Line]:
     """Yield the state of the involved nodes at a liveness failure."""
-    if not story.stalled_nodes:
+    if not summary.stalled_nodes:
         return
     yield Line("State at the end:", "dim")
-    name_width = max(len(node.name) for node in story.stalled_nodes)
-    room = max(NARROWEST_COLUMN, width - name_width - 2 * len(_GAP))
-    for node in story.stalled_nodes:
+    name_width = max(len(node.name) for node in summary.stalled_nodes)
+    room = max(MIN_COLUMN_WIDTH, width - name_width - 2 * len(_GAP))
+    for node in summary.stalled_nodes:
         for name, text in zip_longest([node.name], _packed(node.facts, room, "; "), fillvalue=""):
             yield Line(f"{_GAP}{name:{name_width}}{_GAP}{text}")
 
 
-def conclusion_lines(story: TraceSummary) -> list[Line]:
+def conclusion_lines(summary: TraceSummary) -> list[Line]:
     """Return the labelled conclusions. Releases up to 0.7 stored only a note."""
-    texts = [f"{label}: {value}" for label, value in story.conclusions] or [story.note]
+    texts = [f"{label}: {value}" for label, value in summary.conclusions] or [summary.note]
     return [Line(truncate_text(text, 1_000)) for text in texts if text]
 
 
-def story_text(story: TraceSummary, origin: int, width: int = WIDTH) -> list[str]:
+def summary_text(summary: TraceSummary, origin: int, width: int = WIDTH) -> list[str]:
     """Return the table, any final state and the conclusions as plain text."""
-    lines = (*table_lines(story.main_rows, origin, width), *state_lines(story, width), *conclusion_lines(story))
+    lines = (*table_lines(summary.main_rows, origin, width), *state_lines(summary, width), *conclusion_lines(summary))
     return [line.text for line in lines]
 
 
 def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
     """Return an event with the fields that fit into `height` lines."""
-    start = " ".join(filter(None, (cells.label, truncate_text(cells.payload, LONGEST_PAYLOAD))))
+    start = " ".join(filter(None, (cells.label, truncate_text(cells.payload, MAX_PAYLOAD_CHARS))))
     parts = [start, *cells.fields[: cells.required_fields]]
     height = max(height, len(_packed([*parts, cells.note], width, " ")))
     for field in cells.fields[cells.required_fields :]:

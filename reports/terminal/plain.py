@@ -4,13 +4,13 @@ from collections.abc import Iterator, Sequence
 
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
-from splitbrain.nemesis.effects import sentence
+from splitbrain.nemesis.effects import describe_effect
 
 from ..counterexample.explain import explain
 from ..counterexample.responses import response_lines
 from ..formatting.text import printable
 from ..model.record import RunRecord
-from .event_table import story_text
+from .event_table import summary_text
 from .verbose import headline
 
 
@@ -22,6 +22,6 @@ def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) 
         yield from (f"  {printable(line)}" for line in explain(verdict, history, record.started_at))
     yield from (f"  {printable(line)}" for line in response_lines(record.responses))
     if record.story is not None and record.story.sentences:
-        yield from ("", "Key events:", *story_text(record.story, record.started_at))
+        yield from ("", "Key events:", *summary_text(record.story, record.started_at))
     elif record.grade != "valid":
-        yield from (f"  {printable(sentence(effect))}" for effect in record.effects if effect.count)
+        yield from (f"  {printable(describe_effect(effect))}" for effect in record.effects if effect.count)

@@ -8,7 +8,7 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.nemesis.display import format_fault_detail
 
-from ..formatting.labels import fault_name, shown_facts, verdict_label, verdict_name
+from ..formatting.labels import display_facts, fault_name, verdict_label, verdict_name
 from ..formatting.text import duration, pluralize, sanitize_text, truncate_text
 from ..formatting.times import TimeFormat
 from .line import Line, Tone
@@ -33,10 +33,10 @@ STYLES: Final[dict[Tone, str]] = {
     "command": "cyan",
 }
 
-MOST_EVIDENCE: Final = 5
+MAX_COUNTEREXAMPLES: Final = 5
 """The maximum number of counterexamples in the terminal. The HTML report has more."""
 
-MOST_FAULTS: Final = 20
+MAX_FAULTS: Final = 20
 """The maximum number of faults in the terminal. The HTML report lists all."""
 
 
@@ -61,25 +61,29 @@ def details(
     return (
         *_facts(record),
         *_evidence(record, history, verdicts),
-        *_beyond(record),
+        *_weaker_guarantees(record),
         *_verdicts(record, verdicts),
         *finding_lines(record),
         *_liveness(record),
-        *place_lines(record if smallest is None else smallest.record),
+        *location_lines(record if smallest is None else smallest.record),
         *_operations(history),
         *_faults(record, history),
         *(Line(f"warning: {sanitize_text(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
-        *(story_lines(record, width) if smallest is None else _smallest(smallest, record.size(len(history)), width)),
-        *_again(record, is_original=smallest is not None),
+        *(
+            key_event_lines(record, width)
+            if smallest is None
+            else _shrunk_run(smallest, record.size(len(history)), width)
+        ),
+        *_reproduce_lines(record, is_original=smallest is not None),
     )
 
 
-def place_lines(record: "RunRecord") -> Iterator[Line]:
+def location_lines(record: "RunRecord") -> Iterator[Line]:
     """Yield the results of reruns: the failure's location, and whether a broken invariant can affect clients."""
     if record.place:
-        from ..metrics.crash_points import place_label
+        from ..metrics.crash_points import location_label
 
-        label = place_label(record.effects)
+        label = location_label(record.effects)
         if record.story is None or label not in dict(record.story.conclusions):
             yield Line(f"{label}: {sanitize_text(record.place, 1_000)}", "strong")
     if record.carried_on:
@@ -118,7 +122,7 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
         yield Line(f"{finding.title} ({where}): {sanitize_text(finding.sentence, 1_000)}", "bad")
 
 
-def story_lines(record: "RunRecord", width: int) -> Iterator[Line]:
+def key_event_lines(record: "RunRecord", width: int) -> Iterator[Line]:
     """Yield the table of key events, and the conclusions."""
     if record.story is not None:
         from .event_table import conclusion_lines, state_lines, table_lines
@@ -161,7 +165,7 @@ def event_lines(record: "RunRecord") -> Iterator[Line]:
         yield from (Line(f"  {text}") for text in trace_summary.states)
 
 
-def trail_lines(record: "RunRecord") -> Iterator[Line]:
+def value_flow_lines(record: "RunRecord") -> Iterator[Line]:
     """Show where the counterexample's values appeared in the transfers and files of external programs."""
     trails = record.story.trails if record.story else ()
     for trail in trails:
@@ -189,21 +193,22 @@ def aligned(rows: Sequence[tuple[str, ...]], left: int) -> Iterator[str]:
 
 def _facts(record: "RunRecord") -> Iterator[Line]:
     width = max((len(name) for name, _ in record.facts), default=0)
-    yield from (Line(f"  {name.ljust(width)}  {sanitize_text(value)}") for name, value in shown_facts(record.facts))
+    yield from (Line(f"  {name.ljust(width)}  {sanitize_text(value)}") for name, value in display_facts(record.facts))
 
 
 def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> Iterator[Line]:
     from ..counterexample.explain import explanations
 
     explained = [item for verdict in verdicts for item in explanations(verdict, history, record.started_at)]
-    for explanation in explained[:MOST_EVIDENCE]:
+    for explanation in explained[:MAX_COUNTEREXAMPLES]:
         yield Line("")
         first, *rest = explanation.lines()
         yield Line(f"{anomaly_name(explanation.anomaly)}: {first}", "bad")
         yield from map(_evidence_line, rest)
-    if len(explained) > MOST_EVIDENCE:
+    if len(explained) > MAX_COUNTEREXAMPLES:
         yield Line(
-            f"  … and counterexamples for {pluralize(len(explained) - MOST_EVIDENCE, 'more key')} in the report", "dim"
+            f"  … and counterexamples for {pluralize(len(explained) - MAX_COUNTEREXAMPLES, 'more key')} in the report",
+            "dim",
         )
 
 
@@ -211,14 +216,14 @@ def _evidence_line(text: str) -> Line:
     return Line(f"  {text}", "bad" if text.startswith("> ") else "plain")
 
 
-def _smallest(run: "CheckedRun", recorded: "Size", width: int) -> Iterator[Line]:
+def _shrunk_run(run: "CheckedRun", recorded: "Size", width: int) -> Iterator[Line]:
     yield from shrunk_lines(run.size, recorded)
     if run.violation is not None:
         yield from violation_lines(run.violation)
-    yield from story_lines(run.record, width)
+    yield from key_event_lines(run.record, width)
 
 
-def _beyond(record: "RunRecord") -> Iterator[Line]:
+def _weaker_guarantees(record: "RunRecord") -> Iterator[Line]:
     if record.beyond:
         yield Line("")
         yield from (Line(sanitize_text(text)) for text in record.beyond)
@@ -258,7 +263,7 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
 
     clock = TimeFormat(record.started_at)
     rows = [("faults", "targets", "active", "effect")]
-    for effect in record.effects[:MOST_FAULTS]:
+    for effect in record.effects[:MAX_FAULTS]:
         result = effect.done + (f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else "")
         targets = truncate_text(format_fault_detail(effect.detail), 80) or ", ".join(effect.targets) or "–"
         rows.append(
@@ -272,14 +277,14 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     yield Line("")
     for position, text in enumerate(aligned(rows, left=4)):
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
-    if len(record.effects) > MOST_FAULTS:
-        yield Line(f"  … and {pluralize(len(record.effects) - MOST_FAULTS, 'more fault')} in the report", "dim")
+    if len(record.effects) > MAX_FAULTS:
+        yield Line(f"  … and {pluralize(len(record.effects) - MAX_FAULTS, 'more fault')} in the report", "dim")
     if record.tested is not None and record.tested.episodes:
         yield Line(f"faults with an effect: {record.tested.families}")
     yield from (Line(text) for text in under_faults(record, history))
 
 
-def _again(record: "RunRecord", *, is_original: bool) -> Iterator[Line]:
+def _reproduce_lines(record: "RunRecord", *, is_original: bool) -> Iterator[Line]:
     if record.command:
         yield Line("")
         yield Line(f"{record.command_label}{' (original run)' if is_original else ''}:", "dim")

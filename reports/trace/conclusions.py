@@ -14,9 +14,9 @@ from ..terminal.event_table import milliseconds
 from .executed_twice import executed_twice
 from .fault_fields import faults_field
 from .index import Index
-from .key_events import with_keys, with_ranked_faults
+from .key_events import with_key_reasons, with_ranked_faults
 
-FEW_FAULTS: Final = 2
+MAX_ESSENTIAL_FAULTS: Final = 2
 """Up to this many required faults are ranked as essential. More would crowd out the other rows."""
 
 
@@ -27,7 +27,7 @@ def with_field(trace: Trace, field: Field) -> Trace:
 def with_required_faults(trace: Trace, effects: Sequence[Effect], label: str = "Required faults") -> Trace:
     units = [effect.unit for effect in effects]
     trace = with_ranked_faults(
-        trace, units, KeyEventReason("required fault", ESSENTIAL if len(units) <= FEW_FAULTS else IMPORTANT)
+        trace, units, KeyEventReason("required fault", ESSENTIAL if len(units) <= MAX_ESSENTIAL_FAULTS else IMPORTANT)
     )
     conclusions = replace(trace.conclusions, required_faults=(*trace.conclusions.required_faults, *units))
     return with_field(replace(trace, conclusions=conclusions), faults_field(effects, trace.origin, label))
@@ -58,7 +58,7 @@ def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operati
     trace = with_field(
         trace, Field("Took effect twice", f"{invocation.node} {invocation.text}, at {times} ms", second.id)
     )
-    trace = with_keys(
+    trace = with_key_reasons(
         trace, dict.fromkeys((first.id, second.id), KeyEventReason("effect of the same operation", ESSENTIAL))
     )
     return replace(trace, conclusions=replace(trace.conclusions, executed_twice=((operation, second.id),)))

@@ -19,7 +19,7 @@ from ..formatting.operation_values import QUERIES, occurrences, written
 from ..formatting.text import format_key
 from .index import Index
 
-MOST: Final = 200
+MAX_WRITES: Final = 200
 """The maximum number of writes before the failure that are examined."""
 
 
@@ -31,7 +31,7 @@ def executed_twice(
     The `preferred` operations come first. Otherwise the latest comes first.
     """
     writes = [op for op in operations if op.f not in QUERIES and op.invoked <= last.time]
-    latest_first = reversed(writes[-MOST:])
+    latest_first = reversed(writes[-MAX_WRITES:])
     for operation in sorted(latest_first, key=lambda op: op.index not in preferred):
         requests = [
             event for event in index.requests(operation.index) if event.kind == "deliver" and event.id <= last.id
@@ -42,7 +42,9 @@ def executed_twice(
 
         effects = {server: list(_effects(index, server, operation, writes, last)) for server in index.servers}
         pairs = [pair for server in index.servers for pair in _on_one_server(index, effects[server], operation)]
-        pairs += _appended_again([effect for on_server in effects.values() for effect in on_server], operation, writes)
+        pairs += _duplicate_appends(
+            [effect for on_server in effects.values() for effect in on_server], operation, writes
+        )
         if pairs:
             yield operation.index, *min(pairs, key=lambda pair: pair[1].id)
 
@@ -103,7 +105,7 @@ def _loses(event: Event, path: tuple[str, ...]) -> bool:
     return any(event.kind == "start" or change.action == "delete" for change in changes)
 
 
-def _appended_again(
+def _duplicate_appends(
     effects: Sequence[tuple[Event, Change]], operation: Operation, writes: Sequence[Operation]
 ) -> Iterator[tuple[Event, Event]]:
     """Find a unique piece being appended to a string that already has it, even if another server appended it first."""

@@ -21,8 +21,8 @@ from ..model.record import Crash, Finding
 from ..model.suspects import one_key_of
 from ..model.violation import HANDOUT
 
-MOST_OTHERS: Final = 6
-MOST_EXPECTED_WRITES: Final = 2
+MAX_OTHERS: Final = 6
+MAX_EXPECTED_WRITES: Final = 2
 _BLOCKING: Final = frozenset({"partition", "messages.loss", "messages.hold", "links.hold", "old-messages", *KILLS})
 
 
@@ -73,7 +73,7 @@ def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:
         if value_text in missing:
             missing.remove(value_text)
             writes.append(other)
-    return tuple(op for op in writes if op is not culprit)[:MOST_EXPECTED_WRITES]
+    return tuple(op for op in writes if op is not culprit)[:MAX_EXPECTED_WRITES]
 
 
 def _of_failure(run: CheckedRun) -> Focus:
@@ -121,7 +121,7 @@ def _of_counterexample(run: CheckedRun, evidence: Evidence, time: int) -> Focus:
         culprit=culprit,
         conflicting=tuple(op for op in conflicting.values() if op is not culprit),
         expected_writes=expected_writes(run),
-        others=tuple(others[-MOST_OTHERS:]),
+        others=tuple(others[-MAX_OTHERS:]),
         keys=_keys(culprit) if key is None else (format_key(key),),
     )
 

@@ -16,6 +16,6 @@ def trace_of_history(run: CheckedRun) -> Trace:
     return TraceBuilder(observed, Highlights(list(failure_events(observed)))).trace()
 
 
-def story_of_history(run: CheckedRun) -> TraceSummary | None:
+def summary_of_history(run: CheckedRun) -> TraceSummary | None:
     """Summarize the failure of a run that has no stored trace. Return None if the run did not fail."""
     return summarize_trace(trace_of_history(run), types={}) if run.violation else None

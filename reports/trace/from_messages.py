@@ -17,7 +17,7 @@ from ..model.checked_run import CheckedRun
 from .history_events import completion_event, crash_event, invocation_event, nemesis_event
 from .index import with_handlers
 
-MOST_MESSAGES: Final = 5_000
+MAX_MESSAGES: Final = 5_000
 """The maximum number of messages up to the failure that the trace includes."""
 
 Order = tuple[int, int, int]
@@ -28,8 +28,8 @@ def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: CheckedRun, ke
     """Build the trace, without key events. `keys` maps the numeric keys in messages to the history's keys."""
     times = sorted(message["time"] for message in messages)
     last = bisect_right(times, run.violated_at or times[-1])
-    start = times[last - MOST_MESSAGES] if last > MOST_MESSAGES else 0
-    end_index = last + MOST_MESSAGES // 10
+    start = times[last - MAX_MESSAGES] if last > MAX_MESSAGES else 0
+    end_index = last + MAX_MESSAGES // 10
     end = times[end_index] if end_index < len(times) else float("inf")
 
     # Outside of this window, omit the messages and log lines.

@@ -21,14 +21,14 @@ EVENT_TYPES: Final = {
     **dict.fromkeys(("send", "deliver", "drop"), "transfer"),
 }
 """The documented `type` of each kind of event in the JSON output."""
-MOST_EVENTS: Final = 120
+MAX_EVENTS: Final = 120
 
 
 class Explained(NamedTuple):
     """A trace, and the summaries of it that `results.json` and `servers.json` contain."""
 
     trace: Trace
-    story: TraceSummary
+    summary: TraceSummary
     excerpt: tuple[Entry, ...] = ()
 
 
@@ -36,7 +36,7 @@ def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, is_applica
     highlights, trails = _highlights(observed, links, is_application)
     builder = TraceBuilder(observed, highlights)
     trace = builder.trace()
-    summary = summarize_trace(trace, EVENT_TYPES if observed.traffic.transfers else {}, MOST_EVENTS)
+    summary = summarize_trace(trace, EVENT_TYPES if observed.traffic.transfers else {}, MAX_EVENTS)
     return Explained(trace, replace(summary, trails=trails), tuple(builder.excerpt()))
 
 

@@ -32,14 +32,14 @@ from ..events.schema import (
 from ..events.values import encode, payload_text, segment
 from ..formatting.text import duration, encodable, format_value
 from ..model.checked_run import CheckedRun
-from ..traffic.transfer import LATE
+from ..traffic.transfer import LATE_NS
 from . import steps
 from .history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
 from .index import with_handlers
 from .sources import Sources
 from .steps import ABSENT, HANDLED, FileWrite, RecordedSteps, Step
 
-MOST_OPERATIONS: Final = 2_000
+MAX_OPERATIONS: Final = 2_000
 """For a longer history, the trace includes only the operations within its windows."""
 
 _FAULT_EFFECTS: Final = ("kill", "pause", "resume", "start", "clock")
@@ -111,21 +111,24 @@ class _Builder:
         """Yield the events that the event log lacks, each with the number of steps before it."""
         record, positions = self._run.record, self._observed.positions
         for finding in record.findings:
-            yield positions.get(("invariant", finding.monitor), self._after(finding.time)), finding_event(finding)
+            yield (
+                positions.get(("invariant", finding.monitor), self._steps_through(finding.time)),
+                finding_event(finding),
+            )
         for step in self._steps:
             for line in step.logged:
                 yield step.position + 1, Event(id=0, time=step.time, kind="log", node=step.node, text=encodable(line))
         for crash in record.crashes:
-            yield self._after(crash.time), crash_event(crash)
+            yield self._steps_through(crash.time), crash_event(crash)
         if record.liveness.promised and not record.liveness.met:
             text = f"liveness: {record.liveness.sentence}"
-            yield self._before(record.ended_at), Event(id=0, time=record.ended_at, kind="violation", text=text)
+            yield self._steps_before(record.ended_at), Event(id=0, time=record.ended_at, kind="violation", text=text)
         details = {event.unit: event.detail for event in self._run.history.nemesis if event.what == "start"}
         for event in self._run.history.nemesis:
             if event.what != "crash":
                 named = replace(event, detail=event.detail or details.get(event.unit))
                 marked = positions.get((event.what, event.unit), 0)
-                yield max(marked, self._before(event.time)), nemesis_event(named)
+                yield max(marked, self._steps_before(event.time)), nemesis_event(named)
         yield from self._timeouts()
         violation = self._run.violation
         if violation is not None and violation.kind == "checker" and violation.operation is None:
@@ -138,21 +141,21 @@ class _Builder:
         completed = {_operation_of(step) for step in self._steps if step.kind == "complete"}
         for index, operation in self._operations.items():
             if index in clients and index not in completed and (time := operation.completed) is not None:
-                simultaneous = self._steps[self._before(time) : self._after(time)]
+                simultaneous = self._steps[self._steps_before(time) : self._steps_through(time)]
                 restarts = (
                     step.position for step in simultaneous if (step.kind, step.node) == ("start", clients[index])
                 )
-                yield next(restarts, self._after(time)), completion_event(self._run, operation, clients[index])
+                yield next(restarts, self._steps_through(time)), completion_event(self._run, operation, clients[index])
 
-    def _before(self, time: int) -> int:
+    def _steps_before(self, time: int) -> int:
         return bisect_left(self._steps, time, key=_time)
 
-    def _after(self, time: int) -> int:
+    def _steps_through(self, time: int) -> int:
         return bisect_right(self._steps, time, key=_time)
 
     def _step_events(self) -> Iterator[Event]:
         landmarks: set[str] = {*_FAULT_EFFECTS}  # These kinds are included even outside of the windows.
-        if len(self._operations) <= MOST_OPERATIONS:
+        if len(self._operations) <= MAX_OPERATIONS:
             landmarks |= {"invoke", "complete"}
 
         roles: dict[str, str] = {}
@@ -205,7 +208,7 @@ class _Builder:
                 return completion_event(self._run, operation, step.node).text
             case "complete":
                 return f"operation ends: {subject[1]}"
-            case "deliver" if step.time - step.sent >= LATE:
+            case "deliver" if step.time - step.sent >= LATE_NS:
                 return f"(sent {duration(step.time - step.sent)} earlier)"
             case "timer":
                 return str(subject)

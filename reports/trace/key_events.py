@@ -33,10 +33,10 @@ from .focus import Focus
 from .index import Index, has_content
 from .liveness_events import stall_events
 
-LAST: Final = 3
+RECENT_COUNT: Final = 3
 """The number of recent events to select per category, such as the writers of the key on one server."""
 
-MOST_FAULTS: Final = 6
+MAX_FAULTS: Final = 6
 
 
 def with_key_events(index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]] = ()) -> Trace:
@@ -48,10 +48,10 @@ def with_ranked_faults(trace: Trace, units: Collection[int], key: KeyEventReason
     """Mark the starts and ends of the faults with these ids as key events, up to the last existing key event."""
     last = max((event.id for event in trace.key_events), default=0)
     events = [event for event in trace.events if event.id <= last and (event.fault in units or event.kind == "heal")]
-    return with_keys(trace, {event.id: key for unit in units for event in _fault_events(events, unit)})
+    return with_key_reasons(trace, {event.id: key for unit in units for event in _fault_events(events, unit)})
 
 
-def with_keys(trace: Trace, keys: dict[int, KeyEventReason]) -> Trace:
+def with_key_reasons(trace: Trace, keys: dict[int, KeyEventReason]) -> Trace:
     events = (replace(event, key=keys[event.id]) if event.id in keys else event for event in trace.events)
     return replace(trace, events=tuple(events))
 
@@ -64,13 +64,13 @@ class _Selection:
         self._focus = focus
         self._shard_paths = shard_paths
         self._groups = {node.name: node.group for node in index.trace.nodes if node.kind == "server"}
-        self._keys: dict[int, KeyEventReason] = {}
+        self._reasons: dict[int, KeyEventReason] = {}
         self._failure = self._failure_event()
         counterexample = filter(None, (focus.culprit, *focus.conflicting, *focus.others))
         ends = (index.completions.get(operation.index) for operation in counterexample)
         last = max(event.id for event in (self._failure, *ends) if event is not None)
-        self._last = last if focus.stalled_since is None else self._failure.id
-        self._events = [event for event in index.trace.events if event.id <= self._last]
+        self._last_id = last if focus.stalled_since is None else self._failure.id
+        self._events = [event for event in index.trace.events if event.id <= self._last_id]
         self._handler: Event | None = None
         """The event whose code produced the failure."""
         self._violator: Event | None = None
@@ -99,7 +99,7 @@ class _Selection:
         self._select_exceptions()
 
         # How the involved servers reached their state.
-        involved = {self._index.by_id[id].node for id, key in self._keys.items() if key.rank <= IMPORTANT}
+        involved = {self._index.by_id[id].node for id, key in self._reasons.items() if key.rank <= IMPORTANT}
         if involved.isdisjoint(self._index.servers):
             involved.update(self._index.servers)
         for server in self._index.servers:
@@ -118,7 +118,7 @@ class _Selection:
             self._select_handoffs(path)
         self._select_faults(involved)
 
-        trace = with_keys(self._index.trace, self._keys)
+        trace = with_key_reasons(self._index.trace, self._reasons)
         return replace(
             trace,
             failure=self._failure.id,
@@ -130,8 +130,12 @@ class _Selection:
     def _add(self, events: Iterable[Event | None], rank: int, reason: str) -> None:
         rank = min(rank, CONTEXT)
         for event in events:
-            if event and event.id <= self._last and (event.id not in self._keys or rank < self._keys[event.id].rank):
-                self._keys[event.id] = KeyEventReason(reason, rank)
+            if (
+                event
+                and event.id <= self._last_id
+                and (event.id not in self._reasons or rank < self._reasons[event.id].rank)
+            ):
+                self._reasons[event.id] = KeyEventReason(reason, rank)
 
     def _failure_event(self) -> Event:
         index, focus, source = self._index, self._focus, self._focus.source
@@ -160,7 +164,7 @@ class _Selection:
 
         requests = index.requests(operation.index)
         dropped = [event for event in (*requests, *received) if event.kind == "drop"]
-        self._add(_last_of_each(dropped, _link)[-LAST:], rank + 2, "dropped request or response")
+        self._add(_last_of_each(dropped, _link)[-RECENT_COUNT:], rank + 2, "dropped request or response")
         delivered = [event for event in requests if event.kind == "deliver"]
         self._add(_last_of_each(delivered, _link), CONTEXT, "request of an operation in the counterexample")
         effective = [event for event in delivered if event.changes]
@@ -178,11 +182,11 @@ class _Selection:
         # A quorum client computes its result from the last reply of each server.
         same_type = [reply for reply in replies if _type(reply) == _type(replies[-1])]
         quorum = _last_of_each(
-            [reply for reply in same_type if self._asking(reply) is self._asking(replies[-1])], _link
+            [reply for reply in same_type if self._request_of(reply) is self._request_of(replies[-1])], _link
         )
         has_several_replies = len(quorum) > 1
         self._add(quorum, rank + 1 if has_several_replies else CONTEXT, "response in the counterexample")
-        causes = islice(index.causes(replies[-1]), 2 * LAST)
+        causes = islice(index.causes(replies[-1]), 2 * RECENT_COUNT)
         path = filter(has_content, takewhile(lambda event: event.node in index.servers, causes))
         responder = index.by_id.get(replies[-1].cause)
         intermediate = [reply for reply in replies[:-1] if reply.changes]
@@ -199,7 +203,7 @@ class _Selection:
     def _outcome(self, operation: Operation) -> Event | None:
         """Return the completion of an operation, or its invocation if it got no response before the failure."""
         completion = self._index.completions.get(operation.index)
-        has_response = completion is not None and operation.outcome != "info" and completion.id <= self._last
+        has_response = completion is not None and operation.outcome != "info" and completion.id <= self._last_id
         return completion if has_response else self._index.invocations.get(operation.index)
 
     def _select_traffic(self, response: Event, rank: int) -> None:
@@ -212,7 +216,7 @@ class _Selection:
         lost = [receipt for event in traffic for receipt in index.receipts(event) if receipt.kind == "drop"]
         self._add(_last_of_each(lost, _link), rank, "sent between a request and its response, and dropped")
 
-    def _asking(self, reply: Event) -> Event:
+    def _request_of(self, reply: Event) -> Event:
         """Return the client event that sent the reply's request, or the reply itself if none is within two hops."""
         return next((cause for cause in islice(self._index.causes(reply), 2) if cause.node == reply.node), reply)
 
@@ -231,13 +235,13 @@ class _Selection:
         requests = [] if start.operation is None else self._index.requests(start.operation)
         for server in dict.fromkeys(request.node for request in requests):
             self._select_ignored_messages(server)
-        self._handler = next((event for event in reversed(requests) if event.code and event.id <= self._last), None)
+        self._handler = next((event for event in reversed(requests) if event.code and event.id <= self._last_id), None)
 
     def _select_violations(self) -> None:
         """Select the failure and the first broken invariant, the handlers before them, and the handlers' causes."""
         index = self._index
         violations = [event for event in self._events if event.kind in ("violation", "crash")]
-        self._add(violations[:LAST], RELEVANT, "violation")
+        self._add(violations[:RECENT_COUNT], RELEVANT, "violation")
         main_violations = [event for event in violations if event is violations[0] or event is self._failure]
         for violation in main_violations:
             handler = index.handler_before(violation)
@@ -250,7 +254,7 @@ class _Selection:
                 self._handler = handler
                 self._select_ignored_messages(handler.node)
             causes = (cause for cause in index.causes(handler) if cause.message is None or has_content(cause))
-            self._add(islice(causes, LAST), rank, "led to the violation")
+            self._add(islice(causes, RECENT_COUNT), rank, "led to the violation")
             fields = {change.variable for change in handler.changes}
             for server in index.servers:
                 earlier = (event for event in index.at(server, 0, handler.id - 1) if not event.is_first_start)
@@ -260,7 +264,7 @@ class _Selection:
 
     def _select_ignored_messages(self, node: str) -> None:
         """Of the server message types that the node never acted on, select the last message of the latest two."""
-        received = [event for event in self._index.at(node, 0, self._last) if event.kind == "deliver" and event.code]
+        received = [event for event in self._index.at(node, 0, self._last_id) if event.kind == "deliver" and event.code]
         effective = {_type(event) for event in received if not _is_missed(event)}
         ignored = [event for event in received if _type(event) not in effective and has_content(event)]
         ignored = [event for event in ignored if event.sender in self._index.servers]
@@ -270,7 +274,7 @@ class _Selection:
         raised = [event for event in self._events if event.errors and event.node in self._index.servers]
         raised = [event for event in raised if UNCAUGHT in event.details or not event.is_first_start]
         distinct = _last_of_each(raised, lambda event: event.errors[-1])
-        self._add(distinct[-LAST:], RELEVANT, "exception")
+        self._add(distinct[-RECENT_COUNT:], RELEVANT, "exception")
         for operation in self._focus.operations[:2]:
             meanwhile = [event for event in raised if operation.invoked <= event.time <= (operation.completed or 0)]
             self._add(meanwhile[-1:], IMPORTANT, "exception during an operation in the counterexample")
@@ -279,11 +283,11 @@ class _Selection:
     def _select_writers(self, server: str, rank: int) -> None:
         """Select the server's last changes of the key or its shard, with their causes and dropped messages."""
         handler = self._handler if self._is_responder(server) else None
-        last = self._last if handler is None else handler.id
+        last = self._last_id if handler is None else handler.id
         events = [event for event in reversed(self._index.at(server, 0, last)) if not event.is_first_start]
         writers = (event for event in events if any(map(self._changes_key, event.changes)))
         latest_rank = rank if handler is None else rank - 1
-        for age, writer in enumerate(islice(writers, LAST)):
+        for age, writer in enumerate(islice(writers, RECENT_COUNT)):
             self._add([writer], latest_rank + min(age, 1), "changed the key or its container")
             self._select_context(writer, rank + age)
         removals = (event for event in events if any(map(self._removes_key, event.changes)))
@@ -307,7 +311,7 @@ class _Selection:
     def _select_last_changes(self, server: str) -> None:
         """Select the last change of each field. A subnode, such as a replicated log, counts as one field."""
         last: dict[object, Event] = {}
-        for event in self._index.at(server, 0, self._last):
+        for event in self._index.at(server, 0, self._last_id):
             if event.is_first_start:
                 continue
             for change in event.changes:
@@ -315,7 +319,7 @@ class _Selection:
                     subnode, slash, _ = change.path[1].rpartition("/")
                     last[subnode if slash else change.variable] = event
         is_stall = self._focus.stalled_since is not None
-        for event in _last_of_each(sorted(last.values(), key=lambda event: event.id), _behaviour)[-2 * LAST :]:
+        for event in _last_of_each(sorted(last.values(), key=lambda event: event.id), _behaviour)[-2 * RECENT_COUNT :]:
             is_informative = not is_stall and not self._focus.keys and (event.kind != "timer" or len(event.changes) > 1)
             self._add([event], RELEVANT if is_informative else CONTEXT, "last change of a field")
             if is_stall:
@@ -336,7 +340,7 @@ class _Selection:
 
     def _select_disk_losses(self, server: str) -> None:
         """Select the last kill that lost writes, the last write that it lost, and the last deletions from the disk."""
-        events = self._index.at(server, 0, self._last)
+        events = self._index.at(server, 0, self._last_id)
         kills = [event for event in events if event.kind == "kill"]
         if lossy_kills := [kill for kill in kills if kill.changes or kill.files]:
             kill = lossy_kills[-1]
@@ -351,7 +355,7 @@ class _Selection:
         if kills:
             restarts = [event for event in events if event.kind == "start" and event.id > kills[-1].id]
             self._add([kills[-1], *restarts], CONTEXT, "last kill of an involved server")
-            recovered = restarts[-1].id if restarts else self._last
+            recovered = restarts[-1].id if restarts else self._last_id
             deletions = [event for event in events if event.kind != "kill" and _deletes_from_disk(event)]
             deletions = [event for event in deletions if event.id <= recovered or event.files]
             for event in deletions[-2:]:
@@ -391,7 +395,7 @@ class _Selection:
             changes = [event for event in self._events if event.node in members and event.previous_role is not None]
             elected = [event for event in changes if event.role in PRIMARY_ROLES]
             deposed = [event for event in changes if event.previous_role in PRIMARY_ROLES and event.kind != "kill"]
-            self._add([*elected[-LAST:], *deposed[-LAST:]], CONTEXT, "leader change")
+            self._add([*elected[-RECENT_COUNT:], *deposed[-RECENT_COUNT:]], CONTEXT, "leader change")
             failovers = elected[1:]
             self._add(failovers[-2:], RELEVANT, "leader change")
             for event in failovers[-1:]:
@@ -434,7 +438,7 @@ class _Selection:
 
     def _select_faults(self, involved: Collection[str]) -> None:
         """Select the faults that may have caused the top-ranked events, then the last faults on the involved nodes."""
-        best = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
+        best = [self._index.by_id[id] for id, key in self._reasons.items() if key.rank <= IMPORTANT]
         of_faults = [event for event in self._events if event.fault is not None or event.kind in ("fault", "heal")]
         starts = [event for event in of_faults if event.kind == "fault"]
         faults = [(start, _fault_events(of_faults, start.fault)) for start in starts]
@@ -443,10 +447,10 @@ class _Selection:
             self._add(events, IMPORTANT, "fault")
         hits = [events for start, events in faults if not start.targets or not {*start.targets}.isdisjoint(involved)]
         first = min(event.id for event in best)
-        for age, events in enumerate(reversed(hits[-MOST_FAULTS:])):
+        for age, events in enumerate(reversed(hits[-MAX_FAULTS:])):
             rank = IMPORTANT if age + len(linked) < 2 else RELEVANT
             self._add(events, rank if self._end_of(events) >= first else CONTEXT, "fault")
-        for _, events in faults[-LAST:]:
+        for _, events in faults[-RECENT_COUNT:]:
             self._add(events, CONTEXT, "fault")
 
     def _is_linked(self, event: Event, start: Event, fault_events: Sequence[Event]) -> bool:
@@ -456,17 +460,17 @@ class _Selection:
         return event.fault == start.fault
 
     def _end_of(self, fault_events: Sequence[Event]) -> int:
-        return fault_events[-1].id if fault_events[-1].kind in ("heal", "start", "resume") else self._last
+        return fault_events[-1].id if fault_events[-1].kind in ("heal", "start", "resume") else self._last_id
 
     def _look_at(self) -> tuple[int, ...]:
         """Return up to three events whose code to read first.
 
         The handlers before the failure and the first broken invariant come first, then exceptions and state changes.
         """
-        selected = [self._index.by_id[id] for id in self._keys]
+        selected = [self._index.by_id[id] for id in self._reasons]
         candidates = [event for event in selected if event.code and event.node in self._index.servers]
         candidates = [event for event in candidates if event.errors or event.changes]
-        candidates.sort(key=lambda event: (self._keys[event.id].rank - 2 * bool(event.errors), -event.id))
+        candidates.sort(key=lambda event: (self._reasons[event.id].rank - 2 * bool(event.errors), -event.id))
         violator = self._violator if self._violator and self._violator.code else None
         return tuple(dict.fromkeys(event.id for event in (self._handler, violator, *candidates) if event is not None))[
             :3

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ..events.effects import file_text, ordered_changes
 from ..events.row_context import RowContext
-from ..events.rows import LONGEST, cells_of, change_text, field_texts, message_text
+from ..events.rows import MAX_PAYLOAD_CHARS, cells_of, change_text, field_texts, message_text
 from ..events.schema import Call, Change, Event, FinalState, Json, Location, Trace
 from ..events.state import field_changes, state_after
 from ..events.values import has_key, path_text, text
@@ -20,17 +20,17 @@ from ..terminal.event_table import Columns, milliseconds
 from ..terminal.line import Line
 from .index import Index
 
-MOST_LINES: Final = 6
+MAX_LINES: Final = 6
 """The number of an event's changes, file calls or messages that are shown in a long listing."""
 
 FEW_EVENTS: Final = 3
 """Up to this many events are shown with all their changes, and with the source of every function."""
 
-MOST_CALLEES: Final = 4
+MAX_CALLEES: Final = 4
 """The number of callees whose source is shown per event. Up to the same number of others are listed by name."""
 
-MOST_VARIABLES: Final = 16
-LONGEST_VALUE: Final = 120
+MAX_VARIABLES: Final = 16
+MAX_VALUE_CHARS: Final = 120
 _INDENT: Final = " " * 6
 
 
@@ -56,24 +56,24 @@ class Filter:
         return not self.keys or has_key(_contents(event), self.keys)
 
 
-def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
+def listing(trace: Trace, event_filter: Filter, width: int) -> Iterator[Line]:
     """Yield the matching events, the source of the `look_at` events, and the final state in a liveness failure."""
-    matching = [event for event in trace.events if wanted.matches(event, trace.origin)]
-    events = [event for event in matching if wanted.all or event.key is not None or event.nearby]
+    matching = [event for event in trace.events if event_filter.matches(event, trace.origin)]
+    events = [event for event in matching if event_filter.all or event.key is not None or event.nearby]
     more = f" (use --all for {len(matching) - len(events):,} more)" if len(matching) > len(events) else ""
     yield Line(f"Showing {len(events):,} of {pluralize(trace.total, 'event')}{more}:", "strong")
-    if not matching and (wanted.since or wanted.until):
+    if not matching and (event_filter.since or event_filter.until):
         yield Line("Times without a unit are seconds. For the times in the table, add ms, as in --since 120ms.", "dim")
-    if wanted.all and len(trace.events) < trace.total:
+    if event_filter.all and len(trace.events) < trace.total:
         yield Line(f"The trace is complete only in {_window_times(trace)}.", "dim")
-    printer = _Printer(trace, width, is_complete=wanted.all or len(events) <= FEW_EVENTS)
+    printer = _Printer(trace, width, is_complete=event_filter.all or len(events) <= FEW_EVENTS)
     yield from printer.events(events)
     for event in events:
         if len(events) <= FEW_EVENTS or event.id in trace.conclusions.look_at:
             yield from printer.source(event)
     state = state_after(trace, trace.failure or 0) if trace.final_states else {}
     for final in trace.final_states:
-        if not wanted.nodes or final.node in wanted.nodes:
+        if not event_filter.nodes or final.node in event_filter.nodes:
             yield from printer.final_state(final, state.get(final.node, {}).get("memory"))
 
 
@@ -99,7 +99,7 @@ class _Printer:
     def source(self, event: Event) -> Iterator[Line]:
         """Yield the source of the handler, and of the callees that are rarest in the trace or took the rarest paths."""
         rarest = self._rarest_first([call for call in event.code[1:] if call not in self._printed])
-        omitted = [] if self._is_complete else rarest[MOST_CALLEES:]
+        omitted = [] if self._is_complete else rarest[MAX_CALLEES:]
         for call in event.code:
             function = self._trace.functions[call.function]
             if call in self._printed or not function.source or call in omitted:
@@ -117,8 +117,8 @@ class _Printer:
         if omitted:
             time = f"{milliseconds(event.time - self._trace.origin)}ms"
             yield from (Line(""), Line(f"Also executed (for the source, pass --since {time} --until {time}):", "dim"))
-            yield from (Line(f"  {self._function(call)}", "dim") for call in omitted[:MOST_CALLEES])
-            if more := len(omitted[MOST_CALLEES:]):
+            yield from (Line(f"  {self._function(call)}", "dim") for call in omitted[:MAX_CALLEES])
+            if more := len(omitted[MAX_CALLEES:]):
                 yield Line(f"  … {pluralize(more, 'more function')}", "dim")
 
     def final_state(self, final: FinalState, memory: Json) -> Iterator[Line]:
@@ -132,7 +132,7 @@ class _Printer:
         fields = field_changes(Change(("memory",), "set", after=memory)) if memory else ()
         in_order = sorted(fields, key=lambda field: ("/" in field.path[1], len(field.path)))
         lines = [self._labelled("state", f"{path_text(field.path)} = {text(field.after)}") for field in in_order]
-        yield from self._wrapped(self._first(lines, MOST_VARIABLES))
+        yield from self._wrapped(self._truncated(lines, MAX_VARIABLES))
 
     def _row(self, event: Event) -> TableRow:
         """Return a row with every field of the message. The effects follow on separate lines."""
@@ -149,9 +149,9 @@ class _Printer:
         return list(dict.fromkeys(call for pair in zip(by_path, by_function, strict=True) for call in pair))
 
     def _details(self, event: Event) -> Iterator[Line]:
-        if event.message is not None and len(event.message.data) > LONGEST:  # The row has only its start.
+        if event.message is not None and len(event.message.data) > MAX_PAYLOAD_CHARS:  # The row has only its start.
             parts = wrap(printable(event.message.data), self._width - len(self._labelled("data", ".").text))
-            yield from self._first([self._labelled("data", part) for part in parts])
+            yield from self._truncated([self._labelled("data", part) for part in parts])
         if event.code:
             yield self._labelled("code", self._function(event.code[0]))
         if event.previous_role is not None and event.kind not in ("role", "kill"):
@@ -159,15 +159,17 @@ class _Printer:
         changes = [
             change for change in ordered_changes(event, self._trace.keys) if not (event.files and change.is_on_disk)
         ]
-        yield from self._first(
-            [self._labelled("state", change_text(change, LONGEST_VALUE), change.at) for change in changes]
+        yield from self._truncated(
+            [self._labelled("state", change_text(change, MAX_VALUE_CHARS), change.at) for change in changes]
         )
         files = () if event.kind == "file" else event.files
-        yield from self._first([self._labelled("file", f"{file_text(file)} {file.data}", file.at) for file in files])
+        yield from self._truncated(
+            [self._labelled("file", f"{file_text(file)} {file.data}", file.at) for file in files]
+        )
         if event.synced:
             yield self._labelled("disk", "sync")
         if event.kind != "send":
-            yield from self._first(list(self._sends(event)))
+            yield from self._truncated(list(self._sends(event)))
         yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
         for label, value in event.details.items():
             yield from (
@@ -185,7 +187,7 @@ class _Printer:
 
     def _labelled(self, label: str, value: str, at: Location | None = None) -> Line:
         where = "" if at is None else f"  {self._trace.functions[at.function].file.rpartition('/')[2]}:{at.line}"
-        return Line(truncate_text(f"{_INDENT}{label:7} {value}".rstrip(), LONGEST) + where, "dim")
+        return Line(truncate_text(f"{_INDENT}{label:7} {value}".rstrip(), MAX_PAYLOAD_CHARS) + where, "dim")
 
     def _wrapped(self, lines: Iterable[Line]) -> Iterator[Line]:
         for line in lines:
@@ -196,7 +198,7 @@ class _Printer:
         function = self._trace.functions[call.function]
         return f"{function.file}:{call.entry or function.first_line} {function.name}"
 
-    def _first(self, lines: list[Line], limit: int = MOST_LINES) -> list[Line]:
+    def _truncated(self, lines: list[Line], limit: int = MAX_LINES) -> list[Line]:
         if self._is_complete or len(lines) <= limit + 1:
             return lines
         return [*lines[:limit], self._labelled("", f"… {len(lines) - limit} more with --all")]

@@ -14,9 +14,9 @@ from ..events.schema import ESSENTIAL, IMPORTANT, RELEVANT, Event
 from ..events.state import field_changes
 from .index import Index, has_content
 
-MOST_PER_RULE: Final = 4
-FEWEST_REPEATS: Final = 3
-MOST_HOPS: Final = 4
+MAX_PER_RULE: Final = 4
+MIN_REPETITIONS: Final = 3
+MAX_HOPS: Final = 4
 
 
 class Choice(NamedTuple):
@@ -49,11 +49,11 @@ def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]
     last_requests = _last_of_each_type(requests)
     yield Choice(last_requests, ESSENTIAL, "last request of a waiting client")
     yield Choice(_last_of_each_type(responses), ESSENTIAL, "last response to the waiting client")
-    other_requests = _distinct(requests)[-MOST_PER_RULE:]
+    other_requests = _distinct(requests)[-MAX_PER_RULE:]
     yield Choice(other_requests, IMPORTANT, "request of a waiting client")
 
     accepted = [request for request in requests if request.changes][:1]
-    progress = _distinct(reversed(list(_consequences(index, accepted, failure))))[:MOST_PER_RULE]
+    progress = _distinct(reversed(list(_consequences(index, accepted, failure))))[:MAX_PER_RULE]
     yield Choice([*accepted, *progress], IMPORTANT, "progress of the stuck request")
 
     deliveries = [event for event in (*last_requests, *other_requests, *progress) if event.kind == "deliver"]
@@ -65,10 +65,10 @@ def _server_events(index: Index, start: Event, stall: Sequence[Event], contacted
     """Select what the contacted servers and their peers did. The last event of `stall` is the failure."""
     failure = stall[-1]
     repeated = _repeated(stall, contacted, index.servers)
-    messages = [event for event in repeated if event.kind != "timer"][:MOST_PER_RULE]
+    messages = [event for event in repeated if event.kind != "timer"][:MAX_PER_RULE]
     timers = [event for event in repeated if event.kind == "timer"]
     yield Choice([*messages, *timers[:2]], IMPORTANT, "repeats during the stall")
-    yield Choice(repeated[: 2 * MOST_PER_RULE], RELEVANT, "repeats during the stall")
+    yield Choice(repeated[: 2 * MAX_PER_RULE], RELEVANT, "repeats during the stall")
 
     for drop in _unrepaired_drops(index, contacted, failure):
         yield Choice(
@@ -80,7 +80,7 @@ def _server_events(index: Index, start: Event, stall: Sequence[Event], contacted
     involved = [*sorted(contacted), *sorted(peers - contacted)]
     for position, server in enumerate(involved):
         changes = _state_changes(index.at(server, 0, failure.id), start, context)
-        rank = ESSENTIAL if position <= MOST_PER_RULE else IMPORTANT
+        rank = ESSENTIAL if position <= MAX_PER_RULE else IMPORTANT
         yield Choice(_last_change(changes), rank, "last state change of an involved server")
         yield Choice(_distinct(changes)[-2:], RELEVANT, "state change of an involved server")
 
@@ -114,7 +114,7 @@ def _last_change(changes: Sequence[Event]) -> Sequence[Event]:
 def _consequences(index: Index, events: Sequence[Event], failure: Event) -> Iterator[Event]:
     """Yield the messages and timers that follow from the events, breadth first."""
     causes = {event.id for event in events}
-    for _ in range(MOST_HOPS):
+    for _ in range(MAX_HOPS):
         effects = [event for event in index.trace.events if event.cause in causes and event.id < failure.id]
         at_servers = [event for event in effects if event.node in index.servers]
         yield from (event for event in at_servers if has_content(event) or event.changes)
@@ -135,7 +135,7 @@ def _repeated(stall: Sequence[Event], contacted: set[str], servers: Sequence[str
     counts = Counter(map(repetition_key, events))
     halfway = (stall[0].time + stall[-1].time) // 2
     late = (event for event in events if event.time >= halfway)
-    repeated = _distinct(event for event in late if counts[repetition_key(event)] >= FEWEST_REPEATS)
+    repeated = _distinct(event for event in late if counts[repetition_key(event)] >= MIN_REPETITIONS)
 
     def order(event: Event) -> tuple[int, ...]:
         return event.kind == "drop", bool(event.changes or event.sends), -counts[repetition_key(event)]
@@ -148,7 +148,7 @@ def _state_changes(events: Sequence[Event], start: Event, context: RowContext) -
     counts = Counter(change.path for event in events if event.id > start.id for change in event.changes)
 
     def is_progress(event: Event) -> bool:
-        lasting = [change for change in event.changes if counts[change.path] < FEWEST_REPEATS]
+        lasting = [change for change in event.changes if counts[change.path] < MIN_REPETITIONS]
         return any(
             not context.is_timestamp(field.after, event) for change in lasting for field in field_changes(change)
         )
@@ -162,7 +162,7 @@ def _state_changes(events: Sequence[Event], start: Event, context: RowContext) -
 
 def _last_of_each_type(events: Sequence[Event]) -> list[Event]:
     last = {(event.kind, event.message.type): event for event in events if event.message}
-    return sorted(last.values(), key=lambda event: event.id)[-MOST_PER_RULE:]
+    return sorted(last.values(), key=lambda event: event.id)[-MAX_PER_RULE:]
 
 
 def _distinct(events: Iterable[Event]) -> list[Event]:

@@ -12,9 +12,9 @@ from ..events.state import state_after
 from ..events.values import compact, path_text, words_in
 from ..model.trace_summary import StalledNode
 
-MOST_NODES: Final = 6
-MOST_VARIABLES: Final = 8
-LONGEST_VALUE: Final = 40
+MAX_NODES: Final = 6
+MAX_VARIABLES: Final = 8
+MAX_VALUE_CHARS: Final = 40
 _STOPPED: Final = {"kill": "down", "pause": "paused"}
 
 
@@ -39,7 +39,7 @@ def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
         facts = [status, *_variables(memory, during_stall, trace)]
         if final := final_states.get(node.name):
             facts.append(f"timers: {', '.join(final.timers) or 'none'}")
-            facts += (f"task {task}" for task in final.tasks[:MOST_VARIABLES])
+            facts += (f"task {task}" for task in final.tasks[:MAX_VARIABLES])
         if any(facts):
             yield StalledNode(node.name, tuple(filter(None, facts)))
 
@@ -55,7 +55,7 @@ def _representatives(trace: Trace, events: Sequence[Event]) -> list[Node]:
         is_central = node.kind == "client" or status in PRIMARY_ROLES
         order[node] = (node.kind, node.group, status) in seen, not is_central, node.name not in involved
         seen.add((node.kind, node.group, status))
-    chosen = sorted(candidates, key=order.__getitem__)[:MOST_NODES]
+    chosen = sorted(candidates, key=order.__getitem__)[:MAX_NODES]
     return [node for node in candidates if node in chosen]
 
 
@@ -85,15 +85,15 @@ def _variables(memory: Json, events: Sequence[Event], trace: Trace) -> list[str]
         if name in used and not is_peer_list and value not in ("…", events[0].node):
             is_in_subnode = "/" in path[1]
             order = is_in_subnode, name not in tested, isinstance(value, list | dict)
-            ranked.append((order, f"{path_text(path)}={compact(value, LONGEST_VALUE) or _size(value)}"))
+            ranked.append((order, f"{path_text(path)}={compact(value, MAX_VALUE_CHARS) or _size(value)}"))
     ranked.sort(key=lambda pair: pair[0])
-    return [text for _, text in ranked[:MOST_VARIABLES]]
+    return [text for _, text in ranked[:MAX_VARIABLES]]
 
 
 def _size(value: Json) -> str:
     """Describe a value that is too long to show: a mapping by its keys, and anything else by its length."""
     items: Json = value.get("$set", value.get("$raw", value)) if isinstance(value, dict) else value
-    if isinstance(items, dict) and len(keys := ", ".join(key.strip(".") for key in items)) <= LONGEST_VALUE:
+    if isinstance(items, dict) and len(keys := ", ".join(key.strip(".") for key in items)) <= MAX_VALUE_CHARS:
         return f"<entries {keys}>"
     return f"<length {len(items)}>"
 
@@ -101,7 +101,7 @@ def _size(value: Json) -> str:
 def _attributes(path: tuple[str, ...], value: Json) -> Iterator[tuple[tuple[str, ...], Json]]:
     """Yield each variable. An object that is too long to show whole is split into its attributes."""
     is_object = isinstance(value, dict) and all(segment == "$" or segment.startswith(".") for segment in value)
-    if is_object and (len(path) == 1 or not compact(value, LONGEST_VALUE)):
+    if is_object and (len(path) == 1 or not compact(value, MAX_VALUE_CHARS)):
         for segment, part in value.items():
             if segment != "$":
                 yield from _attributes((*path, segment), part)

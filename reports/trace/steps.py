@@ -11,7 +11,7 @@ from ..events.schema import Kind
 ABSENT: Final = UNSET
 """Marks a value that did not exist before or after a change."""
 
-MOST: Final = 100_000
+MAX_UNCOMPRESSED_EVENTS: Final = 100_000
 """The maximum number of events that are kept uncompressed."""
 
 HANDLED: Final = ("deliver", "timer", "start", "invoke")

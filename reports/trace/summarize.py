@@ -17,21 +17,21 @@ from ..model import trace_summary as stored
 from .stalled_nodes import stalled_nodes
 from .table_rows import table_rows
 
-MOST_STEPS: Final = 24
-MOST_CHANGES: Final = 21
+MAX_STEPS: Final = 24
+MAX_CHANGES: Final = 21
 
 NODE_EVENTS: Final = {kind: kind for kind in ("invoke", "deliver", "drop", "timer", "kill", "start")}
 
 
-def summarize_trace(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, most_events: int = 28) -> stored.TraceSummary:
+def summarize_trace(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, max_events: int = 28) -> stored.TraceSummary:
     """`types` maps the kinds of events that `TraceSummary.events` lists to their documented `type`."""
     conclusions, key_events = trace.conclusions, trace.key_events
     repeated = {event: operation for operation, event in conclusions.executed_twice}
     listed = [event for event in trace.events if event.kind in types and (event.key or event.nearby)]
-    detailed = _best(listed, most_events, conclusions.look_at)
+    detailed = _best(listed, max_events, conclusions.look_at)
     by_id = {event.id: event for event in detailed}
     look_at = tuple(id for id in conclusions.look_at if id in by_id)
-    steps = _best(key_events, MOST_STEPS, (trace.failure, conclusions.point_of_no_return, *repeated))
+    steps = _best(key_events, MAX_STEPS, (trace.failure, conclusions.point_of_no_return, *repeated))
     context = RowContext.of(trace)
     return stored.TraceSummary(
         sentences=tuple(_step(trace, context, event, repeated.get(event.id)) for event in steps),
@@ -88,7 +88,7 @@ def _details(trace: Trace, event: Event, type_: str) -> stored.Event:
         sender=event.sender,
         message=message.type,
         fields={name: _scalar(value) for name, value in (message.fields | payload).items()},
-        changed=(*map(_state_change, changes[:MOST_CHANGES]), *map(_file_change, event.files[:MOST_CHANGES])),
+        changed=(*map(_state_change, changes[:MAX_CHANGES]), *map(_file_change, event.files[:MAX_CHANGES])),
         sent=tuple((send.message.type, send.to) for send in event.sends),
         handler=_handler(trace, event),
         code=_code(trace, event),

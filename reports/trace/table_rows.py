@@ -10,14 +10,14 @@ from ..events.effects import shows_disk
 from ..events.row_context import RowContext
 from ..events.rows import Cells, cells_of
 from ..events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Trace
-from ..model.trace_summary import MOST_ROWS, TableRow
+from ..model.trace_summary import MAX_MAIN_ROWS, TableRow
 from .liveness_events import repetition_key
 
-FEWEST_ROWS: Final = 8
+MIN_ROWS: Final = 8
 """A shorter table is filled up with less important events."""
-MOST_STALL_ROWS: Final = 18
-MOST_VERBOSE_ROWS: Final = 24
-MOST_FAULT_ROWS: Final = 4
+MAX_STALL_ROWS: Final = 18
+MAX_VERBOSE_ROWS: Final = 24
+MAX_FAULT_ROWS: Final = 4
 """The limit for faults that are not known to be required. A run that was not shrunk has many of them."""
 
 Group = list[Event]
@@ -33,7 +33,7 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
         groups.setdefault(content if is_mergeable and event.id != trace.failure else event.id, []).append(event)
     best_first = sorted(groups.values(), key=lambda group: (_rank(group, trace), -group[0].id))
     main = _main_groups(best_first, trace, context)
-    minor = [group for group in best_first[:MOST_VERBOSE_ROWS] if group not in main]
+    minor = [group for group in best_first[:MAX_VERBOSE_ROWS] if group not in main]
     return tuple(
         TableRow(
             time=group[0].time,
@@ -70,13 +70,13 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
     for group in best_first:
         event = group[0]
         rank = _rank(group, trace)
-        limit = MOST_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MOST_ROWS
+        limit = MAX_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MAX_MAIN_ROWS
         if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= limit):
             break
         is_bare_fault = (event.fault is not None or event.kind == "heal") and not (event.changes or event.files)
         if is_bare_fault and rank > ESSENTIAL and event.fault not in trace.conclusions.required_faults:
             fault_rows += 1
-            if fault_rows > MOST_FAULT_ROWS and context.has_state:
+            if fault_rows > MAX_FAULT_ROWS and context.has_state:
                 continue
         if rank <= IMPORTANT or context.is_stall or _is_notable(event, context):
             chosen.append(group)
@@ -84,7 +84,7 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
             fillers.append(group)
     if not context.has_state:
         fillers += (group for group in best_first if _rank(group, trace) >= CONTEXT)
-    return chosen + fillers[: max(0, FEWEST_ROWS - len(chosen))]
+    return chosen + fillers[: max(0, MIN_ROWS - len(chosen))]
 
 
 def _is_notable(event: Event, context: RowContext) -> bool:

@@ -47,12 +47,12 @@ def accesses_of(request: Request | None) -> tuple[Access, ...]:
     if request is None or request.language == "http":
         return ()
     if request.language == "redis":
-        return tuple(_of_command(request.text, request.parameters))
+        return tuple(_redis_accesses(request.text, request.parameters))
     of_statement = resolve("splitbrain.reports.traffic.sql_accesses:accesses_of_statement")
     return tuple(of_statement(request.text, request.parameters))
 
 
-def _of_command(name: str, arguments: Row) -> Iterator[Access]:
+def _redis_accesses(name: str, arguments: Row) -> Iterator[Access]:
     writes = name.startswith("ZREM") or not _READS.fullmatch(name)
     has_one_field = name in ("HGET", "HSET", "HINCRBY", "HDEL") and len(arguments) in (2, 3)
     for key in _redis_keys(name, arguments):

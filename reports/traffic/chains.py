@@ -17,9 +17,9 @@ from ..formatting.named_values import atoms
 from .exchanges import Exchange
 from .formatting import words_in
 
-REACTION: Final = 3 * MILLISECOND
+MAX_REACTION_NS: Final = 3 * MILLISECOND
 """The maximum delay from a message to a request that it causes, including any connection setup."""
-SHORTEST_ID: Final = 4
+MIN_ID_LENGTH: Final = 4
 """The minimum length of an ID. Shorter values could be counts, status codes or row numbers."""
 
 
@@ -31,7 +31,7 @@ class Chains:
     ) -> None:
         self.exchanges = [exchange for exchange in exchanges if not exchange.is_handshake]
         self.servers = servers
-        self._by_id = {id_: op for op in operations for id_ in atoms(op.input) if len(id_) >= SHORTEST_ID}
+        self._by_id = {id_: op for op in operations for id_ in atoms(op.input) if len(id_) >= MIN_ID_LENGTH}
         self._by_client: defaultdict[str | None, list[Operation]] = defaultdict(list)
         for operation in operations:
             self._by_client[operation.node].append(operation)
@@ -60,7 +60,7 @@ class Chains:
 
     def ids(self, exchange: Exchange) -> list[str]:
         """Return the operation IDs that the exchange's request contains."""
-        return sorted(word for word in asked_words(exchange) if word in self._by_id)
+        return sorted(word for word in request_words(exchange) if word in self._by_id)
 
     def _find_operation(self, exchange: Exchange) -> Operation | None:
         if exchange.client not in self.servers:
@@ -72,17 +72,17 @@ class Chains:
         if id_ := next((id_ for source in id_sources for id_ in self.ids(source)), None):
             return self._by_id[id_]
         is_background = self.root(exchange).client in self.servers
-        if is_background and len(jobs := answered_words(exchange) & self._by_id.keys()) == 1:
+        if is_background and len(jobs := reply_words(exchange) & self._by_id.keys()) == 1:
             return self._by_id[jobs.pop()]  # A worker has taken its next job.
         return self._operations[self._causes[exchange]] if exchange in self._causes else None
 
 
-def asked_words(exchange: Exchange) -> set[str]:
+def request_words(exchange: Exchange) -> set[str]:
     """Return the numbers and words in the request."""
     return words_in((exchange.request.text, *exchange.request.parameters)) if exchange.request else set()
 
 
-def answered_words(exchange: Exchange) -> set[str]:
+def reply_words(exchange: Exchange) -> set[str]:
     """Return the numbers and words in the reply's rows."""
     return words_in([cell for row in exchange.reply.rows for cell in row]) if exchange.reply else set()
 
@@ -105,5 +105,5 @@ def _with_causes(exchanges: Sequence[Exchange], servers: Collection[str]) -> Ite
             continue
         node_arrivals = arrivals[exchange.client]
         index = bisect_right(node_arrivals, exchange.sent, key=lambda arrival: arrival[0])
-        is_reaction = index and exchange.sent - node_arrivals[index - 1][0] <= REACTION
+        is_reaction = index and exchange.sent - node_arrivals[index - 1][0] <= MAX_REACTION_NS
         yield exchange, node_arrivals[index - 1][1] if is_reaction else None

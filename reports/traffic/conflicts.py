@@ -9,7 +9,7 @@ from .accesses import accesses_of
 from .chains import Chains
 from .exchanges import Exchange
 
-NEARBY: Final = 20
+MAX_LOOKBACK: Final = 20
 """How far to search back from a write: this many causes for its read, and this many writes for a rival."""
 
 
@@ -58,7 +58,7 @@ def lifetime(exchange: Exchange) -> Lifetime:
 
 def read_before(write: Exchange, chains: Chains) -> Exchange | None:
     """Return the earlier read of the same rows on which the write is probably based."""
-    for cause in islice(chains.causes(write), NEARBY):
+    for cause in islice(chains.causes(write), MAX_LOOKBACK):
         if conflict(cause, write):
             return None if writes(cause) else cause
     return None
@@ -69,7 +69,7 @@ def races(changes: Sequence[Exchange], chains: Chains) -> Iterator[Race]:
     ordered = sorted(changes, key=lambda write: write.end)
     for index, write in enumerate(ordered):
         if (read := read_before(write, chains)) is not None:
-            for rival in ordered[max(0, index - NEARBY) : index]:
+            for rival in ordered[max(0, index - MAX_LOOKBACK) : index]:
                 is_unseen = rival.transaction is not write.transaction and lifetime(rival).end > read.end
                 if is_unseen and conflict(read, rival) and not _has_waited(read):
                     yield Race(read, rival, write)

@@ -41,19 +41,19 @@ class Contacts:
         responders = self._senders(final.src, operation.invoked, final.sent)
         return final.dst if all(transfer.dst in (final.dst, *responders) for transfer in requests) else ""
 
-    def is_unanswered(self, operation: Operation) -> bool:
+    def received_nothing(self, operation: Operation) -> bool:
         """Return whether the client is known to have received no data during the operation."""
         client = operation.node or ""
         end = operation.completed
         return client in self._received and end is not None and not self._senders(client, operation.invoked, end)
 
-    def answered_at(self, server: str, operation: Operation) -> int | None:
+    def responded_at(self, server: str, operation: Operation) -> int | None:
         """Return when the server sent the last bytes that the client received from it during the operation."""
         received = self._arrivals(operation.node or "", operation.invoked, operation.completed or operation.invoked)
         sent = (transfer.sent for transfer in received if transfer.src == server and transfer.sent >= operation.invoked)
         return max(sent, default=None)
 
-    def unheard_since(self, server: str, operation: Operation) -> int | None:
+    def peers_silent_since(self, server: str, operation: Operation) -> int | None:
         """Return when the server last received data from a peer, provided that none arrived during the operation."""
         received = self._arrivals(server, 0, operation.completed or operation.invoked)
         last = next((transfer.arrived for transfer in reversed(received) if transfer.src in self._servers), None)

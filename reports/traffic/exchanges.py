@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from .observations import Traffic
 from .protocols.conversation import Conversation
 from .protocols.messages import Reply, Request
-from .transfer import LATE, Transfer
+from .transfer import LATE_NS, Transfer
 
 
 @dataclass(eq=False)
@@ -32,7 +32,7 @@ class Exchange:
     sent: int
     arrived: int | None = None
     reply: Reply | None = None
-    answered: int | None = None
+    replied: int | None = None
     returned: int | None = None
     transaction: list["Exchange"] = field(default_factory=list, repr=False)
     transfers: list[Transfer] = field(default_factory=list, repr=False)
@@ -52,7 +52,7 @@ class Exchange:
     @property
     def is_disturbed(self) -> bool:
         """Whether the request failed, was slow, or got no response."""
-        return not self.has_succeeded or self.returned is None or self.returned - self.sent >= LATE
+        return not self.has_succeeded or self.returned is None or self.returned - self.sent >= LATE_NS
 
     @property
     def is_left_open(self) -> bool:
@@ -67,7 +67,7 @@ class Exchange:
     @property
     def end(self) -> int:
         """The last recorded time at the server, or the send time if the request never arrived."""
-        return self.answered or self.arrived or self.sent
+        return self.replied or self.arrived or self.sent
 
 
 def exchanges_of(traffic: Traffic) -> list[Exchange]:
@@ -102,7 +102,7 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
                     waiting.appendleft(Exchange(transfer.connection, transfer.dst, transfer.src, None, transfer.sent))
                 exchange = waiting[0]
                 exchange.reply = message
-                exchange.answered = transfer.sent
+                exchange.replied = transfer.sent
                 exchange.returned = arrived
                 if not message.is_partial:
                     yield waiting.popleft()

@@ -8,9 +8,9 @@ from typing import Final
 from ..formatting.text import pluralize, printable
 from .protocols.messages import Cell, Reply, Request, Row
 
-LONGEST: Final = 150
+MAX_CHARS: Final = 150
 """The maximum length of a statement, its parameters, or a row, in characters."""
-ROWS: Final = 3
+MAX_ROWS: Final = 3
 
 _WORD: Final = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
 _STRING: Final = r"('(?:[^']|'')*')"
@@ -24,12 +24,12 @@ def request_text(request: Request) -> str:
     return f"{sql} [{_row(request.parameters)}]" if request.parameters else sql
 
 
-def reply_text(reply: Reply, wanted: Collection[str] = ()) -> str:
+def reply_text(reply: Reply, keywords: Collection[str] = ()) -> str:
     """Format a reply, as in `200 paid` or `UPDATE 1`. In a long result, prefer rows that contain a keyword."""
     all_rows = rows = _without_markup(reply.rows)
-    if len(rows) > ROWS:
-        rows = tuple(row for row in rows if not words_in(row).isdisjoint(wanted))[:ROWS] or rows[:ROWS]
-    texts = [_row(row, reply.columns, wanted) for row in rows]
+    if len(rows) > MAX_ROWS:
+        rows = tuple(row for row in rows if not words_in(row).isdisjoint(keywords))[:MAX_ROWS] or rows[:MAX_ROWS]
+    texts = [_row(row, reply.columns, keywords) for row in rows]
     if len(rows) < len(all_rows):
         texts.append(f"… ({pluralize(len(all_rows), 'row')})")
     status = "" if re.fullmatch(r"SELECT \d+", reply.status) else _line(reply.status)
@@ -69,11 +69,11 @@ def _row(row: Row, columns: Collection[str] = (), keywords: Collection[str] = ()
         cells = [f"{name}={cell}" for name, cell in zip(columns, cells, strict=True)]
     text = ", ".join(cells)
     first = next((match.start() for match in _WORD.finditer(text) if match[0] in keywords), 0)
-    is_hidden = len(text) > LONGEST and first > LONGEST // 3
+    is_hidden = len(text) > MAX_CHARS and first > MAX_CHARS // 3
     return _line(f"…{text[first - 30 :]}" if is_hidden else text)
 
 
-def _line(text: str, limit: int = LONGEST) -> str:
+def _line(text: str, limit: int = MAX_CHARS) -> str:
     """Shorten text to one line. Keep its end, where a statement has its conditions.
 
     Backticks are replaced, because they would end a code span on a page.

@@ -15,11 +15,11 @@ from .accesses import accesses_of
 from .protocols.conversation import Conversation
 from .protocols.messages import Reply, Request
 
-LONGEST: Final = 70
+MAX_KIND_CHARS: Final = 70
 _VALUE: Final = re.compile(r"'(?:[^']|'')*'|\$?\b\d[\d.]*\b")
 _WORD_WITH_DIGIT: Final = re.compile(r"[\w.-]*\d[\w.-]*")
 _CHANGES: Final = re.compile(r"\b(INSERT|UPDATE|DELETE|MERGE|CREATE|ALTER|DROP|TRUNCATE|CALL)\b", re.IGNORECASE)
-_FRAMES: Final = re.compile(r"(BEGIN|START|SAVEPOINT|RELEASE|ROLLBACK|MULTI)\b[^;]*;?$", re.IGNORECASE)
+_TRANSACTION_CONTROL: Final = re.compile(r"(BEGIN|START|SAVEPOINT|RELEASE|ROLLBACK|MULTI)\b[^;]*;?$", re.IGNORECASE)
 _COMMITS: Final = re.compile(r"(COMMIT|END|EXEC)\b", re.IGNORECASE)
 
 
@@ -29,7 +29,7 @@ class KindReader:
     def __init__(self, port: int) -> None:
         self._conversation = Conversation()
         self._opaque = InFlightMessage(f"data to port {port}", writes=True)
-        self._unanswered: deque[InFlightMessage | None] = deque()
+        self._pending: deque[InFlightMessage | None] = deque()
         self._in_transaction = False
         self._uncommitted: InFlightMessage | None = None
         """The last write of the open transaction. Its commit is named after it."""
@@ -39,27 +39,27 @@ class KindReader:
         messages = self._conversation.feed(data, from_client=from_client)
         if self._conversation.is_opaque:
             return [self._opaque]
-        classified = (self._request(item) if isinstance(item, Request) else self._answer(item) for item in messages)
+        classified = (self._request(item) if isinstance(item, Request) else self._response(item) for item in messages)
         return [item for item in classified if item is not None]
 
     def _request(self, request: Request) -> InFlightMessage | None:
         text = request.text.strip()
         last_write = self._uncommitted
-        if request.is_handshake or _FRAMES.match(text):
+        if request.is_handshake or _TRANSACTION_CONTROL.match(text):
             message = None
         elif _COMMITS.match(text):
             message = last_write and last_write._replace(
                 kind=f"the commit of {last_write.kind}", in_transaction=False, ends_transaction=True
             )
         else:
-            message = _passing(request)._replace(in_transaction=self._in_transaction)
-        self._unanswered.append(message)
+            message = _classify(request)._replace(in_transaction=self._in_transaction)
+        self._pending.append(message)
         return message
 
-    def _answer(self, reply: Reply) -> InFlightMessage | None:
-        if reply.is_pushed or not self._unanswered:
+    def _response(self, reply: Reply) -> InFlightMessage | None:
+        if reply.is_pushed or not self._pending:
             return None
-        request = self._unanswered[0] if reply.is_partial else self._unanswered.popleft()
+        request = self._pending[0] if reply.is_partial else self._pending.popleft()
         self._in_transaction = reply.in_transaction
         if not reply.in_transaction:
             self._uncommitted = None
@@ -71,9 +71,9 @@ class KindReader:
         return request._replace(in_transaction=reply.in_transaction)
 
 
-def _passing(request: Request) -> InFlightMessage:
+def _classify(request: Request) -> InFlightMessage:
     if request.language == "http":
-        kind = _WORD_WITH_DIGIT.sub("#", request.text.partition("?")[0])[:LONGEST]
+        kind = _WORD_WITH_DIGIT.sub("#", request.text.partition("?")[0])[:MAX_KIND_CHARS]
         overwrites = request.text if kind.startswith("PUT") else ""
         return InFlightMessage(kind, writes=not kind.startswith(("GET", "HEAD")), overwrites=overwrites)
     if request.language == "redis":
@@ -85,7 +85,7 @@ def _passing(request: Request) -> InFlightMessage:
         writes = bool(_CHANGES.search(request.text))
         accesses = accesses_of(request) if kind.upper().startswith("UPDATE") else ()  # Parsing is slow.
     overwritten = (f"{access.item} {access.row}" for access in accesses if access.overwrites)
-    return InFlightMessage(shorten(kind, LONGEST, placeholder=""), writes, next(overwritten, ""))
+    return InFlightMessage(shorten(kind, MAX_KIND_CHARS, placeholder=""), writes, next(overwritten, ""))
 
 
 def _statement_kind(sql: str) -> str:

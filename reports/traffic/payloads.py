@@ -9,7 +9,7 @@ _TEXT: Final = bytes(range(0x20, 0x7F)) + b"\t\n\r"
 _WORD: Final = re.compile(rb"([ -~]{5,})")
 
 
-def shown(data: bytes, limit: int, focus: int = 0) -> str:
+def format_payload(data: bytes, limit: int, focus: int = 0) -> str:
     """Format the data in about `limit` characters: its start, and its end or the bytes at the offset `focus`."""
     render = _as_text if is_text(data) else _as_hex
     room = limit if render is _as_text else limit // 3

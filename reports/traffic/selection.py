@@ -15,14 +15,14 @@ from splitbrain.histories.operation import Operation
 
 from ..formatting.named_values import atoms
 from .accesses import accesses_of
-from .chains import SHORTEST_ID, Chains, answered_words, asked_words
+from .chains import MIN_ID_LENGTH, Chains, reply_words, request_words
 from .conflicts import Race, conflict, has_changed, lifetime, races, read_before, writes
 from .exchanges import Exchange
 from .formatting import pattern_of, words_in
 
-MOST: Final = 18
+MAX_SELECTED: Final = 18
 """The maximum number of selected exchanges, excluding the starts and ends of their transactions."""
-FEW: Final = 3
+MAX_PER_RULE: Final = 3
 """The maximum number of a check's reads, of overlapping transactions, and of causes per exchange."""
 
 
@@ -47,7 +47,7 @@ class Selection:
     def chosen(self) -> list[Exchange]:
         """The selected exchanges, most important first."""
         candidates = [*self._by_values()] or [*self._by_rows()]
-        selected = [*dict.fromkeys(exchange for exchange in candidates if not _is_control(exchange))][:MOST]
+        selected = [*dict.fromkeys(exchange for exchange in candidates if not _is_control(exchange))][:MAX_SELECTED]
         transactions = [
             exchange.transaction for exchange in selected if writes(exchange) or exchange.transaction[-1].is_left_open
         ]
@@ -76,7 +76,7 @@ class Selection:
             other for other in self._workload if (other.client, other.request) == (exchange.client, exchange.request)
         ]
         later = [other for other in same if other.sent > exchange.sent]
-        is_last = self._carries(asked_words(exchange), self.named) and not any(
+        is_last = self._carries(request_words(exchange), self.named) and not any(
             exchange in self.chosen for exchange in later
         )
         return len(later) if is_last else 0
@@ -88,8 +88,8 @@ class Selection:
         values = list(self.named)
         if not values:
             return
-        first = self._asking(values[:1])
-        second = self._asking(values[1:2])
+        first = self._requests_with(values[:1])
+        second = self._requests_with(values[1:2])
         competes = len(values) == 2 and any(conflict(one, other) for one in first for other in second)
         yield from self._following(values[:1], self.named[values[0]], second if competes else [])
 
@@ -97,18 +97,18 @@ class Selection:
         self, values: Collection[str], operations: Collection[Operation], competing: Sequence[Exchange] = ()
     ) -> Iterator[Exchange]:
         """Yield the exchanges around these values and operations, most important first, with duplicates."""
-        requests_with_value = self._asking(values)
+        requests_with_value = self._requests_with(values)
         of_operations = self._folded(
             exchange for exchange in self._workload if self.chains.operation(exchange) in operations
         )
         replies_with_value = _distinct(
-            (exchange for exchange in self._workload if self._carries(answered_words(exchange), values)), _pattern
+            (exchange for exchange in self._workload if self._carries(reply_words(exchange), values)), _pattern
         )
         related = [*dict.fromkeys((*requests_with_value, *of_operations))]
         if not related:
             return
-        yield from requests_with_value[: MOST // 2]
-        yield from self._readings(related)
+        yield from requests_with_value[: MAX_SELECTED // 2]
+        yield from self._check_reads(related)
         yield from filter(writes, (*requests_with_value, *competing, *of_operations))
         yield from requests_with_value
         yield from self._recovery(related)
@@ -121,12 +121,12 @@ class Selection:
         )
         yield from (*of_operations, *replies_with_value)
 
-    def _asking(self, values: Collection[str]) -> list[Exchange]:
+    def _requests_with(self, values: Collection[str]) -> list[Exchange]:
         """Return the requests that contain a value. Of the check's attempts with the same result, keep the last."""
         if not values:
             return []
-        of_check = (exchange for exchange in reversed(self._checks) if self._carries(asked_words(exchange), values))
-        of_workload = (exchange for exchange in self._workload if self._carries(asked_words(exchange), values))
+        of_check = (exchange for exchange in reversed(self._checks) if self._carries(request_words(exchange), values))
+        of_workload = (exchange for exchange in self._workload if self._carries(request_words(exchange), values))
         return [*self._folded(of_workload), *reversed(_distinct(of_check, _outcome))]
 
     def _overlapping(self, selected: Sequence[Exchange]) -> Iterator[Exchange]:
@@ -139,7 +139,7 @@ class Selection:
         others = [
             exchange
             for exchange in self._workload
-            if exchange.transaction[0] not in transactions and not _queues(exchange)
+            if exchange.transaction[0] not in transactions and not _is_queue_command(exchange)
         ]
         rivals: list[Exchange] = []
         for part in by_root.values():
@@ -151,17 +151,17 @@ class Selection:
 
         def weight(rival: Exchange) -> tuple[bool, bool]:
             """A poll that missed the row with the ID matters more if it found other rows."""
-            has_found_rows = has_changed(rival) or bool(answered_words(rival))
+            has_found_rows = has_changed(rival) or bool(reply_words(rival))
             return _conflicts_with_any(rival, writes_with_id), has_found_rows
 
-        rivals = _distinct(sorted(rivals, key=weight, reverse=True), _pattern)[:FEW]
+        rivals = _distinct(sorted(rivals, key=weight, reverse=True), _pattern)[:MAX_PER_RULE]
         yield from rivals
         yield from self._next_uses(writes_with_id)
         for rival in rivals:
             later = (
                 exchange for exchange in reversed(rival.transaction) if exchange.sent > rival.sent and writes(exchange)
             )
-            yield from _distinct(later, _pattern)[:FEW]
+            yield from _distinct(later, _pattern)[:MAX_PER_RULE]
 
     def _recovery(self, selected: Sequence[Exchange]) -> list[Exchange]:
         """Return a worker's next requests on the same rows or keys, after one of its requests got no response."""
@@ -169,8 +169,8 @@ class Selection:
             is_from_worker = lost.client in self.chains.servers and self.chains.root(lost).client == lost.client
             if lost.returned is None and is_from_worker:
                 later = (other for other in self._workload if other.client == lost.client and other.sent > lost.sent)
-                related = (other for other in islice(later, MOST) if _conflicts_with_any(other, selected))
-                return _distinct(related, _pattern)[:FEW]
+                related = (other for other in islice(later, MAX_SELECTED) if _conflicts_with_any(other, selected))
+                return _distinct(related, _pattern)[:MAX_PER_RULE]
         return []
 
     def _next_uses(self, writes_with_id: Sequence[Exchange]) -> Iterator[Exchange]:
@@ -183,7 +183,7 @@ class Selection:
     # By the rows that the check has read
 
     def _by_rows(self) -> Iterator[Exchange]:
-        check_reads = self._readings(())
+        check_reads = self._check_reads(())
         reads = [read for read in check_reads if not read.is_http] or self._last_attempt
         changes = [
             exchange for exchange in self._workload if has_changed(exchange) and _conflicts_with_any(exchange, reads)
@@ -196,11 +196,11 @@ class Selection:
             if race.loses_update:
                 return
         last = sorted(changes, key=lambda write: write.end)[-2:]
-        unusual = self._oddest(changes)
-        if any(self.words & asked_words(write) for write in last) or (unusual is None and race is None):
+        unusual = self._most_unusual(changes)
+        if any(self.words & request_words(write) for write in last) or (unusual is None and race is None):
             yield from (*last, *(cause for write in last for cause in self._causes(write)))
         if unusual is not None:
-            yield from self._following([atom for atom in atoms(unusual.input) if len(atom) >= SHORTEST_ID], [unusual])
+            yield from self._following([atom for atom in atoms(unusual.input) if len(atom) >= MIN_ID_LENGTH], [unusual])
 
     def _weight(self, race: Race) -> tuple[int, bool, bool]:
         """Rank a race: prefer rows that the check names, then lost updates, then identical writes."""
@@ -208,7 +208,7 @@ class Selection:
         rows = words_in([cell for access in read for cell in chain([access.item], *access.row.values())])
         return len(rows & words_in([self.output])), race.loses_update, race.write.request == race.rival.request
 
-    def _oddest(self, changes: Sequence[Exchange]) -> Operation | None:
+    def _most_unusual(self, changes: Sequence[Exchange]) -> Operation | None:
         """Return an operation whose writes are unusual for its type, as when it ran twice or only in part."""
         write_patterns: defaultdict[Operation, list[str]] = defaultdict(list)
         for write in filter(has_changed, self._workload):
@@ -234,10 +234,10 @@ class Selection:
 
     # Shared helpers
 
-    def _readings(self, selected: Sequence[Exchange]) -> list[Exchange]:
+    def _check_reads(self, selected: Sequence[Exchange]) -> list[Exchange]:
         """Return the check's reads that contain the output's values, or else touch the selected rows, or came last."""
         attempt = self._last_attempt
-        matching = [read for read in attempt if self.words & (answered_words(read) | asked_words(read))]
+        matching = [read for read in attempt if self.words & (reply_words(read) | request_words(read))]
         related = [read for read in attempt if _conflicts_with_any(read, selected)]
         of_rows = [read for read in attempt if accesses_of(read.request)]
         sources = [read for read in matching if read in of_rows]
@@ -246,11 +246,11 @@ class Selection:
         reads = single or sources or related or ([] if selected else of_rows)
         explained = {self.chains.root(read) for read in sources}
         requests = [read for read in matching or attempt if read.is_http and read not in explained]
-        return [*reads[-FEW:], *requests[-1:]]
+        return [*reads[-MAX_PER_RULE:], *requests[-1:]]
 
     def _causes(self, exchange: Exchange) -> Iterator[Exchange]:
         """Yield the reads just before the exchange, and the request that led to them."""
-        for cause in islice((other for other in self.chains.causes(exchange) if not _is_control(other)), FEW):
+        for cause in islice((other for other in self.chains.causes(exchange) if not _is_control(other)), MAX_PER_RULE):
             if writes(cause) or self.chains.ids(cause) not in ([], self.chains.ids(exchange)):
                 return
             yield cause
@@ -282,16 +282,16 @@ class Selection:
     @staticmethod
     def _folded(exchanges: Iterable[Exchange]) -> list[Exchange]:
         """Keep two exchanges per outcome, which is enough to show a repetition."""
-        return _distinct(exchanges, _outcome, most=2)
+        return _distinct(exchanges, _outcome, per_key=2)
 
 
-def _distinct(exchanges: Iterable[Exchange], key: Callable[[Exchange], Hashable], most: int = 1) -> list[Exchange]:
+def _distinct(exchanges: Iterable[Exchange], key: Callable[[Exchange], Hashable], per_key: int = 1) -> list[Exchange]:
     seen: Counter[Hashable] = Counter()
     result = []
     for exchange in exchanges:
         kind = key(exchange)
         seen[kind] += 1
-        if seen[kind] <= most:
+        if seen[kind] <= per_key:
             result.append(exchange)
     return result
 
@@ -308,7 +308,7 @@ def _outcome(exchange: Exchange) -> Hashable:
     return exchange.server, _pattern(exchange), exchange.reply and (exchange.reply.status, bool(exchange.reply.rows))
 
 
-def _queues(exchange: Exchange) -> bool:
+def _is_queue_command(exchange: Exchange) -> bool:
     """Return whether this is a Redis queue command. Jobs share the queue's key without conflicting."""
     return exchange.request is not None and exchange.request.text in ("XADD", "XREADGROUP", "LPUSH", "RPUSH")
 

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from splitbrain.support.units import MILLISECOND
 
-LATE: Final = 50 * MILLISECOND
+LATE_NS: Final = 50 * MILLISECOND
 """A transfer that takes longer than this counts as late."""
 
 

@@ -20,9 +20,9 @@ from .transfer import Transfer
 T = TypeVar("T", Transfer, FileCall)
 _Found: TypeAlias = dict[Transfer, re.Match[bytes]]
 
-EARLIER: Final = 200
+BASELINE_COUNT: Final = 200
 """The number of earlier transfers or writes that are searched for coincidental matches of a value's bytes."""
-OVERLAP: Final = 32
+OVERLAP_BYTES: Final = 32
 """A value of up to this many bytes is found even if it is split across two transfers."""
 
 
@@ -33,7 +33,7 @@ class Sighting(NamedTuple):
     start: int
 
 
-class Way(NamedTuple):
+class ValueMatches(NamedTuple):
     """The transfers to servers and the file writes that contain a value, each with its match."""
 
     sent: _Found
@@ -41,7 +41,7 @@ class Way(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Follower:
+class ValueTracker:
     """Follows values up to the time `until`. `kills` has the times at which each of the servers was killed.
 
     The `decoded` text of a transfer is searched instead of its bytes.
@@ -53,7 +53,7 @@ class Follower:
     origin: int = 0
     decoded: Mapping[Transfer, bytes] = field(default_factory=dict)
 
-    def way(self, write: Operation, client: str) -> Way:
+    def find_matches(self, write: Operation, client: str) -> ValueMatches:
         """Find the bytes of the value that a client wrote."""
         value = written(write)
         since = write.invoked
@@ -64,11 +64,11 @@ class Follower:
         patterns = list(_patterns(value))
         sent = _search(patterns or _after_key(write.key, value), messages, since, self.until)
         stored = _search(patterns, [(call.time, call.data, call) for call in self._writes], since, self.until)
-        return Way(self._handed_on(sent, client, since), stored)
+        return ValueMatches(self._plausible_matches(sent, client, since), stored)
 
     def follow(self, write: Operation, client: str) -> tuple[ValueFlow, list[Sighting]] | None:
         """Describe the value's path, with a line per server. Return None unless a server forwarded or stored it."""
-        sent, stored = self.way(write, client)
+        sent, stored = self.find_matches(write, client)
         is_forwarded = any(transfer.src != client for transfer in sent)
         if not is_forwarded and not stored:
             return None
@@ -116,7 +116,7 @@ class Follower:
     def _writes(self) -> list[FileCall]:
         return [call for call in self.traffic.file_calls if call.data]
 
-    def _handed_on(self, matches: _Found, client: str, since: int) -> _Found:
+    def _plausible_matches(self, matches: _Found, client: str, since: int) -> _Found:
         """Keep the transfers to servers whose senders could know the value. Other matches are coincidental.
 
         If a server receives the value in the same form as the first peer message had, drop its other matches.
@@ -193,7 +193,7 @@ def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, b
     for transfer in transfers:
         message_key = transfer.connection, transfer.src, transfer.sent
         data = ends.get(message_key, b"") + transfer.data
-        ends[message_key] = data[-OVERLAP:] if transfer.connection else b""
+        ends[message_key] = data[-OVERLAP_BYTES:] if transfer.connection else b""
         yield transfer.sent, data, transfer
 
 
@@ -201,15 +201,15 @@ def _search(
     encodings: Sequence[bytes], timed: Sequence[tuple[int, bytes, T]], since: int, until: int
 ) -> dict[T, re.Match[bytes]]:
     """Find the value in the `(time, data, transfer or write)` items from `since` to `until`."""
-    earlier = [data for time, data, _ in timed if time < since][-EARLIER:]
-    patterns = [_unlike(encoding, earlier) for encoding in encodings]
+    earlier = [data for time, data, _ in timed if time < since][-BASELINE_COUNT:]
+    patterns = [_without_coincidences(encoding, earlier) for encoding in encodings]
     if not patterns:
         return {}
     pattern = re.compile(b"|".join(patterns))
     return {item: match for time, data, item in timed if since <= time <= until and (match := pattern.search(data))}
 
 
-def _unlike(pattern: bytes, earlier: Iterable[bytes]) -> bytes:
+def _without_coincidences(pattern: bytes, earlier: Iterable[bytes]) -> bytes:
     """Exclude matches after any byte that also preceded a match in the earlier data, where it was coincidental."""
     before = {_byte_before(match) for data in earlier for match in re.finditer(pattern, data)}
     return b"".join(b"(?<!%b)" % (re.escape(byte) or rb"\A") for byte in sorted(before)) + pattern

@@ -15,15 +15,15 @@ from ..formatting.text import format_value, sanitize_text
 from .observations import FileCall, Traffic
 from .payloads import is_text
 from .transfer import Transfer
-from .value_flow import Way
+from .value_flow import ValueMatches
 
 
 @dataclass(frozen=True)
-class Whereabouts:
+class ValueLocations:
     """The locations of a written value. `server` sent the acknowledgement of `write` at the time `acknowledged`."""
 
     traffic: Traffic
-    way: Way
+    matches: ValueMatches
     write: Operation
     server: str
     servers: Sequence[str]
@@ -46,7 +46,7 @@ class Whereabouts:
     def copies(self) -> list[Transfer]:
         """For each other server, the first peer transfer that delivered the value, or else the first lost one."""
         forwarded = [
-            transfer for transfer in self.way.sent if transfer.src in self.servers and transfer.dst != self.server
+            transfer for transfer in self.matches.sent if transfer.src in self.servers and transfer.dst != self.server
         ]
         forwarded.sort(key=lambda copy: (copy in self._lost, copy.sent if copy in self._lost else copy.arrived))
         return sorted({copy.dst: copy for copy in reversed(forwarded)}.values(), key=lambda copy: copy.dst)
@@ -96,7 +96,7 @@ class Whereabouts:
             yield f"received by {', '.join(reached)}"
             if is_ignored:
                 yield f"found only in a file of {self.server}"
-        elif self._is_alone:
+        elif self._is_known_unreplicated:
             client_contacted_others = any(transfer.dst != self.server for transfer in self._requests)
             yield (
                 f"replicated by {self.server} to no server"
@@ -120,14 +120,14 @@ class Whereabouts:
             yield f"not synced by {self.server}"
 
     @property
-    def _is_alone(self) -> bool:
+    def _is_known_unreplicated(self) -> bool:
         forwarded = [
             transfer
             for transfer in self._between_servers
             if transfer.src == self.server and transfer.sent >= self._received
         ]
         is_in_flight = any(
-            transfer.src == self.server and transfer.sent <= self.acknowledged for transfer in self.way.sent
+            transfer.src == self.server and transfer.sent <= self.acknowledged for transfer in self.matches.sent
         )
         is_readable = bool(self.copies) and all(
             is_text(copy.data) and len(copy.data) == copy.size for copy in forwarded
@@ -142,7 +142,7 @@ class Whereabouts:
 
     def _writes(self, server: str) -> list[FileCall]:
         """Return the server's writes of the value. Matches before the value reached the server are coincidental."""
-        server_writes = [call for call in self.way.stored if call.server == server]
+        server_writes = [call for call in self.matches.stored if call.server == server]
         if server == self.server or not self.copies:
             return server_writes
         return [call for call in server_writes if server in self._reached(call.time)]

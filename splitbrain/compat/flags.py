@@ -61,7 +61,7 @@ class CompatFlags(Struct, frozen=True):
     """Whether the `node` of a trigger supports `role:NAME` and `rest:N`."""
 
 
-_SIXTH: Final = CompatFlags(
+_PLANNER_6: Final = CompatFlags(
     operations_lift_time=False,
     triggers_select_roles=False,
     counts_udp_ports=False,
@@ -69,8 +69,8 @@ _SIXTH: Final = CompatFlags(
     reads_every_key=False,
     varies_node_search=False,
 )
-_FIFTH: Final = replace(
-    _SIXTH,
+_PLANNER_5: Final = replace(
+    _PLANNER_6,
     walks_nodes=False,
     has_walk_triggers=False,
     hides_bytecode=False,
@@ -79,8 +79,8 @@ _FIFTH: Final = replace(
     deposes_by_writes=False,
     time_lifts_cap=False,
 )
-_FOURTH: Final = replace(
-    _FIFTH,
+_PLANNER_4: Final = replace(
+    _PLANNER_5,
     has_large_ids=False,
     runs_as_docker=False,
     tests_after_recovery=False,
@@ -90,17 +90,17 @@ _FOURTH: Final = replace(
     reads_each_server=False,
     has_faithful_machine=False,
 )
-_THIRD: Final = replace(_FOURTH, repeats_final_reads=False, probes_back_off=False, has_aimed_runs=False)
-_SECOND: Final = replace(
-    _THIRD, looks_for_roles_after_set_up=False, has_assertion_files=False, has_faults_of_services=False
+_PLANNER_3: Final = replace(_PLANNER_4, repeats_final_reads=False, probes_back_off=False, has_aimed_runs=False)
+_PLANNER_2: Final = replace(
+    _PLANNER_3, looks_for_roles_after_set_up=False, has_assertion_files=False, has_faults_of_services=False
 )
-RULES: Final = {
-    1: replace(_SECOND, has_outages=False),
-    2: _SECOND,
-    3: _THIRD,
-    4: _FOURTH,
-    5: _FIFTH,
-    6: _SIXTH,
+FLAGS_BY_PLANNER: Final = {
+    1: replace(_PLANNER_2, has_outages=False),
+    2: _PLANNER_2,
+    3: _PLANNER_3,
+    4: _PLANNER_4,
+    5: _PLANNER_5,
+    6: _PLANNER_6,
     7: CompatFlags(),
 }
 """The flags for each planner version."""

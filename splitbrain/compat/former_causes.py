@@ -85,7 +85,7 @@ SINCE_0_6: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 }
 """For each invariant, patterns of the causes of version 0.7, each with its text in version 0.6."""
 
-REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
+BEFORE_0_6: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     "accepted-first": [
         (
             "the primary .*",
@@ -170,7 +170,7 @@ REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 
 def former_causes(cause: str) -> Iterator[str]:
     """Yield the cause in each earlier wording, newest first. Unchanged wordings are yielded too."""
-    for table in (VERDICTS_IN_0_7, SINCE_0_7, SINCE_0_6, REWORDED):
+    for table in (VERDICTS_IN_0_7, SINCE_0_7, SINCE_0_6, BEFORE_0_6):
         for pattern, former in table.get(cause.partition(":")[0], ()):
             cause = re.sub(pattern, former, cause)
         yield cause

@@ -4,7 +4,7 @@ import sys
 from contextlib import suppress
 from typing import IO, Final
 
-_BEYOND: Final = 1 << 40
+_WINDOWS_LOCK_OFFSET: Final = 1 << 40
 """The offset locked on Windows. Locked bytes are unreadable there, so it is beyond the end of the file."""
 
 
@@ -15,7 +15,7 @@ def try_lock(file: IO[bytes]) -> bool:
             if sys.platform == "win32":
                 import msvcrt
 
-                file.seek(_BEYOND)
+                file.seek(_WINDOWS_LOCK_OFFSET)
                 msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
             else:
                 import fcntl

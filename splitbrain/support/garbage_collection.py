@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-OBJECTS: Final = 20_000
+SIMULATION_GC_THRESHOLD: Final = 20_000
 """The collection threshold during a simulation. Python 3.11 defaults to 700."""
 
-_off = threading.Lock()
+_disable_lock = threading.Lock()
 """Held by the caller that disabled the collector."""
 
-_rare = threading.Lock()
+_threshold_lock = threading.Lock()
 """Held by the caller that raised the threshold."""
 
 
@@ -22,7 +22,7 @@ def without_collector() -> Iterator[None]:
 
     With nested or concurrent calls, only the first disables and re-enables the collector, so it is never left disabled.
     """
-    if not gc.isenabled() or not _off.acquire(blocking=False):
+    if not gc.isenabled() or not _disable_lock.acquire(blocking=False):
         yield
         return
     try:
@@ -30,7 +30,7 @@ def without_collector() -> Iterator[None]:
         yield
     finally:
         gc.enable()
-        _off.release()
+        _disable_lock.release()
 
 
 @contextmanager
@@ -47,14 +47,14 @@ def loading_modules() -> Iterator[None]:
 @contextmanager
 def rare_collections() -> Iterator[None]:
     """Collect less often, which saves about 5% of a simulation's time. Of overlapping calls, only the first acts."""
-    if not _rare.acquire(blocking=False):
+    if not _threshold_lock.acquire(blocking=False):
         yield
         return
     before = gc.get_threshold()
     try:
         if before[0]:  # 0 turns the collector off
-            gc.set_threshold(max(OBJECTS, before[0]), *before[1:])
+            gc.set_threshold(max(SIMULATION_GC_THRESHOLD, before[0]), *before[1:])
         yield
     finally:
         gc.set_threshold(*before)
-        _rare.release()
+        _threshold_lock.release()

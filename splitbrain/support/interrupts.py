@@ -12,7 +12,7 @@ from time import monotonic
 from types import FrameType
 from typing import Final
 
-SAME: Final = 0.5
+DUPLICATE_WINDOW_SECONDS: Final = 0.5
 """Signals within this many seconds count as one key press."""
 _HAS_MASKS: Final = hasattr(signal, "pthread_sigmask")
 
@@ -55,51 +55,51 @@ class InterruptHandler:
     """Deduplicates and defers interrupts. All signal handlers share one instance."""
 
     def __init__(self) -> None:
-        self._last = -inf
-        self._waits = False
-        self._holds = 0
+        self._last_signal_time = -inf
+        self._is_pending = False
+        self._deferral_depth = 0
 
-    def press(self, number: int, frame: FrameType | None) -> None:
+    def handle_signal(self, number: int, frame: FrameType | None) -> None:
         """Handle a signal. A new interrupt raises KeyboardInterrupt, unless it is the first to be deferred."""
         if self.is_new():
-            should_defer = self._holds > 0 or _defines_class(frame)
-            self._waits = should_defer and not self._waits
-            if not self._waits:
+            should_defer = self._deferral_depth > 0 or _defines_class(frame)
+            self._is_pending = should_defer and not self._is_pending
+            if not self._is_pending:
                 raise KeyboardInterrupt
 
     def is_new(self) -> bool:
         """Record a signal, and return whether it is a new key press instead of a duplicate."""
         now = monotonic()
-        if now - self._last <= SAME:
+        if now - self._last_signal_time <= DUPLICATE_WINDOW_SECONDS:
             return False
-        self._last = now
+        self._last_signal_time = now
         return True
 
     @contextmanager
-    def held(self) -> Iterator[None]:
+    def deferred(self) -> Iterator[None]:
         """Defer the first interrupt until `raise_if_pending` or `consume_pending`. A second one raises immediately."""
         if threading.current_thread() is not threading.main_thread():
             yield  # nothing can interrupt it
             return
         before = signal.getsignal(signal.SIGINT)
         try:
-            self._holds += 1
+            self._deferral_depth += 1
             if callable(before):  # A background job ignores Ctrl-C, but SIGTERM still calls `handle_signal`.
-                signal.signal(signal.SIGINT, self.press)
+                signal.signal(signal.SIGINT, self.handle_signal)
             yield
         finally:
-            self._holds -= 1
+            self._deferral_depth -= 1
             if callable(before):
                 signal.signal(signal.SIGINT, before)
 
-    def hear(self) -> None:
+    def raise_if_pending(self) -> None:
         """Raise KeyboardInterrupt if an interrupt was deferred."""
-        if self.taken():
+        if self.consume_pending():
             raise KeyboardInterrupt
 
-    def taken(self) -> bool:
+    def consume_pending(self) -> bool:
         """Return whether an interrupt was deferred, and clear it."""
-        was_pending, self._waits = self._waits, False
+        was_pending, self._is_pending = self._is_pending, False
         return was_pending
 
 

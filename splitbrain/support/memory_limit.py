@@ -13,10 +13,10 @@ from typing import Final
 
 OUT_OF_MEMORY: Final = "not enough memory: raise the limit (see `ulimit -v`), or use fewer operations"
 
-RESERVE: Final = 12 << 20
+RESERVE_BYTES: Final = 12 << 20
 """The bytes kept free. Python allocates far less between two checks."""
 
-PERIOD: Final = 0.005
+CHECK_INTERVAL_SECONDS: Final = 0.005
 """The CPU seconds between two checks."""
 
 
@@ -26,10 +26,10 @@ def memory_reserve() -> Iterator[None]:
     if not has_memory_limit() or threading.current_thread() is not threading.main_thread():
         yield
         return
-    before = signal.signal(signal.SIGPROF, _look)
+    before = signal.signal(signal.SIGPROF, _check_reserve)
     try:
         try:
-            signal.setitimer(signal.ITIMER_PROF, PERIOD, PERIOD)
+            signal.setitimer(signal.ITIMER_PROF, CHECK_INTERVAL_SECONDS, CHECK_INTERVAL_SECONDS)
             yield
         finally:
             signal.setitimer(signal.ITIMER_PROF, 0)
@@ -53,9 +53,9 @@ class _ReserveReached(BaseException):
     """Raised asynchronously, like KeyboardInterrupt, so `except Exception` must not catch it."""
 
 
-def _look(*_: object) -> None:
+def _check_reserve(*_: object) -> None:
     try:
-        mmap.mmap(-1, RESERVE, flags=mmap.MAP_PRIVATE).close()
+        mmap.mmap(-1, RESERVE_BYTES, flags=mmap.MAP_PRIVATE).close()
     except OSError:
         signal.setitimer(signal.ITIMER_PROF, 0)
         raise _ReserveReached from None

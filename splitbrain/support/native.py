@@ -3,5 +3,5 @@
 import os
 from typing import Final
 
-WANTED: Final = os.environ.get("SPLITBRAIN_KERNEL") != "python"
+ENABLED: Final = os.environ.get("SPLITBRAIN_KERNEL") != "python"
 """False if the user has turned native code off."""

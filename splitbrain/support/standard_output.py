@@ -8,36 +8,36 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
-STANDARD: Final = 3
+STANDARD_STREAM_COUNT: Final = 3
 """How many standard streams there are, numbered from 0."""
 
 
-def keep_output() -> None:
+def ignore_output_errors() -> None:
     """Discard output instead of failing when stdout or stderr is closed or unwritable.
 
     This handles `splitbrain check … | head -1` and `2>&-`. `output_error` reports other errors, such as a full disk.
     """
-    _fill_gaps()
-    sys.stdout = _kept(sys.stdout, 1)
-    sys.stderr = _kept(sys.stderr, 2)
+    _reopen_closed_descriptors()
+    sys.stdout = _tolerant_stream(sys.stdout, 1)
+    sys.stderr = _tolerant_stream(sys.stderr, 2)
 
 
-def lost() -> str:
+def output_error() -> str:
     """Return the error that made stdout unwritable, or "" if there was none or only a broken pipe."""
     raw = getattr(getattr(sys.stdout, "buffer", None), "raw", None)
-    return raw.lost if isinstance(raw, _Kept) else ""
+    return raw.error_text if isinstance(raw, _TolerantFile) else ""
 
 
-def _fill_gaps() -> None:
+def _reopen_closed_descriptors() -> None:
     """Open the null device on closed standard descriptors, so that no other file takes one and receives the output."""
     number = os.open(os.devnull, os.O_RDWR)
-    while number < STANDARD:
+    while number < STANDARD_STREAM_COUNT:
         number = os.open(os.devnull, os.O_RDWR)
     os.close(number)
 
 
-def _kept(stream: object, number: int) -> io.TextIOWrapper:
-    raw = _Kept(number, "w", closefd=False)
+def _tolerant_stream(stream: object, number: int) -> io.TextIOWrapper:
+    raw = _TolerantFile(number, "w", closefd=False)
     if not isinstance(stream, io.TextIOWrapper):
         return io.TextIOWrapper(io.BufferedWriter(raw), "utf-8")
     return io.TextIOWrapper(
@@ -49,17 +49,17 @@ def _kept(stream: object, number: int) -> io.TextIOWrapper:
     )
 
 
-class _Kept(io.FileIO):
+class _TolerantFile(io.FileIO):
     """A file that discards all output after its first write error."""
 
-    lost = ""
+    error_text = ""
     """The write error, unless it was a broken pipe."""
 
     def write(self, data: "ReadableBuffer", /) -> int:
         try:
             return super().write(data)
         except OSError as error:
-            self.lost = "" if isinstance(error, BrokenPipeError) else error.strerror or str(error)
+            self.error_text = "" if isinstance(error, BrokenPipeError) else error.strerror or str(error)
             nowhere = os.open(os.devnull, os.O_WRONLY)
             os.dup2(nowhere, self.fileno())
             os.close(nowhere)

@@ -22,7 +22,7 @@ _CONTRACT = (
     "services", "external/declare.py",
 )  # fmt: skip
 """The parts of `systems/` that belong to the bench, and to no system."""
-_MISTAKES = (
+_PROGRAMMING_ERRORS = (
     AttributeError, NameError, UnboundLocalError, TypeError, KeyError, IndexError, ZeroDivisionError, AssertionError,
     ImportError, ModuleNotFoundError, NotImplementedError, RecursionError,
 )  # fmt: skip
@@ -45,9 +45,9 @@ def line_of(error: BaseException) -> str:
     return ""
 
 
-def is_mistake(error: BaseException) -> bool:
+def is_programming_error(error: BaseException) -> bool:
     """Return whether the exception type indicates a programming error, such as a typo, and not a server failure."""
-    return type(error) in _MISTAKES
+    return type(error) in _PROGRAMMING_ERRORS
 
 
 def own_frames(error: BaseException) -> list[tuple[FrameType, int]]:

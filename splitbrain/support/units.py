@@ -10,7 +10,7 @@ from ..errors import UsageError
 MILLISECOND: Final = 1_000_000
 SECOND: Final = 1_000_000_000
 UNITS: Final = {"ns": 1, "us": 1000, "ms": MILLISECOND, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
-SHORTEST: Final = 10_000
+MIN_DURATION_NS: Final = 10_000
 """Nanoseconds. No response is this fast, so a smaller number was meant as seconds or milliseconds."""
 
 Duration: TypeAlias = str | timedelta | float
@@ -22,26 +22,26 @@ def nanoseconds(text: str) -> int:
     return _parsed(text) or 0
 
 
-def length_of(name: str, given: object, least: int = SHORTEST) -> int:
+def length_of(name: str, duration: object, min_ns: int = MIN_DURATION_NS) -> int:
     """Convert a `Duration` to nanoseconds, the unit of a number. Raises UsageError unless it is 0 or >= `min_ns`."""
-    length: Any = given
-    if isinstance(given, str):
-        length = _parsed(given)
-    elif isinstance(given, timedelta):
-        length = given // timedelta(microseconds=1) * 1000
+    length: Any = duration
+    if isinstance(duration, str):
+        length = _parsed(duration)
+    elif isinstance(duration, timedelta):
+        length = duration // timedelta(microseconds=1) * 1000
     is_number = isinstance(length, Real) and not isinstance(length, bool)
     if not is_number or not 0 <= length < 2**63 or length != int(length):
-        raise UsageError(f'{name} is {given!r}: expected a duration with a unit, such as "3s" or "500ms"')
-    if 0 < length < least:
-        if given is not length:
-            raise UsageError(f"{name} is {given}, which is too short: expected at least {least / MILLISECOND:g}ms")
+        raise UsageError(f'{name} is {duration!r}: expected a duration with a unit, such as "3s" or "500ms"')
+    if 0 < length < min_ns:
+        if duration is not length:
+            raise UsageError(f"{name} is {duration}, which is too short: expected at least {min_ns / MILLISECOND:g}ms")
         raise UsageError(f'{name} is {length:.0f} ns: expected a duration with a unit, such as "{length:.0f}s"')
     return int(length)
 
 
-def seconds_of(name: str, given: Any) -> Any:
+def seconds_of(name: str, duration: Any) -> Any:
     """The seconds of a string or a timedelta. A number is seconds already, and is returned as it is."""
-    return length_of(name, given, 0) / SECOND if isinstance(given, str | timedelta) else given
+    return length_of(name, duration, 0) / SECOND if isinstance(duration, str | timedelta) else duration
 
 
 def _parsed(text: str) -> int | None:

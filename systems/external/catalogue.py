@@ -108,20 +108,20 @@ def missing_driver(name: str) -> str:
     driver = DATABASES[name].driver if name in DATABASES else ""
     if driver and find_spec(driver) is None:
         return f"needs {driver}: {install_command(f'splitbrain[{name}]')}"
-    return _too_old(*OLDEST_DRIVERS[name]) if name in OLDEST_DRIVERS else ""
+    return _upgrade_advice(*OLDEST_DRIVERS[name]) if name in OLDEST_DRIVERS else ""
 
 
-def _too_old(package: str, oldest: str) -> str:
+def _upgrade_advice(package: str, oldest: str) -> str:
     from importlib.metadata import PackageNotFoundError, version  # It is slow to load.
 
     try:
         installed = version(package)
     except PackageNotFoundError:  # A remote host has only stubs of the drivers.
         return ""
-    if _numbers(installed) >= _numbers(oldest):
+    if _version_numbers(installed) >= _version_numbers(oldest):
         return ""
     return f"needs {package} {oldest} or newer, not {installed}: {install_command(f'{package}>={oldest}')}"
 
 
-def _numbers(version: str) -> list[int]:
+def _version_numbers(version: str) -> list[int]:
     return [int(each) for each in re.findall(r"\d+", version)]

@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 from ..cluster import Risk
 from ..database import Adapter, Connection, Site
 from ..system import System
-from .declare import writable
+from .declare import find_writable
 
 LEADER: Final = "leader"
 
@@ -103,7 +103,7 @@ class ClusterClient:
 
 def primaries(site: Site, takes_writes: Callable[[Site], bool]) -> list[Site]:
     """Return all reachable servers that accept writes. Raise OSError if there is none."""
-    servers = [writable(site, takes_writes)]
+    servers = [find_writable(site, takes_writes)]
     for other in servers[0].others:
         with suppress(OSError):
             if takes_writes(other):

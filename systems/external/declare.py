@@ -9,7 +9,7 @@ from types import MappingProxyType
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration, seconds_of
 
-from ..database import SERVER, Adapter, Check, Group, Site, changes_members
+from ..database import SERVER, Adapter, Check, Group, Site, supports_membership_changes
 from ..groups import defines, is_application
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, everyone, one_of_many, one_or_minority
@@ -18,7 +18,7 @@ DEFAULTS: Mapping[str, int] = MappingProxyType(
     {"time": 30 * SECOND, "operations": 1_000_000, "rate": 300, "timeout": 2 * SECOND, "clients": 6, "keys": 5}
 )
 """Test defaults. Faults must last until a database detects them, with enough operations in the meantime."""
-SOON = 0.5
+MIN_PROBE_TIMEOUT_SECONDS = 0.5
 """The minimum timeout, in seconds, for each step of checking whether one of several servers accepts writes."""
 MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, power=everyone)
 """The fault model of a database with majority quorums, or with a single server."""
@@ -70,8 +70,8 @@ def external(
     keyword, mode = ("mode", mode) if world is None else ("world", world)
     if mode not in ("simulated", "real", "local"):
         raise UsageError(f'invalid {keyword}={mode!r:.80}: expected "simulated" or "real"')
-    _require_sense(database)
-    if changes_members(database) and not tolerance.members:
+    _require_valid_adapter(database)
+    if supports_membership_changes(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
     groups = {name: group.tolerance or tolerance for name, group in database.groups.items()} or {SERVER: tolerance}
     workload_list = (
@@ -123,7 +123,7 @@ def server_name(group: str, number: int) -> str:
     return f"{prefix}{separator}{number}"
 
 
-def _require_sense(database: Adapter) -> None:
+def _require_valid_adapter(database: Adapter) -> None:
     argument: object = database
     if not isinstance(argument, Adapter):
         raise UsageError(f"external() got {argument!r:.80}: pass an instance of a splitbrain.Adapter subclass")
@@ -186,9 +186,9 @@ def _require_checks(subject: str, checks: object) -> None:
         seconds_of(f"`timeout` of the check {check.name}", check.timeout)
 
 
-def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
+def find_writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
     """Return the first server that accepts writes, starting with `site`. Raise OSError if there is none."""
-    timeout = max(SOON, site.timeout / 10) if site.others else site.timeout
+    timeout = max(MIN_PROBE_TIMEOUT_SECONDS, site.timeout / 10) if site.others else site.timeout
     problem = ""
     for server in (site, *site.others):
         try:
@@ -199,7 +199,7 @@ def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
     raise ConnectionRefusedError(f"no primary{problem}")
 
 
-def unequal(sites: Sequence[Site], state: Callable[[Site], object]) -> str:
+def describe_divergence(sites: Sequence[Site], state: Callable[[Site], object]) -> str:
     """Wait up to the first site's timeout for the servers to converge. Return "", or a sentence on which differ.
 
     `state` fetches the data to compare from one server. Raises OSError if a server is unreachable.

@@ -7,9 +7,9 @@ from typing import Final
 
 from ..database import Site
 
-DRIVER: Final = {"driver": ("strict", "defaults")}
+DRIVER_OPTION: Final = {"driver": ("strict", "defaults")}
 """The `driver` option: "strict" disables retries and failover, and "defaults" keeps the driver's own settings."""
-EARLIER: Final = 0.8
+DRIVER_TIMEOUT_FRACTION: Final = 0.8
 """The driver's timeout as a fraction of the operation timeout, for drivers that must time out first."""
 
 
@@ -22,7 +22,7 @@ def server_at(site: Site, host: str, port: int) -> Site:
     return replace(site, addresses={site.name: host}, ports={site.name: port})
 
 
-def words(error: BaseException) -> str:
+def error_summary(error: BaseException) -> str:
     """Return the first line of an error's message, or its class if it has no message."""
     return str(error).strip().partition("\n")[0] or repr(error).removesuffix("()")
 
@@ -34,4 +34,4 @@ def os_errors(*kinds: type[Exception]) -> Iterator[None]:
         yield
     except kinds as error:
         cause = error.__cause__ or error.__context__
-        raise (cause if isinstance(cause, OSError) else ConnectionAbortedError(words(error))) from None
+        raise (cause if isinstance(cause, OSError) else ConnectionAbortedError(error_summary(error))) from None

@@ -17,7 +17,7 @@ _idle: dict[tuple[str, str, int], Any] = {}
 """This process's idle connections, by server name, address and port. They close when the worker exits."""
 
 
-def ask_kept(site: Site, port: int, connect: Callable[[], C], ask: Callable[[C], T]) -> T:
+def query_on_cached_connection(site: Site, port: int, connect: Callable[[], C], query: Callable[[C], T]) -> T:
     """Return `query(connection)` on the cached connection to this port, or on a new one if it is missing or broken.
 
     `query` must have no side effects, because it may be retried. After an error the connection is closed, so that a
@@ -27,7 +27,7 @@ def ask_kept(site: Site, port: int, connect: Callable[[], C], ask: Callable[[C],
 
     def query_and_cache(connection: C) -> T:
         with closed_on_error(connection):
-            response = ask(connection)
+            response = query(connection)
         _idle[key] = connection
         return response
 

@@ -12,10 +12,10 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ..database import Adapter, Connection, Program, Refused, Site, Unknown
-from .declare import external, unequal
+from .declare import describe_divergence, external
 
-CLIENTS = 6640
-PEERS = 6644
+CLIENT_PORT = 6640
+PEER_PORT = 6644
 NAME = "splitbrain"
 INSTALL = "install Open vSwitch's database (Debian: openvswitch-switch)"
 SCHEMA = {
@@ -30,16 +30,16 @@ SCHEMA = {
 }
 for table in SCHEMA["tables"].values():  # type: ignore[attr-defined]
     table["isRoot"] = True
-TWICE = "constraint violation"
+DUPLICATE_ERROR = "constraint violation"
 """The error for a transaction that would violate a unique index."""
-TICK = {"op": "insert", "table": "tick", "row": {"number": 1}}
-CLEAR = {"op": "delete", "table": "tick", "where": []}
+INSERT_TICK = {"op": "insert", "table": "tick", "row": {"number": 1}}
+DELETE_TICKS = {"op": "delete", "table": "tick", "where": []}
 
 
 class Ovsdb(Adapter):
     """The adapter for a clustered database. Each server serves reads from its local state."""
 
-    ports = (CLIENTS, PEERS)
+    ports = (CLIENT_PORT, PEER_PORT)
     programs = MappingProxyType(
         {
             "ovsdb-server": Program(install=INSTALL, places=("/usr/sbin/ovsdb-server",)),
@@ -51,19 +51,19 @@ class Ovsdb(Adapter):
 
     def prepare(self, site: Site) -> None:
         """Create the server's database file. The first server creates the cluster, and the others join it."""
-        peer_address = f"tcp:{site.address}:{PEERS}"
+        peer_address = f"tcp:{site.address}:{PEER_PORT}"
         file = str(site.directory / "db")
         if site.first:
             schema = site.directory / "schema"
             schema.write_text(json.dumps(SCHEMA))
             _run(site.binary("ovsdb-tool"), "--election-timer=1000", "create-cluster", file, str(schema), peer_address)
         else:
-            founder = f"tcp:{next(iter(site.addresses.values()))}:{PEERS}"
+            founder = f"tcp:{next(iter(site.addresses.values()))}:{PEER_PORT}"
             _run(site.binary("ovsdb-tool"), "join-cluster", file, NAME, peer_address, founder)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         control = f"--unixctl={site.directory / 'control'}"
-        remote = f"--remote=ptcp:{CLIENTS}:{site.address}"
+        remote = f"--remote=ptcp:{CLIENT_PORT}:{site.address}"
         return [[site.binary("ovsdb-server"), str(site.directory / "db"), remote, control, "--no-chdir"]]
 
     def ready(self, site: Site) -> bool:
@@ -85,7 +85,7 @@ class Ovsdb(Adapter):
             with closing(Session(site)) as session:
                 return session.everything()
 
-        return unequal(sites, state)
+        return describe_divergence(sites, state)
 
 
 class Session:
@@ -97,7 +97,7 @@ class Session:
 
     def __init__(self, site: Site) -> None:
         self._local = site.options.get("reads") == "local"
-        self._socket = site.connect(CLIENTS)
+        self._socket = site.connect(CLIENT_PORT)
         self._heard = ""
         """Received text that has not been parsed yet."""
         self._count = 0
@@ -116,12 +116,14 @@ class Session:
             case "write", value:
                 clear = {"op": "delete", "table": "register", "where": where}
                 put = {"op": "insert", "table": "register", "row": {"key": str(op.key), "value": value}}
-                _sound(self._once(op.operation, clear, put))
+                _require_success(self._once(op.operation, clear, put))
                 return None
             case "cas", (old, new):
                 return self._compare_and_set(op.operation, str(op.key), old, new)
             case "add", element:
-                _sound(self._once(op.operation, {"op": "insert", "table": "element", "row": {"number": element}}))
+                _require_success(
+                    self._once(op.operation, {"op": "insert", "table": "element", "row": {"number": element}})
+                )
                 return None
             case _:
                 raise Refused(f"ovsdb does not know {op.f}")
@@ -145,14 +147,17 @@ class Session:
     def _read(self, table: str, where: list[Any], columns: list[str]) -> list[dict[str, Any]]:
         """Select rows. Unless `reads=local`, add a dummy write, which forces the transaction through Raft."""
         select = _select(table, where, columns)
-        results = self._ask(NAME, select) if self._local else self._transact(select, CLEAR, TICK)
+        results = self._ask(NAME, select) if self._local else self._transact(select, DELETE_TICKS, INSERT_TICK)
         rows: list[dict[str, Any]] = results[0]["rows"]
         return rows
 
     def _once(self, number: int, *operations: dict[str, Any]) -> list[Any]:
         """Run the transaction of operation `number`. Return its results, or [] if an earlier attempt committed."""
         results = self._ask(NAME, *operations, {"op": "insert", "table": "done", "row": {"operation": number}})
-        if any(result and result.get("error") == TWICE and '"done"' in result.get("details", "") for result in results):
+        if any(
+            result and result.get("error") == DUPLICATE_ERROR and '"done"' in result.get("details", "")
+            for result in results
+        ):
             return []
         return results
 
@@ -167,15 +172,17 @@ class Session:
         if any(result and result.get("error") == "timed out" for result in results):
             # The comparison failed on this server's local state, which may be stale. Confirm it through Raft.
             earlier = _select("done", [["operation", "==", number]], ["operation"])
-            attempts, current, *_ = self._transact(earlier, _select("register", where, ["value"]), CLEAR, TICK)
+            attempts, current, *_ = self._transact(
+                earlier, _select("register", where, ["value"]), DELETE_TICKS, INSERT_TICK
+            )
             if not attempts["rows"] and current["rows"] == rows:
                 raise Refused("another value, as this server sees it")
             return bool(attempts["rows"])
-        _sound(results)
+        _require_success(results)
         return True
 
     def _transact(self, *operations: dict[str, Any]) -> list[Any]:
-        return _sound(self._ask(NAME, *operations))
+        return _require_success(self._ask(NAME, *operations))
 
     def _ask(self, database: str, *operations: dict[str, Any]) -> list[Any]:
         """Run a transaction and return its results. Raise Unknown or OSError if the request fails."""
@@ -214,7 +221,7 @@ def _select(table: str, where: list[Any], columns: list[str]) -> dict[str, Any]:
     return {"op": "select", "table": table, "where": where, "columns": columns}
 
 
-def _sound(results: list[Any]) -> list[Any]:
+def _require_success(results: list[Any]) -> list[Any]:
     """Return the results, or raise Unknown if one is an error: the transaction may still commit."""
     for result in results:
         if result and "error" in result:

@@ -9,16 +9,16 @@ from typing import Any
 from splitbrain.support.units import SECOND
 
 from ..database import SERVER, Adapter, Connection, Group, Program, Site
-from .commands import unprivileged
+from .commands import unprivileged_prefix
 from .declare import external
-from .drivers import DRIVER
-from .etcd.connection import CLIENTS
+from .drivers import DRIVER_OPTION
+from .etcd.connection import CLIENT_PORT
 from .etcd.server import Etcd
 from .postgres.connection import ISOLATION, Client
 from .postgres.server import TABLES, program
-from .postgres.session import PORT, USER, follows, primary, query
+from .postgres.session import PORT, USER, find_primary, is_in_recovery, query
 
-REST = 8008
+REST_PORT = 8008
 LEASE: Mapping[str, Any] = {"ttl": 20, "loop_wait": 2, "retry_timeout": 3}
 """The primary's lease time, renewal interval and retry timeout, in seconds. Since 3.2, Patroni enforces lower limits,
 which leave no room for a shorter lease.
@@ -28,7 +28,7 @@ which leave no room for a shorter lease.
 class Patroni(Adapter):
     """The adapter for a cluster in which each server runs PostgreSQL, Patroni and an etcd member."""
 
-    ports = (PORT, REST, *Etcd.ports)
+    ports = (PORT, REST_PORT, *Etcd.ports)
     # Patroni exits if it loses etcd during startup. Debian's systemd unit has the same restart policy.
     groups = {SERVER: Group(restart="on-failure")}
     programs = {
@@ -45,7 +45,7 @@ class Patroni(Adapter):
         etcd.directory.mkdir(exist_ok=True)
         return [
             *Etcd().commands(etcd),
-            [*unprivileged(), site.binary("patroni"), str(site.directory / "patroni.json")],
+            [*unprivileged_prefix(), site.binary("patroni"), str(site.directory / "patroni.json")],
         ]
 
     def environment(self, site: Site) -> Mapping[str, str]:
@@ -54,14 +54,14 @@ class Patroni(Adapter):
     def ready(self, site: Site) -> bool:
         """Return whether the server responds, and the primary streams its log to all replicas."""
         query(site, "select 1")
-        rows = query(primary(site), "select count(*) from pg_stat_replication where state = 'streaming'")
+        rows = query(find_primary(site), "select count(*) from pg_stat_replication where state = 'streaming'")
         return rows == [(len(site.addresses) - 1,)]
 
     def set_up(self, site: Site) -> None:
-        query(primary(site), TABLES.format(schema="public"))
+        query(find_primary(site), TABLES.format(schema="public"))
 
     def role(self, site: Site) -> str:
-        return "follower" if follows(site) else "leader"
+        return "follower" if is_in_recovery(site) else "leader"
 
     def connect(self, site: Site) -> Connection:
         return Client(site)
@@ -73,8 +73,8 @@ def _settings(site: Site) -> dict[str, Any]:
     return {
         "scope": "splitbrain",
         "name": site.name,
-        "etcd3": {"hosts": [f"{address}:{CLIENTS}" for address in site.addresses.values()]},
-        "restapi": {"listen": f"{site.address}:{REST}", "connect_address": f"{site.address}:{REST}"},
+        "etcd3": {"hosts": [f"{address}:{CLIENT_PORT}" for address in site.addresses.values()]},
+        "restapi": {"listen": f"{site.address}:{REST_PORT}", "connect_address": f"{site.address}:{REST_PORT}"},
         "bootstrap": {
             "dcs": {
                 **LEASE,
@@ -115,7 +115,7 @@ system = external(
         "read, if their connection broke while waiting for a replica, as Patroni documents"
     ),
     workloads=("register", "bank", "set"),
-    options={"replication": ("sync", "async"), "isolation": tuple(ISOLATION), **DRIVER},
+    options={"replication": ("sync", "async"), "isolation": tuple(ISOLATION), **DRIVER_OPTION},
     tempo=40.0,
     liveness=90 * SECOND,
     defaults={"timeout": 5 * SECOND, "time": 180 * SECOND, "rate": 50},

@@ -32,7 +32,7 @@ class SqlClient(ABC):
                 return None
             case "txn", steps:
                 with self._transaction():
-                    return steps_of(steps, self._step)
+                    return run_steps(steps, self._step)
             case "cas", (old, new):
                 return self._compare_and_set(row_name(op.key), old, new)
             case "add", int() as element:
@@ -74,7 +74,7 @@ class SqlClient(ABC):
 
 @contextmanager
 def transaction(
-    ask: Callable[[str], object], failed: type[Exception], words: Callable[..., str], begin: str = "begin"
+    execute: Callable[[str], object], driver_error: type[Exception], describe: Callable[..., str], begin: str = "begin"
 ) -> Iterator[None]:
     """Run the block between `begin` and `commit`.
 
@@ -83,18 +83,18 @@ def transaction(
     error propagates, so that the runner reconnects.
     """
     try:
-        ask(begin)
+        execute(begin)
         yield
-    except (failed, Refused) as error:
+    except (driver_error, Refused) as error:
         try:
-            ask("rollback")
-        except failed:
+            execute("rollback")
+        except driver_error:
             raise error from None
-        raise (error if isinstance(error, Refused) else Refused(words(error))) from None
-    ask("commit")
+        raise (error if isinstance(error, Refused) else Refused(describe(error))) from None
+    execute("commit")
 
 
-def steps_of(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value:
+def run_steps(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value:
     """Run each step of a `txn` operation with `step(f, key, value)`, and return the steps with their results."""
     results: list[tuple[str, Value, Value]] = []
     for f, key, value in cast("tuple[tuple[str, Value, Value]]", steps):

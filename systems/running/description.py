@@ -15,7 +15,7 @@ import msgspec
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, nanoseconds
 
-from ..cluster import Address, Risk, RunningCluster, address_of, is_secret
+from ..cluster import Address, Risk, RunningCluster, is_secret, parse_address
 from ..external.catalogue import missing_driver
 from ..external.cluster_client import ClusterClient
 from ..node import ClientNode, Node
@@ -136,7 +136,7 @@ def _url(url: str) -> dict[str, Any]:
         (cluster_client.scheme_ports[word] for word in (scheme, *extras) if word in cluster_client.scheme_ports),
         cluster_client.port,
     )
-    addresses = [str(address_of(host, port)) for host in hosts.split(",")]
+    addresses = [str(parse_address(host, port)) for host in hosts.split(",")]
     settings = {"user": user, "database": path, "tls": "on" if scheme != client or "tls" in extras else ""}
     if "master" in cluster_client.settings and not path.isdecimal():
         settings["master"], _, settings["database"] = path.partition("/")
@@ -238,7 +238,7 @@ def _nodes(addresses: Mapping[str, str], client: ClusterClient) -> dict[str, Add
         if name in (*COMMON, *_File.__struct_fields__) or is_secret(name):
             raise UsageError(f"{name} is in the [nodes] table: move it above that table")
         try:
-            address = address_of(text, client.port)
+            address = parse_address(text, client.port)
         except UsageError as error:
             raise UsageError(f"node {name}: {error}") from None
         if address in nodes.values():

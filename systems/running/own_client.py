@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
-from ..database import Adapter, Connection, Refused, Site, end
+from ..database import Adapter, Connection, Refused, Site, close_connection
 from ..external.cluster_client import ClusterClient, Status, Statuses
 from ..external.declare import external
 
@@ -81,4 +81,4 @@ class _Prefixed:
         return self._connection.invoke(msgspec.structs.replace(op, key=f"{self._prefix}_{op.key}"))
 
     def close(self) -> None:
-        end(self._connection)
+        close_connection(self._connection)

@@ -12,7 +12,7 @@ from ..database import Adapter, Site
 from ..groups import group_of
 from .channels import Channel, ClassChannel, CommandChannel, TcpChannel
 from .client import StoreClient
-from .command import words_of
+from .command import split_command
 from .fields import Fields, FieldSettings
 from .process import Process
 from .process_channel import ProcessChannel
@@ -65,7 +65,7 @@ class StoreAdapter(Adapter):
         has_join_field = any(isinstance(text, str) and "{join}" in text for text in (command, *self.env.values()))
         if not has_join_field:
             line += f" {joining}"
-        program, *arguments = words_of(line, self.settings.here)
+        program, *arguments = split_command(line, self.settings.here)
         if isinstance(command, str):
             program = site.binaries.get(Path(program).name, program)
         return [[program, *arguments]]

@@ -15,8 +15,8 @@ from typing import Final
 
 from .exchange import Certainty, Meaning
 from .protocol import StoreProtocol
-from .responses import Pattern, Response, affirming, is_whole_response, matching, phrase_expression
-from .values import STORED
+from .responses import Pattern, Response, affirming_patterns, is_whole_response, matching_patterns, phrase_expression
+from .values import STORED_VALUE
 
 _JSON_FIELD: Final = re.compile(r'\{?"[^"]+":\s*\S')
 """A phrase with a field's name and its value, such as `"success": true`."""
@@ -26,21 +26,21 @@ def certainty_of(protocol: StoreProtocol, meaning: Meaning, response: Response) 
     """Return how well the declaration supports the meaning that the client gave to the response."""
     match meaning:
         case "ok":
-            return _of_acknowledgement(protocol, response)
+            return _acknowledgement_certainty(protocol, response)
         case "value":
-            return _of_value(protocol, response)
+            return _value_certainty(protocol, response)
         case "missing" | "mismatch":
-            patterns = matching(getattr(protocol, meaning), response)
+            patterns = matching_patterns(getattr(protocol, meaning), response)
             return "certain" if any(_is_definite(pattern, response) for pattern in patterns) else "guess"
         case "not_leader":
-            return _of_rejection(protocol, response)
+            return _rejection_certainty(protocol, response)
     return "certain"
 
 
-def _of_acknowledgement(protocol: StoreProtocol, response: Response) -> Certainty:
+def _acknowledgement_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
     if protocol.ok is None:
         return "certain" if protocol.is_plain_acknowledgement(response) else "guess"
-    for pattern in affirming(protocol.ok, response):
+    for pattern in affirming_patterns(protocol.ok, response):
         if isinstance(pattern, int) or callable(pattern):
             return "certain"
         is_strict = not isinstance(pattern, str) or is_whole_response(pattern, response) or _JSON_FIELD.match(pattern)
@@ -49,7 +49,7 @@ def _of_acknowledgement(protocol: StoreProtocol, response: Response) -> Certaint
     return "ambiguous" if response.status == HTTPStatus.ACCEPTED else "guess"
 
 
-def _of_value(protocol: StoreProtocol, response: Response) -> Certainty:
+def _value_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
     extractor = protocol.value
     if extractor is None or extractor == "{value}" or callable(extractor):
         return "certain"
@@ -59,7 +59,7 @@ def _of_value(protocol: StoreProtocol, response: Response) -> Certainty:
         return "certain" if is_whole_response(extractor, response) else "guess"
     value = protocol.value_in(response)
     # An error may fill the JSON field with a message, or with the default 0.
-    return "certain" if STORED.fullmatch(value) and value != "0" else "guess"
+    return "certain" if STORED_VALUE.fullmatch(value) and value != "0" else "guess"
 
 
 def _is_definite(pattern: Pattern, response: Response) -> bool:
@@ -71,13 +71,13 @@ def _is_definite(pattern: Pattern, response: Response) -> bool:
     return not isinstance(pattern, str) or is_whole_response(pattern, response)
 
 
-def _of_rejection(protocol: StoreProtocol, response: Response) -> Certainty:
+def _rejection_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
     """A rejection usually also names the leader, so its phrase need not be the whole response."""
-    patterns = matching(protocol.not_leader, response)
+    patterns = matching_patterns(protocol.not_leader, response)
     phrases = [pattern for pattern in patterns if isinstance(pattern, str) and not is_whole_response(pattern, response)]
     if not phrases or phrases != patterns:
         return "certain"
-    acknowledgements = [] if protocol.ok is None or response.is_error else affirming(protocol.ok, response)
+    acknowledgements = [] if protocol.ok is None or response.is_error else affirming_patterns(protocol.ok, response)
     if any(isinstance(pattern, str | re.Pattern) for pattern in acknowledgements):
         return "ambiguous"
     whole_word_patterns = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in phrases)

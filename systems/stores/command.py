@@ -9,7 +9,21 @@ from splitbrain.errors import UsageError
 
 from .protocol import StoreProtocol
 
-SCRIPTS: Final = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pl", ".php", ".exs", ".sh", ".jar", ".dll")
+SCRIPT_SUFFIXES: Final = (
+    ".py",
+    ".js",
+    ".mjs",
+    ".cjs",
+    ".ts",
+    ".rb",
+    ".lua",
+    ".pl",
+    ".php",
+    ".exs",
+    ".sh",
+    ".jar",
+    ".dll",
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -17,7 +31,7 @@ class Command(StoreProtocol):
     """A client for `store` that runs a program for each request: `./kvctl --server {endpoint} get {key}`."""
 
 
-def words_of(line: str, here: Path) -> list[str]:
+def split_command(line: str, here: Path) -> list[str]:
     """Split a command line as a shell does. The program and scripts are relative to the folder `here`.
 
     Other paths stay as they are: a `data.db` left over in that folder must not become the file of all servers.
@@ -33,5 +47,8 @@ def words_of(line: str, here: Path) -> list[str]:
     program, *arguments = words
     return [
         str(here / program) if "/" in program else program,
-        *(str(here / word) if word.endswith(SCRIPTS) and (here / word).is_file() else word for word in arguments),
+        *(
+            str(here / word) if word.endswith(SCRIPT_SUFFIXES) and (here / word).is_file() else word
+            for word in arguments
+        ),
     ]

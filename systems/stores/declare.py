@@ -13,8 +13,8 @@ from ..database import SERVER, Adapter, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
-from .command import words_of
-from .fields import OF_ONE_SERVER, OF_OTHER_SERVERS, FieldSettings, require_known_fields
+from .command import split_command
+from .fields import CLUSTER_FIELDS, SERVER_FIELDS, FieldSettings, require_known_fields
 from .process import TIMEOUT_NS, Process
 from .protocol import Arguments, Kind, StoreProtocol
 
@@ -98,7 +98,7 @@ def store(
     for argument, value in {"fields": fields, "env": env, "files": files, "groups": groups, "options": options}.items():
         if not isinstance(value, Mapping):
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
-    kinds = _kinds_of(client)
+    kinds = _request_kinds(client)
     adapter_class = StoreAdapterWithRoles if "status" in kinds else StoreAdapter
     adapter = adapter_class(
         command=_commands_by_group(command, groups),
@@ -139,7 +139,7 @@ def store(
     return replace(system, fault_model=replace(system.fault_model, application=False))
 
 
-def _kinds_of(client: object) -> list[Kind]:
+def _request_kinds(client: object) -> list[Kind]:
     if isinstance(client, StoreProtocol):
         return [*client.templates]
     kinds = [kind for kind, method in METHODS.items() if callable(getattr(client, method, None))]
@@ -177,7 +177,7 @@ def _starting_in_turn(groups: Mapping[str, Group]) -> dict[str, Group]:
 
 def _programs(commands: Iterable[CommandLine], here: Path) -> dict[str, Program]:
     """Return the programs that `--binary` can replace. Skip version queries, which might start a server."""
-    paths = sorted({words_of(each, here)[0] for each in commands if isinstance(each, str)})
+    paths = sorted({split_command(each, here)[0] for each in commands if isinstance(each, str)})
     names = [Path(path).name for path in paths]
     programs = {}
     for name, path in zip(names, paths, strict=True):
@@ -208,8 +208,8 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
             raise UsageError(f"store(): the field {name} is {function!r:.80}: pass a function, as in lambda site: …")
     if not isinstance(settings.peer, str):
         raise UsageError("store(): peer must be a string: compute its parts with `fields`")
-    peer_fields = (*OF_ONE_SERVER, *settings.custom, *options)
-    server_fields = (*peer_fields, *OF_OTHER_SERVERS, *groups)
+    peer_fields = (*SERVER_FIELDS, *settings.custom, *options)
+    server_fields = (*peer_fields, *CLUSTER_FIELDS, *groups)
     require_known_fields("peer", settings.peer, peer_fields)
     require_known_fields("bootstrap", adapter.bootstrap, server_fields)
     require_known_fields("join", adapter.join, server_fields)
@@ -225,7 +225,7 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
             raise UsageError(f"store(): the file {name} is outside the server's directory: pass a relative path")
     if isinstance(adapter.client, Process):
         require_known_fields("the client's command", adapter.client.command, (*server_fields, "client"))
-        words_of(adapter.client.command, settings.here)
+        split_command(adapter.client.command, settings.here)
     if isinstance(adapter.client, StoreProtocol):
         headers = getattr(adapter.client, "headers", {})
         for name, template in (*adapter.client.templates.items(), *headers.items()):

@@ -13,9 +13,9 @@ from splitbrain.errors import UsageError
 from ..database import Site
 from .quoting import masked, unmasked
 
-OF_SITE: Final = ("name", "number", "address", "port", "endpoint", "directory", "group")
-OF_ONE_SERVER: Final = (*OF_SITE, "index", "member", "count", "here")
-OF_OTHER_SERVERS: Final = ("peers", "cluster", "first")
+SITE_FIELDS: Final = ("name", "number", "address", "port", "endpoint", "directory", "group")
+SERVER_FIELDS: Final = (*SITE_FIELDS, "index", "member", "count", "here")
+CLUSTER_FIELDS: Final = ("peers", "cluster", "first")
 _FIELD_OR_BRACE: Final = re.compile(r"(\{[A-Za-z_][\w.-]*(?::\d+d?)?\})|[{}]")
 
 
@@ -58,7 +58,7 @@ class Fields:
         site, settings = self._site, self._settings
         if name in settings.custom:
             return settings.custom[name](site)
-        if name in OF_SITE:
+        if name in SITE_FIELDS:
             return getattr(site, name)
         group = {each.name: Fields(settings, each) for each in site.servers(site.group)}
         match name:

@@ -11,13 +11,13 @@ from typing import Final
 from splitbrain.errors import ContractError, UsageError
 
 from ..database import ClientExited, Unknown
-from .channels import CHUNK, RESPONSE_SHARE, ProtocolChannel
-from .command import words_of
+from .channels import CHUNK_BYTES, RESPONSE_TIMEOUT_FRACTION, ProtocolChannel
+from .command import split_command
 from .fields import Fields
 from .process import Process
 from .responses import Response, quoted, text_of
 
-KEPT_OUTPUT_BYTES: Final = 1 << 14
+MAX_STDERR_BYTES: Final = 1 << 14
 QUOTED_CHARACTERS: Final = 400
 
 
@@ -37,7 +37,7 @@ class ProcessChannel(ProtocolChannel):
         if self._program is None:
             self._program = _Program(self._command(), self._protocol.marker)
         try:
-            return Response(self._program.ask(request, self._site.timeout * RESPONSE_SHARE))
+            return Response(self._program.ask(request, self._site.timeout * RESPONSE_TIMEOUT_FRACTION))
         except BaseException:
             self.close()
             raise
@@ -45,7 +45,7 @@ class ProcessChannel(ProtocolChannel):
     def _command(self) -> list[str]:
         """Each start gets a new `{client}`, because the library's sequence numbers begin again."""
         fields = Fields(self._settings, self._site, quotes_paths=True, client=self._arguments.id)
-        return words_of(fields.fill(self._protocol.command), self._settings.here)
+        return split_command(fields.fill(self._protocol.command), self._settings.here)
 
 
 class _Program:
@@ -96,7 +96,7 @@ class _Program:
         for pipe, _ in self._pipes.select(seconds):
             if pipe.fd == self._stdin:
                 self._send()
-            elif data := os.read(pipe.fd, CHUNK):
+            elif data := os.read(pipe.fd, CHUNK_BYTES):
                 on_output = pipe.data
                 on_output(data)
             else:
@@ -125,7 +125,7 @@ class _Program:
                 self._responses.append(text_of(response))
 
     def _take_stderr(self, data: bytes) -> None:
-        self._errors = (self._errors + data)[-KEPT_OUTPUT_BYTES:]
+        self._errors = (self._errors + data)[-MAX_STDERR_BYTES:]
         _log(data)
 
     def _require_no_response(self) -> None:

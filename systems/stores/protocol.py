@@ -9,8 +9,18 @@ from typing import ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 from splitbrain.errors import UsageError
 
 from .exchange import Meaning
-from .responses import Extractor, Pattern, Response, affirming, extract, failure_words, is_pattern, matches, matching
-from .values import STORED
+from .responses import (
+    Extractor,
+    Pattern,
+    Response,
+    affirming_patterns,
+    extract,
+    failure_words,
+    is_pattern,
+    matches,
+    matching_patterns,
+)
+from .values import STORED_VALUE
 
 Kind: TypeAlias = Literal["read", "write", "append", "cas", "create", "status", "join"]
 Result: TypeAlias = str | bool | None
@@ -106,7 +116,7 @@ class StoreProtocol:
     def interpret(self, kind: Kind, response: Response, names_other_server: Callable[[], object]) -> Meaning:
         """Return the meaning of the response to any request but `status`."""
         # An empty response can be both a failed read and a successful write. For writes, `ok` decides.
-        if any(kind == "read" or pattern != "" for pattern in matching(self.unknown, response)):
+        if any(kind == "read" or pattern != "" for pattern in matching_patterns(self.unknown, response)):
             return "unknown"
         return "not_leader" if self.is_rejection(response, names_other_server) else self._meaning(kind, response)
 
@@ -132,7 +142,7 @@ class StoreProtocol:
         if self.value is not None:
             return extract(self.value, response)
         text = response.text.strip('"')
-        return text if STORED.fullmatch(text) else ""
+        return text if STORED_VALUE.fullmatch(text) else ""
 
     def is_plain_acknowledgement(self, response: Response) -> bool:
         """Whether a successful response to a write has only one possible meaning, even without `ok`."""
@@ -151,7 +161,7 @@ class StoreProtocol:
         if response.is_error:
             return "unknown"
         value = self.value_in(response)
-        if STORED.fullmatch(value):
+        if STORED_VALUE.fullmatch(value):
             return "value"
         if self._is_other_message(response):
             return "unknown"
@@ -167,18 +177,18 @@ class StoreProtocol:
 
     def _matches_outside_value(self, pattern: Pattern, response: Response) -> bool:
         """A phrase never matches stored data: with `missing="404"`, the response `VALUE 404` is still a value."""
-        patterns = matching(pattern, response)
+        patterns = matching_patterns(pattern, response)
         if not patterns:
             return False
         value = self.value_in(response)
         if value == "0" or (value.isdigit() and response.text.startswith(value)):
             return True  # a default, or a code as in `404 not found`
-        stored_values = value.split("_") if STORED.fullmatch(value) else []
+        stored_values = value.split("_") if STORED_VALUE.fullmatch(value) else []
         return any(each not in stored_values for each in patterns)
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown, which is safe."""
-        if self.ok is not None and affirming(self.ok, response):
+        if self.ok is not None and affirming_patterns(self.ok, response):
             return True
         uses_default = self.ok is None or (kind == "join" and self.has_status_codes)
         return uses_default and not failure_words(response.text)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
-LONGEST_QUOTE: Final = 160
+MAX_QUOTED_CHARACTERS: Final = 160
 _WRONG_SHAPE: Final = (LookupError, ValueError, TypeError)
 """The errors that a function such as `lambda r: r.json()["value"]` raises for a response of a different shape."""
 _NO_ERROR: Final = re.compile(r'"\w*(err|wrong)\w*":\s*(null|false|0|""|"ok"|\[\])', re.IGNORECASE)
@@ -49,10 +49,10 @@ Pattern: TypeAlias = "int | str | re.Pattern[str] | Callable[[Response], object]
 Extractor: TypeAlias = "str | re.Pattern[str] | Callable[[Response], object]"
 
 
-def is_pattern(given: object) -> bool:
-    if isinstance(given, tuple | list):
-        return all(map(is_pattern, given))
-    return isinstance(given, int | str | re.Pattern) or callable(given)
+def is_pattern(value: object) -> bool:
+    if isinstance(value, tuple | list):
+        return all(map(is_pattern, value))
+    return isinstance(value, int | str | re.Pattern) or callable(value)
 
 
 def matches(pattern: Pattern, response: Response) -> bool:
@@ -73,14 +73,14 @@ def matches(pattern: Pattern, response: Response) -> bool:
         return False
 
 
-def matching(pattern: Pattern, response: Response) -> list[Pattern]:
+def matching_patterns(pattern: Pattern, response: Response) -> list[Pattern]:
     """Return the alternatives of the pattern that match."""
     if isinstance(pattern, tuple | list):
-        return [alternative for each in pattern for alternative in matching(each, response)]
+        return [alternative for each in pattern for alternative in matching_patterns(each, response)]
     return [pattern] if matches(pattern, response) else []
 
 
-def affirming(pattern: Pattern, response: Response) -> list[Pattern]:
+def affirming_patterns(pattern: Pattern, response: Response) -> list[Pattern]:
     """Return matches that are not negated: `NOT_STORED` is not "stored", nor `{"success": false}` "success"."""
 
     def is_negated(alternative: Pattern) -> bool:
@@ -88,7 +88,7 @@ def affirming(pattern: Pattern, response: Response) -> list[Pattern]:
             return False
         return all(map(_is_negated, phrase_expression(alternative).finditer(response.text)))
 
-    return [alternative for alternative in matching(pattern, response) if not is_negated(alternative)]
+    return [alternative for alternative in matching_patterns(pattern, response) if not is_negated(alternative)]
 
 
 def is_whole_response(phrase: str, response: Response) -> bool:
@@ -132,7 +132,7 @@ def text_of(data: bytes | bytearray) -> str:
 
 
 def quoted(text: str) -> str:
-    return repr(text if len(text) <= LONGEST_QUOTE else f"{text[:LONGEST_QUOTE]}…")
+    return repr(text if len(text) <= MAX_QUOTED_CHARACTERS else f"{text[:MAX_QUOTED_CHARACTERS]}…")
 
 
 @lru_cache(256)

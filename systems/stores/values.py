@@ -12,7 +12,7 @@ from typing import Final
 from splitbrain.errors import ContractError
 from splitbrain.histories.operation import Value
 
-STORED: Final = re.compile(r"[0-9]+(_[0-9a-f]*)*")
+STORED_VALUE: Final = re.compile(r"[0-9]+(_[0-9a-f]*)*")
 """The format of every stored value, including the result of appends."""
 _NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,17}")
 
@@ -20,7 +20,7 @@ _NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,17}")
 def to_store(value: Value) -> str:
     """Encode a value for the store. Raise ContractError if it would not decode to the same value."""
     text = str(value).replace(" ", "_")
-    if not STORED.fullmatch(text) or from_store(text) != value:
+    if not STORED_VALUE.fullmatch(text) or from_store(text) != value:
         raise ContractError(f"a declared store cannot hold {value!r:.80}: let the workload write integers from 0")
     return text
 

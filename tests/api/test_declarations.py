@@ -21,7 +21,7 @@ from splitbrain import (
 )
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.runner.prepared_run import deploy
-from splitbrain.bench.runner.run_record import unpromised
+from splitbrain.bench.runner.run_record import group_name_warnings
 
 numpy = pytest.importorskip("numpy")
 
@@ -136,6 +136,6 @@ def test_a_group_that_has_two_names_is_noticed() -> None:
     """Nothing is killed then, and the run is valid."""
     promises = {"servers": Tolerance(kill=1)}
     typo = replace(PING, fault_model=replace(PING.fault_model, groups=promises))
-    (warning,) = unpromised(typo, deploy(typo, Test(system="ping_pong", seed=1)))
+    (warning,) = group_name_warnings(typo, deploy(typo, Test(system="ping_pong", seed=1)))
     assert warning.startswith("the fault model names the group 'servers', but the servers are in 'server'")
-    assert unpromised(PING, deploy(PING, Test(system="ping_pong", seed=1))) == ()
+    assert group_name_warnings(PING, deploy(PING, Test(system="ping_pong", seed=1))) == ()

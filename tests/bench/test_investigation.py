@@ -18,14 +18,14 @@ from splitbrain.bench import time_budget
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.investigation import Investigation, NotSaved
 from splitbrain.bench.search import search_run
-from splitbrain.bench.secondary_failures import CUT, kept_second_failures
-from splitbrain.bench.shrinking.drop_interval import scenes_of, without
-from splitbrain.bench.shrinking.failure_hints import clues_of
+from splitbrain.bench.secondary_failures import PARTIAL_WORKLOAD_WARNING, saved_secondary_failures
+from splitbrain.bench.shrinking.drop_interval import fault_intervals, without_intervals
+from splitbrain.bench.shrinking.failure_hints import hints_of
 from splitbrain.bench.shrinking.keep_interval import late_excerpt
-from splitbrain.bench.shrinking.passes import fewer_by_chance
+from splitbrain.bench.shrinking.passes import remove_by_probability
 from splitbrain.bench.shrinking.stored_run import shrink_and_save
 from splitbrain.bench.storage.run_directory import read_record
-from splitbrain.bench.time_budget import OutOfTime, TimeBudget, living_time
+from splitbrain.bench.time_budget import OutOfTime, TimeBudget, process_tree_cpu_seconds
 from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.units import SECOND
@@ -87,7 +87,7 @@ def test_a_checkpoint_that_does_not_fit_is_ignored(content, monkeypatch):
     assert len(runs[-1].test.requests) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_after_ctrl_c_the_smallest_run_is_kept_without_a_repeat(monkeypatch, capsys):
     recorded, smaller = run(stored("stale read"), "run", trials=False), []
 
@@ -139,20 +139,23 @@ def test_the_blame_ends_at_its_limit_and_keeps_the_failure(monkeypatch):
 
 def test_the_limit_ends_a_run_in_its_middle(monkeypatch):
     seen = []
-    monkeypatch.setattr(time_budget, "LOOK_EVERY", 0)
-    monkeypatch.setattr(time_budget, "living_time", lambda: len(seen))
+    monkeypatch.setattr(time_budget, "CHECK_INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(time_budget, "process_tree_cpu_seconds", lambda: len(seen))
     limit = TimeBudget(20)
     with pytest.raises(OutOfTime):
-        run("raft", progress=lambda now: seen.append(now) or limit.watch(now), seed=1)
+        run("raft", progress=lambda now: seen.append(now) or limit.check(now), seed=1)
     assert (len(seen), seen[-1].phase) == (21, "faults")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
 def test_the_time_of_a_server_that_still_runs_counts():
-    before, program = living_time(), "import time\nwhile time.process_time() < 0.2: pass\nprint(flush=True)\ninput()"
+    before, program = (
+        process_tree_cpu_seconds(),
+        "import time\nwhile time.process_time() < 0.2: pass\nprint(flush=True)\ninput()",
+    )
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
         server.stdout.readline()
-        spent = living_time() - before
+        spent = process_tree_cpu_seconds() - before
         server.communicate(b"\n")
     assert spent >= 0.15
 
@@ -165,7 +168,7 @@ def test_a_trial_that_only_loses_liveness_is_shown_with_its_doubt(monkeypatch):
     investigation = Investigation()
     investigation.record(replace(trial, record=msgspec.structs.replace(trial.record, grade="invalid", liveness=lost)))
     assert len(investigation.other_failures(first, first.directory)) == 1
-    assert CUT in next(kept_second_failures(Path("first"))).text
+    assert PARTIAL_WORKLOAD_WARNING in next(saved_secondary_failures(Path("first"))).text
 
 
 def test_a_saving_rerun_that_fails_differently_is_reported(monkeypatch):
@@ -181,7 +184,7 @@ def test_a_saving_rerun_that_fails_differently_is_reported(monkeypatch):
 @pytest.mark.parametrize("count", range(4))
 def test_removal_by_chance_keeps_exactly_the_needed_items(count):
     for needed in map(set, combinations(range(9), count)):
-        left, proposals = set(range(9)), fewer_by_chance(dict.fromkeys(range(9), 0.1), lambda kept: kept)
+        left, proposals = set(range(9)), remove_by_probability(dict.fromkeys(range(9), 0.1), lambda kept: kept)
         with suppress(StopIteration):
             kept = next(proposals)
             while True:
@@ -194,13 +197,13 @@ def test_removal_by_chance_keeps_exactly_the_needed_items(count):
 def three_pauses():
     faults = [Fault(family="pause", on="s1", at=f"{at}s", lasts="1s") for at in (1, 3, 5)]
     requests = [Request("ping", input=at, thread=0, at=at * SECOND) for at in range(7)]
-    return clues_of(run(Test("ping_pong", schedule=faults, requests=requests, time="7s")))
+    return hints_of(run(Test("ping_pong", schedule=faults, requests=requests, time="7s")))
 
 
 def test_a_scene_goes_with_its_time_and_its_requests(three_pauses):
     test = three_pauses.run.test
-    _, second, _ = scenes_of(three_pauses, test)
-    shorter = without(three_pauses, test, [second])
+    _, second, _ = fault_intervals(three_pauses, test)
+    shorter = without_intervals(three_pauses, test, [second])
     assert [(each.unit, each.at // SECOND) for each in shorter.schedule] == [(0, 1), (2, 3)]
     assert {each.input: each.at // SECOND for each in shorter.requests} == {0: 0, 1: 1, 2: 2, 5: 3, 6: 4}
 

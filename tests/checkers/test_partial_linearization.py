@@ -10,7 +10,7 @@ from samples import busy_clients
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.partial_linearization import find
-from splitbrain.checkers.linearizability.partial_linearization.find import WINDOW, longest_order
+from splitbrain.checkers.linearizability.partial_linearization.find import WINDOW_OPERATIONS, longest_order
 from splitbrain.checkers.linearizability.remaining_budget import UNLIMITED, Deadline
 from splitbrain.checkers.models.catalogue import by_name
 from splitbrain.checkers.models.model import Model
@@ -31,7 +31,7 @@ def answered(operations: Sequence[Operation]) -> int:
     return sum(each.outcome == "ok" for each in operations)
 
 
-@pytest.mark.parametrize("count", [80, pytest.param(1000, marks=(pytest.mark.slow, pytest.mark.long))])
+@pytest.mark.parametrize("count", [80, pytest.param(1000, marks=(pytest.mark.throttle, pytest.mark.long))])
 @pytest.mark.parametrize("name", ["kv", "queue", "set", "counter", "mutex"])
 def test_no_order_gets_further_and_no_state_is_missing(name: str, count: int) -> None:
     model, invalid = by_name(name), 0
@@ -69,7 +69,7 @@ def test_a_long_history_has_a_window(kind: busy_clients.Kind) -> None:
     operations = busy_clients.made(kind, 200, clients=3)
     valid = longest_order(kind.model, operations, UNLIMITED)
     assert valid.dead_end is None
-    assert [point.operation for point in valid.points] == list(valid.operations[-WINDOW:])
+    assert [point.operation for point in valid.points] == list(valid.operations[-WINDOW_OPERATIONS:])
     read = next(each for each in reversed(operations) if each.outcome == "ok" and each.f in busy_clients.READS)
     wrong = replace(read, output=("nobody wrote this",))
     end = longest_order(kind.model, [wrong if each is read else each for each in operations], UNLIMITED).dead_end

@@ -8,7 +8,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from splitbrain.checkers.linearizability.counterexample.confirm import FEW, SURE, is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import (
+    MAX_PYTHON_OPERATIONS,
+    MAX_REFERENCE_OPERATIONS,
+    is_counterexample,
+)
 from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
 from splitbrain.checkers.linearizability.engines import choose, kernel
 from splitbrain.checkers.linearizability.engines.cells import cell_columns
@@ -107,9 +111,9 @@ UNSOUND = {
 
 @pytest.mark.parametrize("rule", UNSOUND)
 def test_counterexample_rule(rule: str) -> None:
-    assert is_evidence(REGISTER, STALE, excerpt(STALE, 1, 2, cut=6))
+    assert is_counterexample(REGISTER, STALE, excerpt(STALE, 1, 2, cut=6))
     assert not omissions_are_sound(REGISTER, STALE, UNSOUND[rule])
-    assert not is_evidence(REGISTER, STALE, UNSOUND[rule])
+    assert not is_counterexample(REGISTER, STALE, UNSOUND[rule])
 
 
 @pytest.mark.parametrize(
@@ -132,9 +136,9 @@ def test_an_omitted_write_must_be_invisible(omitted: Operation, between: Operati
 def test_all_operations_are_narrowed_to_the_same_elements() -> None:
     operations = numbered(add(1, 0, 1), add(2, 2, 3), read((2,), 4, 5))
     narrowed = excerpt(operations, 0, 2, elements=(1,), relaxed=(replace(operations[2], output=()),))
-    assert is_evidence(SET, operations, narrowed)
-    assert not is_evidence(SET, operations, replace_data(narrowed, elements=(1, 2)))
-    assert not is_evidence(SET, operations, replace_data(narrowed, operations=tuple(operations)))
+    assert is_counterexample(SET, operations, narrowed)
+    assert not is_counterexample(SET, operations, replace_data(narrowed, elements=(1, 2)))
+    assert not is_counterexample(SET, operations, replace_data(narrowed, operations=tuple(operations)))
 
 
 def valid_excerpt(size: int) -> tuple[list[Operation], Evidence]:
@@ -143,10 +147,10 @@ def valid_excerpt(size: int) -> tuple[list[Operation], Evidence]:
 
 
 def test_an_engine_must_reject_a_counterexample() -> None:
-    assert not is_evidence(KV, *valid_excerpt(SURE + 1))
+    assert not is_counterexample(KV, *valid_excerpt(MAX_REFERENCE_OPERATIONS + 1))
 
 
-@pytest.mark.parametrize("size", [FEW, FEW + 1])
+@pytest.mark.parametrize("size", [MAX_PYTHON_OPERATIONS, MAX_PYTHON_OPERATIONS + 1])
 def test_the_reference_search_overrules_a_wrong_engine(size: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(choose, "decide", lambda *_: EngineResult(Validity.INVALID))
-    assert not is_evidence(KV, *valid_excerpt(size))
+    assert not is_counterexample(KV, *valid_excerpt(size))

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.stats import ENOUGH, commonest_errors, count, stats, vacuous
+from splitbrain.checkers.stats import MIN_INVOCATIONS, count, errors_suffix, inconclusive_reason, stats
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome
@@ -30,8 +30,8 @@ def test_counts_by_function_and_outcome() -> None:
 
 
 def test_nothing_ok_is_vacuous() -> None:
-    assert vacuous(history()) == "none of the 0 operations was ok"
-    assert vacuous(history(("read", "info"), ("write", "fail"))) == "none of the 2 operations was ok"
+    assert inconclusive_reason(history()) == "none of the 0 operations was ok"
+    assert inconclusive_reason(history(("read", "info"), ("write", "fail"))) == "none of the 2 operations was ok"
 
 
 def test_what_most_operations_were_told_is_repeated() -> None:
@@ -40,7 +40,7 @@ def test_what_most_operations_were_told_is_repeated() -> None:
     operations = history(("read", "fail"), ("read", "fail"), ("read", "info"), ("read", "info")).operations
     refused = History(replace(op, error=error) for op, error in zip(operations, told, strict=True))
     errors = 'errors: 2 × "no connection: port 7001", 1 × "no answer"'
-    assert vacuous(refused) == f"none of the 4 operations was ok; {errors}"
+    assert inconclusive_reason(refused) == f"none of the 4 operations was ok; {errors}"
 
 
 def test_the_three_commonest_errors_are_named_if_a_tenth_of_the_operations_failed() -> None:
@@ -48,15 +48,17 @@ def test_the_three_commonest_errors_are_named_if_a_tenth_of_the_operations_faile
     failed = [replace(history(("read", "fail")).operations[0], error=error) for error in told]
     ok = history(("read", "ok")).operations
     errors = '; errors: 5 × "no response before the timeout", 3 × "HTTP 503", 2 × "HTTP 429"'
-    assert commonest_errors([*failed, *ok * 99]) == errors
-    assert commonest_errors([*failed, *ok * 100]) == ""
+    assert errors_suffix([*failed, *ok * 99]) == errors
+    assert errors_suffix([*failed, *ok * 100]) == ""
 
 
 def test_a_function_that_never_succeeds_is_vacuous_once_it_was_tried_often() -> None:
-    often: list[tuple[str, Outcome]] = [("cas", "fail")] * ENOUGH
-    assert vacuous(history(("read", "ok"), *often)) == f"none of the {ENOUGH} operations cas was ok"
-    assert vacuous(history(("read", "ok"), *often[1:])) is None
-    assert vacuous(history(("read", "ok"), ("cas", "ok"), *often)) is None
+    often: list[tuple[str, Outcome]] = [("cas", "fail")] * MIN_INVOCATIONS
+    assert (
+        inconclusive_reason(history(("read", "ok"), *often)) == f"none of the {MIN_INVOCATIONS} operations cas was ok"
+    )
+    assert inconclusive_reason(history(("read", "ok"), *often[1:])) is None
+    assert inconclusive_reason(history(("read", "ok"), ("cas", "ok"), *often)) is None
 
 
 def test_the_checker_says_so() -> None:

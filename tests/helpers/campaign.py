@@ -19,7 +19,7 @@ from seed_search import first, seeds_and_workloads
 from stored_plans import ENTRIES, stored
 
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import Executor, until, work_off
+from splitbrain.bench.campaign.execution.loop import Executor, run_jobs, run_until
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
@@ -90,7 +90,7 @@ def hunt(pool: Executor, tested: str, workload: str, bug: str | None, seeds: Ite
     of_nobody = {*invariants, "liveness", "crash"}
     rows: list[ResultRow] = []
     jobs = (Job(number=seed, test=made(tested, workload, seed, bug, servers)) for seed in seeds)
-    work_off(jobs, pool, rows.append, lambda: True)
+    run_jobs(jobs, pool, rows.append, lambda: True)
     rows.sort(key=lambda row: row.seed)
     return Hunt(
         seeds=len(rows),
@@ -133,7 +133,7 @@ def print_runs_needed(pool: Executor, systems: Iterable[str], most: int) -> None
     total = 0
     for tested, bug in bugs:
         jobs = (Job(number=test.seed, test=test) for test in seeds_and_workloads(tested, bug, most))
-        rows, found = until(jobs, pool, lambda row: bool(row.found_by))
+        rows, found = run_until(jobs, pool, lambda row: bool(row.found_by))
         out(f"{tested:20}{bug:32}{len(rows) if found else '-':>5}")
         total += found
     out(f"{total} of {len(bugs)} bugs found within {most} runs each")

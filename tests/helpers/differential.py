@@ -28,7 +28,7 @@ from oracles.small import UNLIMITED, Maker, makers
 
 from splitbrain import check
 from splitbrain.checkers.linearizability import judge
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.engines import choose, kernel
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns, table_columns
 from splitbrain.checkers.linearizability.engines.python import wgl
@@ -136,7 +136,7 @@ def disagreement(model: Model, maker: Maker, operations: list[Operation], sizes:
     sizes[len(judgement.evidence.operations)] += 1
     if maker.is_linearizable(list(judgement.evidence.constraints)):
         return "the evidence is linearizable"
-    return "" if is_evidence(model, operations, judgement.evidence) else "the evidence is none"
+    return "" if is_counterexample(model, operations, judgement.evidence) else "the evidence is none"
 
 
 def main(count: int) -> int:

@@ -12,7 +12,7 @@ from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.run import RunResult
 from splitbrain.checkers.checker import Budget
 
-LONG = (pytest.mark.slow, pytest.mark.long)
+LONG = (pytest.mark.throttle, pytest.mark.long)
 MARKS = {"exactly_once": (), "versioned": (), "snapshot": LONG, "transactions_raft": LONG}
 """The tests of the other systems are slow."""
 SEEN_BY_CLIENTS = {
@@ -25,13 +25,15 @@ SEEN_BY_CLIENTS = {
     "sharded_raft": "accepts-late-transfers",
 }
 """Bugs that break no invariant, where the first bug of the system does."""
-EVERY_SYSTEM = [pytest.param(name, marks=MARKS.get(name, pytest.mark.slow)) for name in SYSTEMS if system(name).bugs]
+EVERY_SYSTEM = [
+    pytest.param(name, marks=MARKS.get(name, pytest.mark.throttle)) for name in SYSTEMS if system(name).bugs
+]
 
 
 def failing_run(name: str, directory: Path) -> RunResult:
     """The run that finds a bug of the system; if possible one that only clients see."""
     test = finding(name, SEEN_BY_CLIENTS.get(name) or next(iter(system(name).bugs))).test
     with patch(
-        "splitbrain.bench.diagnosis.trace_rerun.SECONDS", inf
+        "splitbrain.bench.diagnosis.trace_rerun.MAX_CPU_SECONDS", inf
     ):  # The story must not depend on the machine's speed.
         return run(test, directory, budget=Budget(None), trials=False)

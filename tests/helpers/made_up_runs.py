@@ -8,11 +8,11 @@ from importlib import import_module
 from typing import NamedTuple
 
 from splitbrain import Fault, History, Test, Trigger
-from splitbrain.bench.campaign.execution.in_process import Here
+from splitbrain.bench.campaign.execution.in_process import InProcessExecutor
 from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
 from splitbrain.bench.execution import ExecutedRun, Timing
 from splitbrain.bench.run_analysis import RunAnalysis
-from splitbrain.bench.runner.main_loop import BY_USER
+from splitbrain.bench.runner.main_loop import INTERRUPTED_BY_USER
 from splitbrain.bench.runtimes.runtime import RuntimeLog, RuntimeRecord
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.fault import Effect, FaultLocation
@@ -54,7 +54,7 @@ class MadeUpRuns:
         try:
             self._step("trial" if test.requests else "run")
         except KeyboardInterrupt:
-            interrupted = BY_USER
+            interrupted = INTERRUPTED_BY_USER
         hits = _hits(test)
         had = frozenset(hits) | {value for name, value in test.options if name == "values"}
         outcome = "valid" if interrupted else self._server(had)
@@ -77,7 +77,7 @@ class MadeUpRuns:
         return ExecutedRun(played, events, (), None, timing)
 
 
-class _InProcess(Here, AbstractContextManager):
+class _InProcess(InProcessExecutor, AbstractContextManager):
     def __exit__(self, *_):
         pass
 

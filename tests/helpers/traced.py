@@ -8,19 +8,19 @@ import pytest
 from splitbrain.bench.runtimes.tracer.isolation import has_random_addresses
 from splitbrain.bench.runtimes.tracer.machine import Machine
 from splitbrain.bench.runtimes.tracer.relay import Relay
-from splitbrain.bench.runtimes.tracer.self_test import best_isolation, obstacle
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation, tracer_unavailable_reason
 from splitbrain.bench.runtimes.tracer.simulation import Simulation
 from splitbrain.support.units import SECOND
 
 PROGRAMS = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs"
 ADDRESS = "198.19.7.1"
 
-needs_tracer = pytest.mark.skipif(bool(obstacle()), reason=obstacle())
+needs_tracer = pytest.mark.skipif(bool(tracer_unavailable_reason()), reason=tracer_unavailable_reason())
 needs_namespaces = pytest.mark.skipif(
-    bool(obstacle()) or best_isolation() != "namespaces", reason="the simulator has no namespaces here"
+    bool(tracer_unavailable_reason()) or best_isolation() != "namespaces", reason="the simulator has no namespaces here"
 )
 needs_fixed_addresses = pytest.mark.skipif(
-    bool(obstacle()) or has_random_addresses(), reason="memory addresses are random here"
+    bool(tracer_unavailable_reason()) or has_random_addresses(), reason="memory addresses are random here"
 )
 
 

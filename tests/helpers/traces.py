@@ -13,7 +13,7 @@ from splitbrain.reports.trace.storage import read_trace
 
 def traced_run(test: Test, directory: Path, *, trials: bool = False, **options: object) -> RunResult:
     """A kept run whose trace does not depend on the machine's speed."""
-    with patch("splitbrain.bench.diagnosis.trace_rerun.SECONDS", inf):
+    with patch("splitbrain.bench.diagnosis.trace_rerun.MAX_CPU_SECONDS", inf):
         return run(test, directory, budget=Budget(None), trials=trials, **options)
 
 

@@ -28,7 +28,7 @@ def test_numbers_and_pairs_of_numbers() -> None:
         column = array("i", [choose.choice((0, 1, 7, 100_000)) for _ in range(size)])
         small = array("B", [choose.randrange(3) for _ in column])
         assert both(lambda column=column: column_functions.distinct(column)) == set(column)  # type: ignore[misc]
-        found = both(lambda column=column, small=small: list(column_functions.pairs(column, small).items()))  # type: ignore[misc]
+        found = both(lambda column=column, small=small: list(column_functions.count_pairs(column, small).items()))  # type: ignore[misc]
         assert sum(times for _, times in found) == size  # type: ignore[attr-defined]
 
 
@@ -47,7 +47,7 @@ def test_processes_that_overlap() -> None:
 @native
 def test_columns_of_unequal_length_are_refused() -> None:
     with pytest.raises(ValueError, match="not of one length"):
-        column_functions.pairs(array("i", [1, 2]), array("B", [1]))
+        column_functions.count_pairs(array("i", [1, 2]), array("B", [1]))
 
 
 def test_selections_of_rows_are_the_same_in_native_code_and_in_python(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -60,10 +60,10 @@ def test_selections_of_rows_are_the_same_in_native_code_and_in_python(monkeypatc
         end = array("i", [draw.choice((each + 3, 2**31 - 1)) for each in call])
         invoked, completed = (array("q", [each + draw.randrange(3) for each in column]) for column in (call, end))
         return (
-            column_functions.kinds(small, wide),
+            column_functions.group_equal_rows(small, wide),
             column_functions.rows_with(small, {1}),
             (rows, column_functions.take_rows(wide, rows), column_functions.take_rows(small, rows)),
-            column_functions.grouped(wide, 92),
+            column_functions.sort_into_groups(wide, 92),
             column_functions.times_rise(call, invoked, end, completed),
         )
 

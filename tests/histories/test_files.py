@@ -16,7 +16,7 @@ import pytest
 from splitbrain.bench.definition.hosts import read_hosts
 from splitbrain.errors import HistoryError
 from splitbrain.histories import archives
-from splitbrain.histories.files import LARGEST, read
+from splitbrain.histories.files import MAX_FILE_BYTES, read
 from splitbrain.nemesis.schedule_file import load_schedule
 
 TEXT = '{"name": "größe"}\n' * 3
@@ -78,7 +78,7 @@ def test_hosts_and_plans_are_read_the_same_way(tmp_path: Path, encoding: str) ->
 
 @pytest.mark.parametrize("kind", ["gz", "zip", "tar.gz"])
 def test_a_file_that_unpacks_to_too_much_is_refused(kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(archives, "_ANY", 1000)
+    monkeypatch.setattr(archives, "_ALWAYS_ALLOWED_BYTES", 1000)
     (tmp_path / "in").mkdir()
     (tmp_path / "in" / "h").write_bytes(blanks := b" " * 5_000_000)
     if kind == "gz":
@@ -91,6 +91,6 @@ def test_a_file_that_unpacks_to_too_much_is_refused(kind: str, tmp_path: Path, m
 
 def test_a_file_that_is_too_large_is_refused_unread(tmp_path: Path) -> None:
     with open(tmp_path / "h", "wb") as file:
-        file.truncate(LARGEST + 1)
+        file.truncate(MAX_FILE_BYTES + 1)
     with pytest.raises(HistoryError, match="larger than 8 GiB"):
         read(tmp_path / "h")

@@ -2,7 +2,7 @@ import random
 
 import pytest
 
-from splitbrain.nemesis.effects import begin, cut, detail, inert, sentence
+from splitbrain.nemesis.effects import describe_cut, describe_effect, describe_targets, new_effect, none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.nemesis.partitions import SHAPES, Nodes
 
@@ -12,20 +12,20 @@ HALVES = (("s1", "s2"), ("s1", "s3"), ("s2", "s1"), ("s3", "s1"))
 
 
 def test_a_unit_begins_with_its_nodes_counted_and_its_messages_not() -> None:
-    killed = begin(Unit(fault=KILL, nodes=("s1", "s2"), downgraded="only two"), 7)
+    killed = new_effect(Unit(fault=KILL, nodes=("s1", "s2"), downgraded="only two"), 7)
     assert killed == Effect(
         unit=4, family="kill", started=7, targets=("s1", "s2"), count=2, downgraded="only two", detail="s1 s2"
     )
-    parted = begin(Unit(fault=CUT, grudge=HALVES), 7)
+    parted = new_effect(Unit(fault=CUT, grudge=HALVES), 7)
     assert (parted.count, parted.targets) == (0, ("s1", "s2", "s3"))
 
 
 def test_a_run_is_inert_if_faults_were_planned_and_none_had_an_effect() -> None:
     nothing, something = Effect(unit=0, family="kill"), Effect(unit=1, family="kill", count=1)
-    assert inert([KILL], [])
-    assert inert([KILL], [nothing])
-    assert not inert([KILL, CUT], [nothing, something])
-    assert not inert([], [])
+    assert none_had_effect([KILL], [])
+    assert none_had_effect([KILL], [nothing])
+    assert not none_had_effect([KILL, CUT], [nothing, something])
+    assert not none_had_effect([], [])
 
 
 @pytest.mark.parametrize(
@@ -42,31 +42,31 @@ def test_a_run_is_inert_if_faults_were_planned_and_none_had_an_effect() -> None:
 )
 def test_a_cut_in_short(shape: str, phrase: str) -> None:
     nodes = Nodes(("s1", "s2", "s3", "s4"), ("c0",), ("s1",))
-    assert cut(SHAPES[shape].draw(nodes, random.Random(0))) == phrase
+    assert describe_cut(SHAPES[shape].generate(nodes, random.Random(0))) == phrase
 
 
 def test_a_cut_that_has_no_sides_is_said_pair_by_pair() -> None:
-    assert cut((("s1", "s3"), ("s2", "s4"), ("s3", "s1"), ("s4", "s2"))) == "s1–s3, s2–s4"
-    assert cut((("s1", "s2"), ("s2", "s3"))) == "s1 → s2, s2 → s3"
+    assert describe_cut((("s1", "s3"), ("s2", "s4"), ("s3", "s1"), ("s4", "s2"))) == "s1–s3, s2–s4"
+    assert describe_cut((("s1", "s2"), ("s2", "s3"))) == "s1 → s2, s2 → s3"
 
 
 def test_details_of_faults_of_messages() -> None:
     delay = Fault(unit=0, family="messages.delay", at=0, lasts=1, rate=0.25, delay=20_000_000)
-    assert detail(Unit(fault=delay, grudge=HALVES)) == "25.0% by up to 20 ms on all links"
+    assert describe_targets(Unit(fault=delay, grudge=HALVES)) == "25.0% by up to 20 ms on all links"
     loss = Fault(unit=0, family="messages.loss", at=0, lasts=1, rate=0.025, on="s1")
-    assert detail(Unit(fault=loss, grudge=HALVES)) == "2.5% on 4 links"
-    assert detail(Unit(fault=loss)) == "no target"
+    assert describe_targets(Unit(fault=loss, grudge=HALVES)) == "2.5% on 4 links"
+    assert describe_targets(Unit(fault=loss)) == "no target"
 
 
 def test_sentences() -> None:
-    parted = begin(Unit(fault=CUT, grudge=HALVES), 1_200_000_000)
-    assert sentence(parted) == "partition {s1} / {s2, s3} from 1.200 s on: no effect"
+    parted = new_effect(Unit(fault=CUT, grudge=HALVES), 1_200_000_000)
+    assert describe_effect(parted) == "partition {s1} / {s2, s3} from 1.200 s on: no effect"
     parted.count, parted.stopped = 34, 1_900_000_000
-    assert sentence(parted) == "partition {s1} / {s2, s3} from 1.200 s to 1.900 s: 34 messages dropped"
-    killed = begin(
+    assert describe_effect(parted) == "partition {s1} / {s2, s3} from 1.200 s to 1.900 s: 34 messages dropped"
+    killed = new_effect(
         Unit(fault=KILL, nodes=("s1",), downgraded="no more, since only 1 of the 3 servers may be down at once"), 0
     )
-    assert sentence(killed) == (
+    assert describe_effect(killed) == (
         "kill s1 from 0.000 s on: 1 node killed (limited, since only 1 of the 3 servers may be down at once)"
     )
-    assert sentence(Effect(unit=0, family="kill")) == "kill: never fired"
+    assert describe_effect(Effect(unit=0, family="kill")) == "kill: never fired"

@@ -15,11 +15,11 @@ def test_faults_that_stop_everything_leave_clients_a_third_of_the_time(recovery:
     respite = FaultPacer(phase, STEP)
     active, back, served, hits = False, 0, 0, 0
     for now in range(0, phase, STEP):
-        if active and now >= respite.until:
+        if active and now >= respite.deadline:
             respite.end(now)
             active, back = False, now + recovery
         if not active and now >= back:
-            respite.success(now)
+            respite.record_success(now)
             served += STEP
             if not respite.waiting:
                 active, hits = True, hits + 1
@@ -30,21 +30,21 @@ def test_faults_that_stop_everything_leave_clients_a_third_of_the_time(recovery:
 def test_faults_go_on_while_clients_are_served() -> None:
     respite = FaultPacer(30 * SECOND, STEP)
     for now in range(STEP, 30 * SECOND, STEP):
-        respite.success(now)
+        respite.record_success(now)
         assert not respite.waiting
-        assert respite.until > now
+        assert respite.deadline > now
 
 
 def test_faults_end_sooner_where_the_system_is_known_to_come_back_late() -> None:
     quick, late = FaultPacer(30 * SECOND, STEP), FaultPacer(30 * SECOND, STEP)
-    late.expect(8 * SECOND)
-    assert late.until < quick.until
-    late.expect(0)
-    assert late.until < quick.until
+    late.expect_recovery(8 * SECOND)
+    assert late.deadline < quick.deadline
+    late.expect_recovery(0)
+    assert late.deadline < quick.deadline
 
 
 def test_faults_wait_until_clients_are_served_at_all() -> None:
     respite = FaultPacer(30 * SECOND, STEP)
     assert respite.waiting
-    respite.success(8 * SECOND)
+    respite.record_success(8 * SECOND)
     assert respite.waiting

@@ -20,7 +20,7 @@ def nodes(servers: int, clients: int = 3, chosen: tuple[str, ...] = ("s1",)) -> 
 
 
 def draw(shape: str, among: Nodes, seed: int = 0) -> Grudge:
-    return SHAPES[shape].draw(among, random.Random(seed))
+    return SHAPES[shape].generate(among, random.Random(seed))
 
 
 def ends(grudge: Grudge) -> set[str]:
@@ -154,5 +154,5 @@ def test_a_client_can_be_aimed_at(shape: str) -> None:
 
 def test_shapes_that_are_not_aimed_ignore_the_chosen_nodes() -> None:
     for name, shape in SHAPES.items():
-        if not shape.aimed:
+        if not shape.targeted:
             assert draw(name, nodes(5, chosen=("s1",))) == draw(name, nodes(5, chosen=("s4",)))

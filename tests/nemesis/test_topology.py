@@ -1,13 +1,13 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from splitbrain.nemesis.topology import one_way, sides, split
+from splitbrain.nemesis.topology import directed_cut, sides, split
 
 NAMES = st.lists(st.sampled_from([f"s{i}" for i in range(8)]), unique=True, min_size=2)
 
 
 def test_a_link_leads_from_the_sender_to_the_node_that_drops() -> None:
-    assert one_way(deaf=["a"], senders=["b"]) == (("b", "a"),)
+    assert directed_cut(deaf=["a"], senders=["b"]) == (("b", "a"),)
 
 
 def test_a_split_cuts_every_pair_of_sides_both_ways_and_nothing_inside_a_side() -> None:
@@ -20,7 +20,7 @@ def test_a_side_without_nodes_cuts_nothing() -> None:
 
 
 def test_nobody_drops_its_own_messages() -> None:
-    assert one_way(["a", "b"], ["a", "b"]) == (("a", "b"), ("b", "a"))
+    assert directed_cut(["a", "b"], ["a", "b"]) == (("a", "b"), ("b", "a"))
 
 
 @given(NAMES, st.data())
@@ -31,5 +31,5 @@ def test_sides_finds_the_sides_of_a_split(names: list[str], data: st.DataObject)
 
 
 def test_what_no_split_makes_has_no_sides() -> None:
-    assert sides(one_way(["a"], ["b"])) == ()
+    assert sides(directed_cut(["a"], ["b"])) == ()
     assert sides((("a", "b"), ("b", "a"), ("c", "d"), ("d", "c"))) == ()

@@ -10,7 +10,7 @@ from report_data import runs_in
 
 import splitbrain
 from splitbrain.bench.cli.main import run
-from splitbrain.reports.counterexample.explain import MOST_ROWS, explanations
+from splitbrain.reports.counterexample.explain import MAX_ROWS, explanations
 
 
 @pytest.fixture
@@ -169,7 +169,7 @@ def test_the_rows_of_long_evidence_include_its_culprit():
     evidence = splitbrain.Evidence(None, history.operations, "value out of bounds", 3)
     (words,) = explanations(splitbrain.Verdict("mine", "invalid", "", evidence=(evidence,)), history)
     assert [row.index for row in words.rows if row.culprit] == [3]
-    assert f"{len(history) - MOST_ROWS} later operations are not shown." in words.lines()
+    assert f"{len(history) - MAX_ROWS} later operations are not shown." in words.lines()
 
 
 @pytest.mark.parametrize(

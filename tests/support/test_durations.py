@@ -10,7 +10,7 @@ import pytest
 import splitbrain as sb
 from splitbrain import SECOND, Fault, Test, Trigger, UsageError
 from splitbrain.nemesis.schedule_file import load_schedule
-from splitbrain.nemesis.schedule_validation import require_sense
+from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.support.units import length_of, nanoseconds
 
 KILL = {"family": "kill", "on": "leader", "at": "1s", "lasts": "2s"}
@@ -83,5 +83,5 @@ def test_a_number_that_was_meant_as_seconds_is_refused(wrong: dict, tmp_path: Pa
 
 def test_a_recorded_fault_may_be_very_short(tmp_path: Path) -> None:
     recorded = {"unit": 0, "family": "kill", "at": 1_234_567, "lasts": 1}
-    require_sense([Fault(**recorded)], None, "schedule")
+    validate_schedule([Fault(**recorded)], None, "schedule")
     assert plan(tmp_path, recorded)[0].lasts == 1

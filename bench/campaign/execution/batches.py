@@ -9,7 +9,7 @@ from .dask_messages import BATCH_SECONDS
 from .job import Job
 from .row import ResultRow
 
-LARGEST_BATCH: Final = 256
+MAX_BATCH_JOBS: Final = 256
 SMOOTHING: Final = 0.2
 """The weight of the latest run in the estimated duration of a test."""
 
@@ -27,14 +27,14 @@ class BatchQueue:
 
     def __init__(self, tests: int) -> None:
         self.batches: deque[Batch] = deque()
-        self._tests = tests
+        self._test_count = tests
         self._durations: dict[int, float] = {}
 
     def fits_last_batch(self, job: Job) -> bool:
         if not self.batches:
             return False
         last = self.batches[-1]
-        return len(last.jobs) < LARGEST_BATCH and last.seconds + self._duration(job) <= BATCH_SECONDS
+        return len(last.jobs) < MAX_BATCH_JOBS and last.seconds + self._duration(job) <= BATCH_SECONDS
 
     def add(self, job: Job) -> None:
         if not self.fits_last_batch(job):
@@ -46,12 +46,12 @@ class BatchQueue:
         """A job that kills its workers must not take other jobs with it."""
         self.batches.appendleft(Batch([job], inf, lost_workers))
 
-    def learn(self, job: Job, row: ResultRow) -> None:
+    def record_duration(self, job: Job, row: ResultRow) -> None:
         """Update the estimated duration of the job's test."""
         if job.directory is None:
-            test = job.number % self._tests
+            test = job.number % self._test_count
             self._durations[test] = SMOOTHING * row.seconds + (1 - SMOOTHING) * self._durations.get(test, row.seconds)
 
     def _duration(self, job: Job) -> float:
         """Jobs that store runs get their own batch: shrinking or locating a failure can take minutes."""
-        return inf if job.directory or job.held_in else self._durations.get(job.number % self._tests, inf)
+        return inf if job.directory or job.holding_dir else self._durations.get(job.number % self._test_count, inf)

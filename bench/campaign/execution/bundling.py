@@ -8,14 +8,14 @@ from typing import Final
 from msgspec.structs import replace
 
 from ...definition import catalogue
-from ...definition.paths import shown_path
+from ...definition.paths import display_path
 from ...definition.secret_files import is_likely_secret
 from ...definition.test import Test
-from ...definition.user_files import file_at, included, own_files, unbundled_data
+from ...definition.user_files import file_at, included, project_files_of, unbundled_data
 from ...runtimes.bundle import Bundle, bundle_of
 from ...runtimes.registry import runtime_kind_for
 from .job import Job
-from .loop import work_off
+from .loop import run_jobs
 from .pool import Limits, Pool
 from .row import ResultRow
 
@@ -32,7 +32,7 @@ class Bundler:
         self._reported: set[Path] = set()
         probes = dict.fromkeys(_probe(test) for test in self._tests if _runs_project_programs(test))
         with Pool(1, limits) as pool:
-            work_off(probes, pool, self._add_probe, lambda: True)
+            run_jobs(probes, pool, self._add_probe, lambda: True)
         self.bundle = self._pack()
 
     def extend(self, inputs: Iterable[str]) -> None:
@@ -56,7 +56,7 @@ class Bundler:
 
     def _report_omissions(self) -> None:
         needed = {Path(os.path.abspath(path)) for path in self._inputs}
-        needed |= {file.path for test in self._tests for file in own_files(test)}
+        needed |= {file.path for test in self._tests for file in project_files_of(test)}
         requested = {file.path for test in self._tests for file in included(test.include)}
         mentioned = {path for test in self._tests for path in unbundled_data(test)}
 
@@ -75,7 +75,7 @@ def _runs_project_programs(test: Test) -> bool:
     if is_installed or test.remote or catalogue.is_simulated_compose_file(test.system, test.world):
         return False
     kind = runtime_kind_for(test)
-    is_traced = kind.repeatable and kind.inspect is None
+    is_traced = kind.is_deterministic and kind.inspect is None
     return is_traced or kind.can_be_simulated
 
 
@@ -85,4 +85,4 @@ def _probe(test: Test) -> Job:
 
 
 def _listed(paths: Iterable[Path]) -> str:
-    return ",".join(sorted(map(shown_path, paths)))
+    return ",".join(sorted(map(display_path, paths)))

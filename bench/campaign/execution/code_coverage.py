@@ -20,14 +20,14 @@ from ...definition.test import Test
 from ...runner.preparation import resolve
 from ...runner.prepared_run import deploy
 from ...runtimes.registry import runtime_kind_for
-from ...runtimes.services.machine.modules import OURS, named_services
+from ...runtimes.services.machine.modules import SPLITBRAIN_PACKAGE, registered_services
 from .row import Arcs
 
-BUNDLED: Final = Path(contract.__file__).resolve().parent
+BUNDLED_SYSTEMS_DIR: Final = Path(contract.__file__).resolve().parent
 ALGORITHMS: Final = ("*/*", "key_value.py", "replicated.py")
 SCAFFOLDING: Final = ("*/bugs.py", "*/invariants.py", "*/system.py", "external/*", "running/*", "services/*")
 """Glob patterns in BUNDLED: the systems' own code, and the test scaffolding to omit from it."""
-INSTALLED: Final = ("site-packages", "dist-packages")
+INSTALLED_DIRS: Final = ("site-packages", "dist-packages")
 
 
 def require_traceable(test: Test) -> None:
@@ -58,28 +58,30 @@ def traced(test: Test, arcs: Arcs) -> Iterator[None]:
 def _patterns(test: Test) -> tuple[list[str], list[str]]:
     """Return the include and omit patterns. A user's system spans the packages of its declaration and its servers."""
     declared = test.system if ":" in test.system else catalogue.system_names()[test.system]
-    if declared.startswith(f"{OURS}."):
-        return [f"{BUNDLED}/{pattern}" for pattern in ALGORITHMS], [f"{BUNDLED}/{pattern}" for pattern in SCAFFOLDING]
+    if declared.startswith(f"{SPLITBRAIN_PACKAGE}."):
+        return [f"{BUNDLED_SYSTEMS_DIR}/{pattern}" for pattern in ALGORITHMS], [
+            f"{BUNDLED_SYSTEMS_DIR}/{pattern}" for pattern in SCAFFOLDING
+        ]
     system, _ = resolve(test)
     factories = (
         factory.func if isinstance(factory, partial) else factory for factory in deploy(system, test).servers.values()
     )
     modules = {
         declared.partition(":")[0],
-        *(getattr(factory, "__module__", OURS) for factory in factories),
-        *named_services(),
+        *(getattr(factory, "__module__", SPLITBRAIN_PACKAGE) for factory in factories),
+        *registered_services(),
     }
-    roots = sorted({root for module in modules for root in _homes(module.partition(".")[0])})
+    roots = sorted({root for module in modules for root in _source_roots(module.partition(".")[0])})
     include = [f"{root}/*" if root.is_dir() else str(root) for root in roots]
-    return include, [f"{root}/**/{folder}/*" for root in roots for folder in INSTALLED]
+    return include, [f"{root}/**/{folder}/*" for root in roots for folder in INSTALLED_DIRS]
 
 
-def _homes(package: str) -> tuple[Path, ...]:
+def _source_roots(package: str) -> tuple[Path, ...]:
     """Return a package's folders. For a single module, return its folder, or only its file if it is installed."""
-    spec = None if package in (OURS, "__main__") else find_spec(package)
+    spec = None if package in (SPLITBRAIN_PACKAGE, "__main__") else find_spec(package)
     if spec is not None and spec.submodule_search_locations:
         return tuple(Path(folder).resolve() for folder in spec.submodule_search_locations)
     if spec is None or not spec.has_location or spec.origin is None:
         return ()
     file = Path(spec.origin).resolve()
-    return (file if file.parent.name in INSTALLED else file.parent,)
+    return (file if file.parent.name in INSTALLED_DIRS else file.parent,)

@@ -11,7 +11,7 @@ from ...runtimes.provenance import Provenance, differences
 from .job import Job
 
 
-def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
+def provenance_by_system(tests: Iterable[Job]) -> dict[str, Provenance]:
     """Return the current provenance of each system."""
     by_system: dict[str, Provenance] = {}
     for job in reversed([*tests]):
@@ -22,7 +22,7 @@ def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
     return dict(sorted(by_system.items()))
 
 
-def names_of(tests: Iterable[Job]) -> dict[str, str]:
+def declared_names(tests: Iterable[Job]) -> dict[str, str]:
     """Map each system to its declared name, such as `tested:system` to `store`."""
     return {system: catalogue.declared_name(system) for system in sorted({job.test.system for job in tests})}
 

@@ -33,14 +33,14 @@ from msgspec.structs import replace
 
 from splitbrain.errors import RunDirectoryError, UsageError
 
-from ...definition.paths import shown_path
+from ...definition.paths import display_path
 from ...runtimes.bundle import Bundle, relocated
 from . import dask_worker
 from .batches import Batch, BatchQueue
 from .dask_calls import CALL_TIMEOUT_SECONDS, connect, start_call
 from .dask_messages import TOPIC, Reply, setup_of, unpack
-from .job import Job, without_result
-from .loop import TICK
+from .job import Job, row_without_result
+from .loop import TICK_SECONDS
 from .pool import Limits
 from .row import DIED, ResultRow
 
@@ -50,7 +50,7 @@ WORKER_TIMEOUT_SECONDS: Final = 30
 PING_INTERVAL_SECONDS: Final = 5
 POLL_SECONDS: Final = 1.0
 """How often the scheduler is asked for its workers."""
-MOST_LOST_WORKERS: Final = 4
+MAX_LOST_WORKERS: Final = 4
 """A job is abandoned after this many workers have died while running it. This matches Dask's default."""
 
 
@@ -105,15 +105,15 @@ class Cluster:
     ) -> None:
         self._address = address
         self._bundle = bundle
-        self._wait_for_workers = wait_for_workers
+        self._worker_wait_seconds = wait_for_workers
         self._early = early
         self._warn = warn
         self._campaign = uuid.uuid4().hex
         self._setup = msgspec.msgpack.encode(setup_of(self._campaign, tests, bundle, limits))
-        self._restorations = {new: old for old, new in bundle.manifest.relocations.items()}
+        self._original_paths = {new: old for old, new in bundle.manifest.relocations.items()}
         self._workers: dict[str, _Worker] = {}
         self._queue = BatchQueue(len(tests))
-        self._running: dict[Any, _Task] = {}
+        self._tasks: dict[Any, _Task] = {}
         """The submitted tasks, by their Dask futures."""
         self._finished: SimpleQueue[Any] = SimpleQueue()
         """The futures that have ended, but have not been collected."""
@@ -124,7 +124,7 @@ class Cluster:
         self._rows: list[ResultRow] = []
         """The final results that the next `wait` returns."""
         self._warnings: list[str] = []
-        self._archive: Any = None
+        self._bundle_future: Any = None
         self._next_poll = 0.0
         self._without_workers_since: float | None = None
         self._client = connect(address)
@@ -143,25 +143,27 @@ class Cluster:
         """Stop the running jobs, and download the failures that they have stored."""
         if self._client.status == "running":
             self._close_sessions()
-            for future, task in self._running.items():
+            for future, task in self._tasks.items():
                 failed = [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]
                 if failed:
                     with suppress(Exception):  # Dask re-raises any error of the task. The failure is counted anyway.
-                        _store(failed, msgspec.msgpack.decode(future.result(CALL_TIMEOUT_SECONDS), type=Reply))
+                        _store_directories(
+                            failed, msgspec.msgpack.decode(future.result(CALL_TIMEOUT_SECONDS), type=Reply)
+                        )
         with suppress(OSError):  # The scheduler may be gone.
             self._client.close(timeout=CALL_TIMEOUT_SECONDS)
 
     @property
     def busy(self) -> bool:
         """Whether any job is unfinished."""
-        return bool(self._queue.batches) or any(task.batch for task in self._running.values())
+        return bool(self._queue.batches) or any(task.batch for task in self._tasks.values())
 
     @property
     def threads(self) -> int:
         """The number of tests that the usable workers can run concurrently."""
         return sum(worker.threads for worker in self._workers.values() if worker.is_usable)
 
-    def takes(self, job: Job) -> bool:
+    def can_start(self, job: Job) -> bool:
         """Return whether there is room for the job. One is always accepted, so that `wait` notices missing workers."""
         return self._queue.fits_last_batch(job) or len(self._queue.batches) < len(self._free_threads()) or not self.busy
 
@@ -172,7 +174,7 @@ class Cluster:
     def wait(self, seconds: float) -> Sequence[ResultRow]:
         """Return the new results. Raises ConnectionError if the scheduler is gone, or lacks workers for too long."""
         self._require_workers()
-        self._step(seconds)
+        self._process_events(seconds)
         while self._warnings:
             self._warn(self._warnings.pop(0))
         rows, self._rows = self._rows, []
@@ -180,7 +182,7 @@ class Cluster:
 
     def _start(self) -> None:
         """Wait until one of the present workers is ready."""
-        with self._connected():
+        with self._scheduler_errors():
             try:
                 self._client.run_on_scheduler(dask_worker.ping, callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
             except OSError:
@@ -188,20 +190,20 @@ class Cluster:
             except Exception as error:
                 raise UsageError(f"the scheduler {self._address} {_not_installed(error)}") from None
             self._client.subscribe_topic(TOPIC, self._events.put)
-        self._step(0)
+        self._process_events(0)
         while self.threads and not self._free_threads():
-            self._step(TICK)
+            self._process_events(TICK_SECONDS)
         if self._workers and not self.threads:
             message = self._warnings[0]
             if len(self._workers) > 1:
                 message += f"; the other {len(self._workers) - 1} cannot run the tests either"
             raise UsageError(message)
 
-    def _step(self, seconds: float) -> None:
+    def _process_events(self, seconds: float) -> None:
         """Check the workers, submit queued batches, and wait up to `seconds` for one task to end."""
         if self._client.status != "running":
             raise ConnectionError(f"{self._address}: the scheduler is gone")
-        with self._connected():
+        with self._scheduler_errors():
             if time.monotonic() >= self._next_poll:
                 self._poll_workers()
             for worker in self._workers.values():
@@ -232,7 +234,7 @@ class Cluster:
         """Send the worker's next ping, or handle the response or timeout of its last one."""
         elapsed = time.monotonic() - worker.pinged_at
         if worker.ping is None:
-            if elapsed > PING_INTERVAL_SECONDS and self._is_needed(worker):
+            if elapsed > PING_INTERVAL_SECONDS and self._needs_pings(worker):
                 worker.ping = start_call(self._client, worker.address, dask_worker.ping)
                 worker.pinged_at = time.monotonic()
         elif worker.ping.done():
@@ -247,9 +249,9 @@ class Cluster:
         elif elapsed > WORKER_TIMEOUT_SECONDS:
             self._mark_frozen(worker)
 
-    def _is_needed(self, worker: _Worker) -> bool:
+    def _needs_pings(self, worker: _Worker) -> bool:
         """An excluded worker may still be running batches in its other threads."""
-        return not worker.refusal or any(task.worker is worker for task in self._running.values())
+        return not worker.refusal or any(task.worker is worker for task in self._tasks.values())
 
     def _mark_frozen(self, worker: _Worker) -> None:
         if worker.state != "frozen":
@@ -260,8 +262,8 @@ class Cluster:
 
     def _abandon(self, worker: _Worker, reason: str) -> None:
         """Reschedule the worker's jobs. Restart the other setup tasks, which may wait for its copy of the bundle."""
-        self._archive = None
-        for future, task in [*self._running.items()]:
+        self._bundle_future = None
+        for future, task in [*self._tasks.items()]:
             if task.worker is worker:
                 self._retry(future, reason)
             elif task.is_setup:
@@ -280,7 +282,7 @@ class Cluster:
 
     def _free_threads(self) -> list[_Worker]:
         """Each ready worker, once for every thread without a task."""
-        used = Counter(task.worker.address for task in self._running.values())
+        used = Counter(task.worker.address for task in self._tasks.values())
         ready = (worker for worker in self._workers.values() if worker.state == "ready" and not worker.refusal)
         return [worker for worker in ready for _ in range(worker.threads - used[worker.address])]
 
@@ -294,9 +296,9 @@ class Cluster:
             self._without_workers_since = None
         elif self._without_workers_since is None:
             self._without_workers_since = time.monotonic()
-            self._warn(f"{self._address} has no usable workers; waiting up to {self._wait_for_workers:g} s for one")
+            self._warn(f"{self._address} has no usable workers; waiting up to {self._worker_wait_seconds:g} s for one")
             self._demand = self._client.submit(int, pure=False)  # An adaptive cluster starts workers only for tasks.
-        elif time.monotonic() - self._without_workers_since > self._wait_for_workers:
+        elif time.monotonic() - self._without_workers_since > self._worker_wait_seconds:
             raise ConnectionError(
                 f"{self._address} has no usable workers: start `dask worker {self._address}`, "
                 "or increase --wait-for-workers"
@@ -306,28 +308,33 @@ class Cluster:
 
     def _upload_bundle(self, worker: _Worker) -> Any:
         """Return the bundle as a task's result. It is uploaded to one worker, from which the others fetch it."""
-        if self._archive is None:
+        if self._bundle_future is None:
             with warnings.catch_warnings(action="ignore"):  # Dask warns of large tasks.
-                self._archive = self._client.submit(bytes, self._bundle.archive, workers=[worker.address], pure=False)
-        return self._archive
+                self._bundle_future = self._client.submit(
+                    bytes, self._bundle.archive, workers=[worker.address], pure=False
+                )
+        return self._bundle_future
 
     def _submit_setup(self, worker: _Worker, archive: Any = None) -> None:
         worker.state = "setting up"
         self._submit(_Task(worker), dask_worker.set_up, self._setup, archive)
 
     def _submit_batch(self, worker: _Worker, batch: Batch) -> None:
-        jobs = [replace(job, directory=_shown(job.directory), held_in=_shown(job.held_in)) for job in batch.jobs]
+        jobs = [
+            replace(job, directory=_portable_path(job.directory), holding_dir=_portable_path(job.holding_dir))
+            for job in batch.jobs
+        ]
         message = relocated(msgspec.json.encode(jobs), self._bundle.manifest.relocations)
         self._submit(_Task(worker, batch), dask_worker.run_batch, self._campaign, message)
 
     def _submit(self, task: _Task, function: Callable[..., bytes], *arguments: object) -> None:
         future = self._client.submit(function, *arguments, workers=[task.worker.address], pure=False)
-        self._running[future] = task
+        self._tasks[future] = task
         future.add_done_callback(self._finished.put)
 
     def _collect(self, future: Any) -> None:
         """Download and handle the result of a task that has ended."""
-        task = self._running.get(future)
+        task = self._tasks.get(future)
         if task is None:  # Its jobs have been submitted again.
             return
         status = future.status
@@ -343,7 +350,7 @@ class Cluster:
             task.download_seconds *= 2
             self._finished.put(future)
             return
-        del self._running[future]
+        del self._tasks[future]
         self._accept_rows(task.jobs, reply)
         self._update_worker(task, reply)
 
@@ -368,10 +375,10 @@ class Cluster:
             worker.state = "ready"
 
     def _accept_rows(self, jobs: Sequence[Job], reply: Reply) -> None:
-        _store(jobs, reply)
+        _store_directories(jobs, reply)
         for job, line in zip(jobs, reply.rows, strict=False):
             row = _with_local_directory(self._decoded(line), job)
-            self._queue.learn(job, row)
+            self._queue.record_duration(job, row)
             self._early_rows.pop(job.number, None)
             self._rows.append(row)
         for job in jobs[len(reply.rows) :]:
@@ -379,32 +386,32 @@ class Cluster:
 
     def _retry(self, future: Any, reason: str) -> None:
         """Abandon a task and requeue its jobs. A reported real-time failure is recorded instead: it may not recur."""
-        task = self._running.pop(future)
+        task = self._tasks.pop(future)
         future.release()
         lost_workers = task.batch.lost_workers + 1 if task.batch else 0
         for job in reversed(task.jobs):
-            is_last_try = lost_workers >= MOST_LOST_WORKERS
-            if job.number in self._early_rows and (job.alone or is_last_try):
+            is_last_try = lost_workers >= MAX_LOST_WORKERS
+            if job.number in self._early_rows and (job.is_real_time or is_last_try):
                 early_row = self._early_rows.pop(job.number)
                 self._rows.append(replace(early_row, directory="", warnings=(f"the verdict stands, but {reason}",)))
             elif is_last_try:
-                self._rows.append(replace(without_result(job, DIED, reason), worker=task.worker.address))
+                self._rows.append(replace(row_without_result(job, DIED, reason), worker=task.worker.address))
             else:
                 self._queue.retry_alone(job, lost_workers)
 
     def _report_early(self, row: ResultRow) -> None:
         """Report the failure of a running job. An event that arrives after the reply of its batch is ignored."""
-        for task in self._running.values():
+        for task in self._tasks.values():
             for job in task.jobs:
                 if job.number == row.number:
                     self._early_rows[job.number] = _with_local_directory(row, job)
                     self._early(self._early_rows[job.number])
 
     def _decoded(self, line: bytes) -> ResultRow:
-        return msgspec.json.decode(relocated(bytes(line), self._restorations), type=ResultRow)
+        return msgspec.json.decode(relocated(bytes(line), self._original_paths), type=ResultRow)
 
     @contextmanager
-    def _connected(self) -> Iterator[None]:
+    def _scheduler_errors(self) -> Iterator[None]:
         """Convert errors caused by a lost scheduler to ConnectionError."""
         try:
             yield
@@ -422,14 +429,14 @@ def _not_installed(error: BaseException) -> str:
     return f"cannot load Splitbrain ({error}): install this version of splitbrain[cluster] there"
 
 
-def _shown(path: str | None) -> str | None:
-    return path and shown_path(Path(path).resolve())
+def _portable_path(path: str | None) -> str | None:
+    return path and display_path(Path(path).resolve())
 
 
-def _store(jobs: Sequence[Job], reply: Reply) -> None:
+def _store_directories(jobs: Sequence[Job], reply: Reply) -> None:
     """Write the run directories that these jobs have asked for."""
     for job in jobs:
-        for path in (_shown(job.directory), _shown(job.held_in)):
+        for path in (_portable_path(job.directory), _portable_path(job.holding_dir)):
             if path is not None and path in reply.directories:
                 unpack(reply.directories[path], Path(path))
 

@@ -30,12 +30,12 @@ from ...runtimes.bundle import Bundle
 from . import inventory
 from .dask_messages import BATCH_SECONDS, TOPIC, Directories, Reply, Setup, packed
 from .job import Job
-from .loop import TICK
+from .loop import TICK_SECONDS
 from .pool import Pool, Project
 from .row import ResultRow
 
 CACHED_BUNDLES: Final = 4
-ABANDONED_AFTER: Final = 3600
+ABANDONED_AFTER_SECONDS: Final = 3600
 """Seconds without a batch after which a campaign is assumed to have been killed."""
 
 _sessions: Final[dict[str, "_Session"]] = {}
@@ -48,7 +48,7 @@ def set_up(message: bytes, archive: bytes | None = None) -> bytes:
         if campaign == setup.campaign or session.is_abandoned:
             close(campaign)
     try:
-        bundle = _cached(setup.bundle, archive)
+        bundle = _cached_bundle(setup.bundle, archive)
         if bundle is None:
             return _reply(needs_bundle=True)
         _sessions[setup.campaign] = _Session(setup, bundle)
@@ -89,16 +89,16 @@ class _Session:
         except BaseException:
             shutil.rmtree(self._folder, ignore_errors=True)
             raise
-        self._verified: dict[str, object] = {}
+        self._verified_stats: dict[str, object] = {}
         self._lock = threading.Lock()
         self._idle_pools: list[Pool] = []
-        self._batches = 0
+        self._running_batches = 0
         self._last_used = time.monotonic()
         self._is_closed = False
 
     @property
     def is_abandoned(self) -> bool:
-        return not self._batches and time.monotonic() - self._last_used > ABANDONED_AFTER
+        return not self._running_batches and time.monotonic() - self._last_used > ABANDONED_AFTER_SECONDS
 
     def close(self) -> None:
         """If batches are running, the last one calls this again."""
@@ -106,7 +106,7 @@ class _Session:
             self._is_closed = True
             while self._idle_pools:
                 self._idle_pools.pop().__exit__(None, None, None)
-            if not self._batches:
+            if not self._running_batches:
                 shutil.rmtree(self._folder, ignore_errors=True)
 
     def run(self, jobs: Sequence[Job]) -> bytes:
@@ -136,15 +136,15 @@ class _Session:
     def _run_job(self, job: Job, pool: Pool) -> tuple[ResultRow | None, Directories]:
         """There is no row if the campaign is interrupted, but the job may have stored a failure by then."""
         staging = self._folder / str(threading.get_ident())
-        directory, held_in = (path and staged_path(staging, path) for path in (job.directory, job.held_in))
+        directory, held_in = (path and staged_path(staging, path) for path in (job.directory, job.holding_dir))
         row = None
-        with _machine(job):
-            pool.begin(replace(job, directory=directory, held_in=held_in))
+        with _machine_lock(job):
+            pool.begin(replace(job, directory=directory, holding_dir=held_in))
             while row is None and not self._is_closed:
-                row = next(iter(pool.wait(TICK)), None)
+                row = next(iter(pool.wait(TICK_SECONDS)), None)
             if row is None:
                 pool.kill()
-        outputs = {job.directory: directory if row is None else row.directory, job.held_in: held_in}
+        outputs = {job.directory: directory if row is None else row.directory, job.holding_dir: held_in}
         written = {
             path: packed(Path(staged)) for path, staged in outputs.items() if path and staged and os.path.isdir(staged)
         }
@@ -156,7 +156,7 @@ class _Session:
         worker_root, coordinator_root = (
             as_json(str(folder))[1:-1] for folder in (self._folder / "bundle", self._setup.project_root)
         )
-        return as_json(replace(row, worker=_name())).replace(worker_root, coordinator_root)
+        return as_json(replace(row, worker=_worker_name())).replace(worker_root, coordinator_root)
 
     def _changed_file(self) -> str | None:
         """Return a file whose hash has changed, if any. Files are rehashed only if their metadata has changed."""
@@ -166,9 +166,9 @@ class _Session:
             except OSError:
                 return path
             version = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
-            if self._verified.get(path) != version and file_hash(path) != digest:
+            if self._verified_stats.get(path) != version and file_hash(path) != digest:
                 return path
-            self._verified[path] = version
+            self._verified_stats[path] = version
         return None
 
     def _checked_inventory(self) -> inventory.Inventory:
@@ -192,7 +192,7 @@ class _Session:
     def _pool(self, early: Callable[[ResultRow], None]) -> Iterator[Pool]:
         """A process for one batch. It is reused, because starting Python takes longer than many runs."""
         with self._lock:
-            self._batches += 1
+            self._running_batches += 1
             pool = self._idle_pools.pop() if self._idle_pools else Pool(1, self._setup.limits, project=self._project)
         pool.early = early
         try:
@@ -201,14 +201,14 @@ class _Session:
             if pool.busy:
                 pool.kill()
             with self._lock:
-                self._batches -= 1
+                self._running_batches -= 1
                 self._last_used = time.monotonic()
                 self._idle_pools.append(pool)
             if self._is_closed:
                 self.close()
 
 
-def _cached(digest: str, archive: bytes | None) -> Bundle | None:
+def _cached_bundle(digest: str, archive: bytes | None) -> Bundle | None:
     """The bundle with this hash, if it has been sent now or earlier."""
     file = Path(_worker().local_directory, "splitbrain-bundles", f"{digest}.zip")
     if archive is None:
@@ -225,10 +225,10 @@ def _cached(digest: str, archive: bytes | None) -> Bundle | None:
 
 
 def _reply(**fields: Any) -> bytes:
-    return msgspec.msgpack.encode(Reply(worker=_name(), **fields))
+    return msgspec.msgpack.encode(Reply(worker=_worker_name(), **fields))
 
 
-def _name() -> str:
+def _worker_name() -> str:
     worker = _worker()
     return str(worker.address) if worker.name == worker.address else f"{worker.name} ({worker.address})"
 
@@ -238,7 +238,7 @@ def _worker() -> Any:
 
 
 @contextmanager
-def _machine(job: Job) -> Iterator[None]:
+def _machine_lock(job: Job) -> Iterator[None]:
     """Hold a lock that all workers on this machine use: exclusive for a real-time job, otherwise shared."""
     if sys.platform != "linux":  # Only tests of real processes must be alone, and they need Linux.
         yield
@@ -246,5 +246,5 @@ def _machine(job: Job) -> Iterator[None]:
     import fcntl
 
     with open(root().with_suffix(".lock"), "a") as file:
-        fcntl.flock(file, fcntl.LOCK_EX if job.alone else fcntl.LOCK_SH)
+        fcntl.flock(file, fcntl.LOCK_EX if job.is_real_time else fcntl.LOCK_SH)
         yield

@@ -17,7 +17,7 @@ class EarlyVerdicts:
         if row.found_by:
             self.show(row)
 
-    def end(self, row: ResultRow) -> None:
+    def discard(self, row: ResultRow) -> None:
         """Discard the preliminary row of a finished job."""
         self._rows.pop(row.number, None)
 

@@ -10,7 +10,7 @@ from typing import IO, NoReturn
 from .worker import main
 
 
-class Forked:
+class ForkedWorker:
     """A worker that writes its errors to `log`. It has the methods of `subprocess.Popen` that the pool uses."""
 
     def __init__(self, log: IO[bytes]) -> None:
@@ -25,10 +25,10 @@ class Forked:
         os.close(results)
         self.stdin = os.fdopen(to_worker, "wb")
         self.stdout = os.fdopen(from_worker, "rb")
-        self._code: int | None = None
+        self._exit_code: int | None = None
 
     def send_signal(self, number: int) -> None:
-        if self._code is None:
+        if self._exit_code is None:
             os.kill(self.pid, number)
 
     def kill(self) -> None:
@@ -37,15 +37,15 @@ class Forked:
     def wait(self, timeout: float | None = None) -> int:
         """Return the exit code, or 0 if the worker is still running after `timeout` seconds."""
         end = time.monotonic() + (timeout or 0)
-        while self._code is None:
+        while self._exit_code is None:
             ended, status = os.waitpid(self.pid, 0 if timeout is None else os.WNOHANG)
             if ended:
-                self._code = os.waitstatus_to_exitcode(status)
+                self._exit_code = os.waitstatus_to_exitcode(status)
             elif time.monotonic() >= end:
                 return 0
             else:
                 time.sleep(0.01)
-        return self._code
+        return self._exit_code
 
 
 def _serve(parent: int, streams: tuple[int, int, int]) -> NoReturn:

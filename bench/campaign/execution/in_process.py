@@ -5,11 +5,11 @@ from collections.abc import Callable, Sequence
 from splitbrain.errors import SplitbrainError
 
 from ...run import Progress, RunResult
-from .job import Job, broken, carry_out, without_result
+from .job import Job, internal_error_row, row_without_result, run_job
 from .row import NOT_STARTED, ResultRow
 
 
-class Here:
+class InProcessExecutor:
     """An in-process `Executor`. `interrupted` is true if the user stopped the last run or its check."""
 
     def __init__(
@@ -25,7 +25,7 @@ class Here:
     def busy(self) -> bool:
         return self._job is not None
 
-    def takes(self, job: Job) -> bool:
+    def can_start(self, job: Job) -> bool:
         return not self.busy
 
     def begin(self, job: Job) -> None:
@@ -41,14 +41,14 @@ class Here:
         if job is None:
             return []
         try:
-            return [carry_out(job, self._progress, self._look, self._early)]
+            return [run_job(job, self._progress, self._record_result, self._early)]
         except Exception as error:
-            if isinstance(error, SplitbrainError | OSError) and (job.number == 0 or job.alone):
+            if isinstance(error, SplitbrainError | OSError) and (job.number == 0 or job.is_real_time):
                 raise
             if isinstance(error, SplitbrainError):
-                return [without_result(job, NOT_STARTED, str(error))]
-            return [broken(job, error)]
+                return [row_without_result(job, NOT_STARTED, str(error))]
+            return [internal_error_row(job, error)]
 
-    def _look(self, result: RunResult) -> None:
+    def _record_result(self, result: RunResult) -> None:
         self.interrupted = result.was_stopped
         self.last_failure = result if result.found_by else None

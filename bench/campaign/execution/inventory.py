@@ -17,13 +17,13 @@ from splitbrain.support.loading import resolve as load
 from splitbrain.systems.database import programs_of
 
 from ...definition.test import Test
-from ...definition.user_files import file_hash, own_files, programs_on_path
+from ...definition.user_files import file_hash, programs_on_path, project_files_of
 from ...runner.preparation import resolve
 from ...runtimes.adapters.programs import chosen_programs, find
 from ...runtimes.capabilities import require_platform
 from ...runtimes.provenance import Provenance, differences
 from ...runtimes.registry import runtime_kind_for
-from .code_version import code_of
+from .code_version import provenance_by_system
 from .job import Job
 
 
@@ -38,9 +38,9 @@ class Inventory(msgspec.Struct, frozen=True):
 
 def inventory_of(tests: Sequence[Job]) -> Inventory:
     """Raises SplitbrainError if a system or program is missing."""
-    code = code_of(tests)
+    code = provenance_by_system(tests)
     programs = [_programs(job.test) for job in tests]
-    paths = {str(file.path) for job in tests for file in own_files(job.test)}
+    paths = {str(file.path) for job in tests for file in project_files_of(job.test)}
     paths |= {os.path.abspath(path) for each in programs for path in each.values()}
     local_files = {path: file_hash(path) for path in paths}
     return Inventory(
@@ -63,7 +63,7 @@ def mismatches(expected: Inventory, found: Inventory) -> Iterator[str]:
 def require_runnable(tests: Sequence[Job]) -> None:
     """Raises UsageError if this machine lacks the platform or the simulator that a test needs."""
     for job in tests:
-        require_platform(runtime_kind_for(job.test).abilities(job.test), job.test)
+        require_platform(runtime_kind_for(job.test).capabilities(job.test), job.test)
         if resolve(job.test)[0].fault_model.traced:
             load("splitbrain.bench.runtimes.tracer.simulation:require_tracer")()
 

@@ -17,12 +17,12 @@ from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import cause, cause_formerly, first_sign
+from splitbrain.reports.model.failure import cause, cause_formerly, underlying_failure
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
 from ...checking.inconclusive import TRY_OTHER_SEEDS
-from ...definition.catalogue import reading_once
+from ...definition.catalogue import caching_compose_files
 from ...definition.input_files import input_hashes
 from ...definition.test import Test
 from ...investigation import Investigation
@@ -32,7 +32,7 @@ from ...runner.plan_kind import strategy_name
 from ...runner.replay_command import command, replay_command
 from ...runtimes.registry import runtime_kind_for
 from ...search.cost_accounting import work_of
-from ...search.run_coverage import sites_of
+from ...search.run_coverage import coverage_of
 from ...search.search_run import SearchRun
 from ...search.strategies import STRATEGIES
 from ...time_budget import TimeBudget
@@ -69,24 +69,24 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     budget: tuple[float | None, int | None, int | None] = (None, None, None)
     shrink_seconds: float = 0.0
     wall_seconds: float | None = None
-    blames: bool = msgspec.field(default=False, name="blames")
-    unplaced: tuple[str, ...] = msgspec.field(default=(), name="unplaced")
-    held_in: str | None = msgspec.field(default=None, name="held_in")
+    localizes: bool = msgspec.field(default=False, name="blames")
+    skip_localization: tuple[str, ...] = msgspec.field(default=(), name="unplaced")
+    holding_dir: str | None = msgspec.field(default=None, name="held_in")
     """Where a job without a `directory` stores its failure immediately, in case the campaign ends before saving it."""
     fixed: tuple[str, ...] = ()
     effort: SearchCost | None = None
 
     @property
-    def alone(self) -> bool:
+    def is_real_time(self) -> bool:
         """Whether the job needs the machine to itself. In real time, other load causes timeouts."""
-        return not runtime_kind_for(self.test).repeatable
+        return not runtime_kind_for(self.test).is_deterministic
 
 
-@reading_once()
-def carry_out(
+@caching_compose_files()
+def run_job(
     job: Job,
     progress: Callable[[Progress], None] | None = None,
-    tell: Callable[[RunResult], None] | None = None,
+    on_result: Callable[[RunResult], None] | None = None,
     early: Callable[[ResultRow], None] = lambda _: None,
 ) -> ResultRow:
     """Run the job in this process. A system that fails to start, or an interrupted run, also produces a row.
@@ -94,18 +94,18 @@ def carry_out(
     `on_result` receives the final result, if there is one. `early` receives a failure's row as soon as it is known, and
     again when it changes. Until a failure is known, other errors propagate as in `splitbrain.run`.
     """
-    work = _Work(job, progress, early)
+    work = _JobRunner(job, progress, early)
     if not job.coverage:
-        return work.finish(tell)
+        return work.execute(on_result)
     from .code_coverage import traced  # coverage.py is slow to load
 
     arcs: Arcs = {}
     with traced(job.test, arcs):
-        row = work.finish(tell)
+        row = work.execute(on_result)
     return replace(row, arcs=arcs)
 
 
-class _Work:
+class _JobRunner:
     """The state of a running job."""
 
     def __init__(
@@ -115,13 +115,13 @@ class _Work:
         self._progress = progress
         self._early = early
         self._started = time.time()
-        self._begun = time.monotonic()
-        self._cpu = processor_time()
+        self._start_monotonic = time.monotonic()
+        self._start_cpu = processor_time()
         self._result: RunResult | None = None
-        self._searched: SearchRun | None = None
+        self._search_run: SearchRun | None = None
         self._investigation = Investigation(progress=progress, budget=Budget(*job.budget))
 
-    def finish(self, on_result: Callable[[RunResult], None] | None) -> ResultRow:
+    def execute(self, on_result: Callable[[RunResult], None] | None) -> ResultRow:
         """Run, localize and shrink. Once the run has failed, an error in a later step only adds a note."""
         job = self._job
         shrinking = ""
@@ -129,12 +129,12 @@ class _Work:
         guard = VerdictGuard("locating and tracing the failure", self._has_failed)
         try:
             with guard:
-                result = self._run_and_blame()
+                result = self._run_and_localize()
                 self._result = result
                 if job.shrink_seconds:
-                    shrinking = _shrink(job, result, time.monotonic() - self._begun, self._investigation)
+                    shrinking = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
         except ContractError as error:
-            return self._timed(without_result(job, NOT_STARTED, str(error)))
+            return self._timed(row_without_result(job, NOT_STARTED, str(error)))
         assert self._result is not None
         with guard:
             others = self._investigation.other_failures(self._result, self._result.directory)
@@ -146,26 +146,28 @@ class _Work:
         )
         if on_result is not None:
             on_result(result)
-        row = replace(self._row(result), others=tuple(_second(job, each) for each in others) or msgspec.UNSET)
+        row = replace(
+            self._row(result), others=tuple(_secondary_failure_row(job, each) for each in others) or msgspec.UNSET
+        )
         return replace(row, shrinking="; ".join(guard.notes) or shrinking) if job.shrink_seconds else row
 
-    def _run_and_blame(self) -> RunResult:
+    def _run_and_localize(self) -> RunResult:
         job = self._job
-        search_run = STRATEGIES[strategy_name(job.test.plan)].search_run if job.blames else None
+        search_run = STRATEGIES[strategy_name(job.test.plan)].search_run if job.localizes else None
         if search_run is None:
-            return self._run(job.test, job.directory, on_result=self._know)
+            return self._run(job.test, job.directory, on_result=self._on_verdict)
         folder = None if job.directory is None else Path(job.directory).parent
-        self._searched = searched = search_run(self._run_unkept, self._investigation, self._know, folder)
+        self._search_run = searched = search_run(self._run_unsaved, self._investigation, self._on_verdict, folder)
         searched.effort = job.effort or searched.effort
-        searched.judge(job.test)
-        searched.find_place(job.unplaced)
-        searched.keep(self._run_again)
+        searched.execute(job.test)
+        searched.localize(job.skip_localization)
+        searched.save(self._rerun_and_save)
         return searched.result
 
-    def _run_unkept(self, test: Test) -> RunResult:
+    def _run_unsaved(self, test: Test) -> RunResult:
         return run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
 
-    def _run_again(self, result: RunResult, directory: Path) -> RunResult:
+    def _rerun_and_save(self, result: RunResult, directory: Path) -> RunResult:
         record = result.record
         recording = Recording(
             result.test.plan,
@@ -199,12 +201,12 @@ class _Work:
         """Return the progress callback. After a failure, it labels the run as a rerun."""
         return self._investigation.progress_of_rerun(purpose) if self._has_failed() else self._progress
 
-    def _know(self, result: RunResult) -> None:
+    def _on_verdict(self, result: RunResult) -> None:
         """Record a preliminary result. Store and report a failure now, because the job may never finish."""
         had_failed = self._has_failed()
         self._result = result
         try:
-            if (held := self._job.held_in) and result.found_by and not result.next:
+            if (held := self._job.holding_dir) and result.found_by and not result.next:
                 rmtree(held, ignore_errors=True)
                 store(result, Path(held))
         finally:
@@ -215,8 +217,8 @@ class _Work:
         return self._result is not None and bool(self._result.found_by)
 
     def _row(self, result: RunResult) -> ResultRow:
-        job, searched = self._job, self._searched
-        row = _row(job, result, searched.sites if searched else sites_of(result))
+        job, searched = self._job, self._search_run
+        row = _row(job, result, searched.coverage if searched else coverage_of(result))
         row = replace(row, inputs=input_hashes(result.test, result.files_read) or msgspec.UNSET)
         if job.effort:
             row = replace(row, effort=searched.effort if searched else replace(job.effort, work=work_of(result)))
@@ -226,15 +228,15 @@ class _Work:
         return replace(
             row,
             started=round(self._started, 3),
-            seconds=round(time.monotonic() - self._begun, 4),
-            cpu=round(processor_time() - self._cpu, 4),
+            seconds=round(time.monotonic() - self._start_monotonic, 4),
+            cpu=round(processor_time() - self._start_cpu, 4),
         )
 
 
-def _second(job: Job, result: RunResult) -> RerunRow:
+def _secondary_failure_row(job: Job, result: RunResult) -> RerunRow:
     """Build the row of a rerun that failed differently from the original run."""
     row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
-    return RerunRow(**asdict(row), of=str(job.number), repeats="second", test=result.test)
+    return RerunRow(**asdict(row), of=str(job.number), purpose="second", test=result.test)
 
 
 def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: Investigation) -> str:
@@ -249,14 +251,14 @@ def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: 
     seconds_left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * elapsed_seconds
     if seconds_left <= 0:
         return OUT_OF_TIME
-    investigation.allowance = TimeBudget(job.shrink_seconds, seconds_left)
+    investigation.time_budget = TimeBudget(job.shrink_seconds, seconds_left)
     smallest, finished = shrink_and_save(result, result.directory, investigation)
     if finished:
         return "" if smallest is not None else "no shrink attempt failed in the same way"
     return OUT_OF_TIME if seconds_left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short"
 
 
-def without_result(job: Job, grade: str, sentence: str) -> ResultRow:
+def row_without_result(job: Job, grade: str, sentence: str) -> ResultRow:
     """Build the row of a job that produced no run result."""
     test = job.test
     return ResultRow(
@@ -278,17 +280,17 @@ def without_result(job: Job, grade: str, sentence: str) -> ResultRow:
     )
 
 
-def broken(job: Job, error: Exception) -> ResultRow:
+def internal_error_row(job: Job, error: Exception) -> ResultRow:
     """Build the row for an internal error in Splitbrain."""
-    return without_result(job, ERROR, f"{type(error).__name__}: {error} ({line_of(error)})")
+    return row_without_result(job, ERROR, f"{type(error).__name__}: {error} ({line_of(error)})")
 
 
 def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
     record = result.record
     passed = record.grade == "valid"
-    failure = first_sign(result)
+    failure = underlying_failure(result)
     return replace(
-        without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, "")),
+        row_without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, "")),
         options=result.test.options,
         servers=result.test.servers,
         seed=result.test.seed,

@@ -8,7 +8,7 @@ from typing import Final, Protocol
 from .job import Job
 from .row import ResultRow
 
-TICK: Final = 0.2
+TICK_SECONDS: Final = 0.2
 """The polling interval in seconds while no job finishes."""
 LOOK_AHEAD: Final = 4096
 """The number of waiting jobs that a ready job may overtake."""
@@ -21,7 +21,7 @@ class Executor(Protocol):
     def busy(self) -> bool:
         """Whether any job is unfinished."""
 
-    def takes(self, job: Job) -> bool:
+    def can_start(self, job: Job) -> bool:
         """Return whether the job can start now."""
 
     def begin(self, job: Job) -> None:
@@ -31,11 +31,11 @@ class Executor(Protocol):
         """Wait up to `seconds` for results, and return them. The sequence may be empty."""
 
 
-def work_off(
+def run_jobs(
     jobs: Iterable[Job],
     executor: Executor,
     on_result: Callable[[ResultRow], None],
-    more: Callable[[], bool],
+    may_start: Callable[[], bool],
     adjust: Callable[[Job], Job] = lambda job: job,
     is_ready: Callable[[Job], bool] = lambda _: True,
     look_ahead: int = LOOK_AHEAD,
@@ -49,10 +49,10 @@ def work_off(
     remaining = iter(jobs)
     waiting = list(islice(remaining, 1))
     while waiting or executor.busy:
-        if not more():
+        if not may_start():
             waiting.clear()
         skipped = 0
-        while skipped < len(waiting) and executor.takes(waiting[skipped]):
+        while skipped < len(waiting) and executor.can_start(waiting[skipped]):
             if is_ready(waiting[skipped]) or not executor.busy:
                 executor.begin(adjust(waiting.pop(skipped)))
             else:
@@ -60,12 +60,12 @@ def work_off(
             if skipped == len(waiting) and skipped <= look_ahead:
                 waiting.extend(islice(remaining, 1))
         if executor.busy:
-            for row in executor.wait(TICK):
+            for row in executor.wait(TICK_SECONDS):
                 on_result(row)
 
 
-def until(
-    jobs: Iterable[Job], executor: Executor, wanted: Callable[[ResultRow], bool], cpu: float = inf
+def run_until(
+    jobs: Iterable[Job], executor: Executor, is_match: Callable[[ResultRow], bool], cpu: float = inf
 ) -> tuple[Sequence[ResultRow], bool]:
     """Run jobs until a result satisfies `is_match`, or their total CPU time exceeds `cpu` seconds.
 
@@ -74,9 +74,9 @@ def until(
     rows: list[ResultRow] = []
 
     def more() -> bool:
-        return not any(map(wanted, rows)) and sum(row.cpu for row in rows) <= cpu
+        return not any(map(is_match, rows)) and sum(row.cpu for row in rows) <= cpu
 
-    work_off(jobs, executor, rows.append, more)
+    run_jobs(jobs, executor, rows.append, more)
     rows.sort(key=lambda row: row.number)
-    end = next((position for position, row in enumerate(rows, 1) if wanted(row)), None)
+    end = next((position for position, row in enumerate(rows, 1) if is_match(row)), None)
     return rows[:end], end is not None

@@ -18,7 +18,7 @@ from ...runtimes.registry import runtime_kind_for
 from .job import Job
 from .row import RerunRow, ResultRow
 
-SHOWN: Final = ("system", "workload", "faults", "bug", "options")
+TABLE_FIELDS: Final = ("system", "workload", "faults", "bug", "options")
 """The fields of a test that a campaign's table always shows."""
 
 
@@ -53,7 +53,7 @@ class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
         """Return the job with this zero-based number."""
         seed_offset, index = divmod(number, len(self.tests))
         job = self.tests[index]
-        return replace(job, number=number, test=ending_early(replace(job.test, seed=job.test.seed + seed_offset)))
+        return replace(job, number=number, test=with_early_heal(replace(job.test, seed=job.test.seed + seed_offset)))
 
     def job_of(self, row: ResultRow) -> Job:
         """Return the job that reproduces a row's run."""
@@ -63,19 +63,19 @@ class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
             job = self.job(row.number)
         return replace(job, test=row.as_run(job.test))
 
-    def left(self, done: Container[int]) -> Iterator[Job]:
+    def remaining_jobs(self, done: Container[int]) -> Iterator[Job]:
         """Yield the jobs whose numbers are not in `done`."""
         numbers = count() if self.size is None else range(self.size)
         return (self.job(number) for number in numbers if number not in done)
 
 
-def ending_early(test: Test) -> Test:
+def with_early_heal(test: Test) -> Test:
     """Enable `heal_on_violation` if the test simulates external servers and has a streaming checker.
 
     Continuing after a violation would waste seconds, in the run and in every rerun.
     """
     kind = runtime_kind_for(test)
-    if not (kind.costly and kind.repeatable) or test.stop_on_violation or test.requests:
+    if not (kind.is_expensive and kind.is_deterministic) or test.stop_on_violation or test.requests:
         return test
     try:
         system = catalogue.system(test.system, test.world, test.workload, test.options)
@@ -89,7 +89,7 @@ def ending_early(test: Test) -> Test:
 
 def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:
     """Yield `name=value` for the test's settings that vary among the tests with the same `TABLE_FIELDS` fields."""
-    similar = [each for each in tests if all(getattr(each, name) == getattr(test, name) for name in SHOWN)]
+    similar = [each for each in tests if all(getattr(each, name) == getattr(test, name) for name in TABLE_FIELDS)]
     for name, option in OPTIONS.items():
         value = getattr(test, name)
         if option.help and value and any(getattr(each, name) != value for each in similar):

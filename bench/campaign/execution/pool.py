@@ -22,22 +22,22 @@ import msgspec
 from splitbrain.support.interrupts import INTERRUPTS, blocked
 from splitbrain.support.units import SECOND
 
-from ...runtimes.crash import cause_of, ending
+from ...runtimes.crash import describe_exit_code, error_or_tail_of
 from ...runtimes.processes.launch import search_path
-from ...runtimes.processes.workspace import clean, cpu_of
-from .forked import Forked
-from .job import Job, without_result
+from ...runtimes.processes.workspace import clean, cpu_seconds_of
+from .forked import ForkedWorker
+from .job import Job, row_without_result
 from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, ResultRow
 from .worker import EARLY
 
-OFTEN: Final = 0.5
+LIMIT_CHECK_SECONDS: Final = 0.5
 """Seconds between checks of the time and memory limits."""
-STILL: Final = 10
-CHANCES: Final = 2
+WALL_TIME_FACTOR: Final = 10
+MAX_ATTEMPTS: Final = 2
 """Attempts per job if its worker dies. The worker may have been killed from outside."""
-GRACE: Final = 1.0
+GRACE_SECONDS: Final = 1.0
 """Seconds to wait for a worker to exit after it closes its output."""
-LOG: Final = 1 << 20
+LOG_TAIL_BYTES: Final = 1 << 20
 """The number of bytes at the end of a worker's log that are searched for the cause of its exit."""
 MODULE: Final = f"{__package__}.worker"
 WINDOWS: Final = sys.platform == "win32"
@@ -105,7 +105,7 @@ class Pool:
         self._working: list[_Worker] = []
         self._processes = processes
         self._selector = selectors.DefaultSelector()
-        self._looked = time.monotonic()
+        self._last_limit_check = time.monotonic()
 
     def __enter__(self) -> "Pool":
         return self
@@ -118,17 +118,17 @@ class Pool:
 
     def kill(self) -> None:
         """Kill all workers, abandoning their jobs."""
-        with INTERRUPTS.held():
+        with INTERRUPTS.deferred():
             for key in [*self._selector.get_map().values()]:
-                self._end(key.data)
+                self._stop_worker(key.data)
 
     @property
     def busy(self) -> bool:
         return bool(self._working)
 
-    def takes(self, job: Job) -> bool:
+    def can_start(self, job: Job) -> bool:
         """Return whether the job can start now. A real-time job never runs concurrently with another job."""
-        if self._working and (job.alone or self._working[0].job.alone):
+        if self._working and (job.is_real_time or self._working[0].job.is_real_time):
             return False
         return len(self._working) < self._processes
 
@@ -137,7 +137,7 @@ class Pool:
             worker = self._free.pop()
         else:
             worker = _Worker(self._forking, self._project)
-            self._selector.register(worker.answers, selectors.EVENT_READ, worker)
+            self._selector.register(worker.output, selectors.EVENT_READ, worker)
         worker.begin(job)
         self._working.append(worker)
 
@@ -146,19 +146,19 @@ class Pool:
         if not self._selector.get_map():  # On Windows, `select` needs at least one socket.
             time.sleep(seconds)
             return []
-        rows = [row for key, _ in self._selector.select(seconds) if (row := self._over(key.data)) is not None]
-        if time.monotonic() - self._looked >= OFTEN:
-            self._looked = time.monotonic()
-            rows += [row for worker in [*self._working] if (row := self._beyond_limits(worker)) is not None]
+        rows = [row for key, _ in self._selector.select(seconds) if (row := self._handle_output(key.data)) is not None]
+        if time.monotonic() - self._last_limit_check >= LIMIT_CHECK_SECONDS:
+            self._last_limit_check = time.monotonic()
+            rows += [row for worker in [*self._working] if (row := self._enforce_limits(worker)) is not None]
         return rows
 
     def interrupt(self) -> None:
         """Send Ctrl-C to all running jobs, so that they finish soon with partial results."""
         for worker in self._working:
-            worker.chances = 1
+            worker.attempts_left = 1
             worker.interrupt()
 
-    def _over(self, worker: "_Worker") -> ResultRow | None:
+    def _handle_output(self, worker: "_Worker") -> ResultRow | None:
         """Read from a worker. Return its job's final row, or None if no job has finished."""
         lines = worker.lines()
         if lines is None:
@@ -169,56 +169,56 @@ class Pool:
                 self._working.remove(worker)
                 self._free.append(worker)
                 return row if row.tested else worker.last_row(row)
-            worker.known = row
+            worker.early_row = row
             self.early(row)
         return None
 
     def _handle_exit(self, worker: "_Worker") -> ResultRow | None:
         """Retry the job of a worker that has died, or return its final row."""
         if worker not in self._working:  # It was killed while idle.
-            self._end(worker)
+            self._stop_worker(worker)
             return None
 
         job = worker.job
-        attempts_left = worker.chances - 1
-        code, error_text = self._end(worker, GRACE)
-        if worker.given_up:
-            return worker.last_row(without_result(job, INTERRUPTED, "the run was abandoned"))
-        if attempts_left and worker.known is None:
+        attempts_left = worker.attempts_left - 1
+        code, error_text = self._stop_worker(worker, GRACE_SECONDS)
+        if worker.is_abandoned:
+            return worker.last_row(row_without_result(job, INTERRUPTED, "the run was abandoned"))
+        if attempts_left and worker.early_row is None:
             self.begin(job)
-            self._working[-1].chances = attempts_left
+            self._working[-1].attempts_left = attempts_left
             return None
-        sentence = f"the process ended {ending(code)}" + (f": {error_text}" if error_text else "")
-        return worker.last_row(without_result(job, DIED, sentence))
+        sentence = f"the process ended {describe_exit_code(code)}" + (f": {error_text}" if error_text else "")
+        return worker.last_row(row_without_result(job, DIED, sentence))
 
-    def _beyond_limits(self, worker: "_Worker") -> ResultRow | None:
+    def _enforce_limits(self, worker: "_Worker") -> ResultRow | None:
         """If the job exceeds a limit, kill its worker and return its row."""
         job = worker.job
         limit = self._limits.seconds + job.shrink_seconds
-        elapsed = time.monotonic() - worker.begun
-        if job.alone:
+        elapsed = time.monotonic() - worker.started_at
+        if job.is_real_time:
             has_timed_out = elapsed > limit + job.test.time / SECOND
         else:
-            has_timed_out = elapsed > STILL * limit or worker.cpu() > limit
+            has_timed_out = elapsed > WALL_TIME_FACTOR * limit or worker.cpu_seconds() > limit
 
         if has_timed_out:
             grade = TIMED_OUT
             sentence = f"the run did not finish within {limit:,.0f} s"
-        elif worker.memory() > self._limits.bytes:
+        elif worker.resident_bytes() > self._limits.bytes:
             grade = OUT_OF_MEMORY
             sentence = f"the run used more than {self._limits.bytes / 1024**2:,.0f} MiB of memory"
         else:
             return None
-        self._end(worker)
-        return worker.last_row(without_result(job, grade, sentence))
+        self._stop_worker(worker)
+        return worker.last_row(row_without_result(job, grade, sentence))
 
-    def _end(self, worker: "_Worker", grace_seconds: float = 0.0) -> tuple[int, str]:
+    def _stop_worker(self, worker: "_Worker", grace_seconds: float = 0.0) -> tuple[int, str]:
         """Stop a worker and clean up its servers. Return its exit code and error message."""
-        alone = worker in self._working and worker.job.alone
+        alone = worker in self._working and worker.job.is_real_time
         for workers in (self._working, self._free):
             if worker in workers:
                 workers.remove(worker)
-        self._selector.unregister(worker.answers)
+        self._selector.unregister(worker.output)
         code, error_text = worker.end(grace_seconds)
         if alone:
             clean()
@@ -229,34 +229,34 @@ class _Worker:
     """A worker process and its current job."""
 
     job: Job
-    begun: float
-    chances: int
-    given_up = False
-    known: ResultRow | None = None
+    started_at: float
+    attempts_left: int
+    is_abandoned = False
+    early_row: ResultRow | None = None
     """The latest early row of its job."""
     _unread = b""
 
     def __init__(self, forking: Forking | None, project: Project) -> None:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (closed in end)
-        self._process: subprocess.Popen[bytes] | Forked
+        self._process: subprocess.Popen[bytes] | ForkedWorker
         with blocked():  # Ctrl-C during Python's startup would print a traceback. The worker unblocks it for each job.
             if forking is None:
-                self._process = _started(self._log, project)
+                self._process = _spawn_worker(self._log, project)
             else:
                 with forking():
-                    self._process = Forked(self._log)
+                    self._process = ForkedWorker(self._log)
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         self._jobs: IO[bytes] = self._process.stdin
-        self.answers: IO[bytes] = _through_socket(self._process.stdout) if WINDOWS else self._process.stdout
+        self.output: IO[bytes] = _through_socket(self._process.stdout) if WINDOWS else self._process.stdout
 
     def begin(self, job: Job) -> None:
         """Send a job to the worker."""
         self.job = job
-        self.begun = time.monotonic()
-        self.chances = CHANCES
-        self.known = None
-        self._cpu = cpu_of(self._process.pid, ended_children=True)
+        self.started_at = time.monotonic()
+        self.attempts_left = MAX_ATTEMPTS
+        self.early_row = None
+        self._cpu = cpu_seconds_of(self._process.pid, ended_children=True)
         self._log.seek(0)  # Both processes share the file offset.
         self._log.truncate()
         with suppress(OSError):  # If the worker has died, `lines` reports it.
@@ -265,32 +265,34 @@ class _Worker:
 
     def lines(self) -> list[bytes] | None:
         """Return the complete lines received, or None at EOF. No line stays buffered, where `select` would miss it."""
-        data = cast(BufferedReader, self.answers).read1()
+        data = cast(BufferedReader, self.output).read1()
         *lines, self._unread = (self._unread + data).split(b"\n")
         return lines if data else None
 
     def last_row(self, unfinished: ResultRow) -> ResultRow:
         """Return the row of an aborted job: its early verdict if there is one, otherwise `unfinished`."""
-        if self.known is None:
+        if self.early_row is None:
             return unfinished
-        return msgspec.structs.replace(self.known, warnings=(f"the verdict stands, but {unfinished.sentence}",))
+        return msgspec.structs.replace(self.early_row, warnings=(f"the verdict stands, but {unfinished.sentence}",))
 
     def interrupt(self) -> None:
         if WINDOWS:
-            self.given_up = True
+            self.is_abandoned = True
             self._process.kill()
         else:
             self._process.send_signal(signal.SIGINT)
 
-    def cpu(self) -> float:
+    def cpu_seconds(self) -> float:
         """Return the job's CPU seconds, including child processes, or 0 if unavailable."""
         if sys.platform != "linux":
             return 0.0
-        from ...runtimes.processes.throttling import tree  # It needs Unix.
+        from ...runtimes.processes.throttling import process_tree  # It needs Unix.
 
-        return sum(cpu_of(each.pid, ended_children=True) for each in tree(self._process.pid)) - self._cpu
+        return (
+            sum(cpu_seconds_of(each.pid, ended_children=True) for each in process_tree(self._process.pid)) - self._cpu
+        )
 
-    def memory(self) -> int:
+    def resident_bytes(self) -> int:
         """Return the worker's resident memory in bytes, or 0 if unavailable."""
         if not sys.platform.startswith("linux"):
             return 0
@@ -300,27 +302,27 @@ class _Worker:
             return 0
         return pages * os.sysconf("SC_PAGE_SIZE")
 
-    def end(self, patience: float) -> tuple[int, str]:
+    def end(self, timeout: float) -> tuple[int, str]:
         """Wait up to `timeout` seconds, then kill the worker. Return its exit code and error message, if any."""
         with suppress(OSError):
             self._jobs.close()
         with suppress(subprocess.TimeoutExpired):
-            self._process.wait(patience)
+            self._process.wait(timeout)
         self._process.kill()
         code = self._process.wait()
-        self.answers.close()
-        error_text = _cause_in(self._log) if self._log.seek(0, os.SEEK_END) else ""
+        self.output.close()
+        error_text = _exit_reason(self._log) if self._log.seek(0, os.SEEK_END) else ""
         self._log.close()
         return code, error_text
 
 
-def _cause_in(log: IO[bytes]) -> str:
-    """Extract the cause of a worker's exit from its log. The log is copied, because `cause_of` needs a path."""
+def _exit_reason(log: IO[bytes]) -> str:
+    """Extract the cause of a worker's exit from its log. The log is copied, because `error_or_tail_of` needs a path."""
     with tempfile.TemporaryDirectory() as folder:
-        log.seek(max(0, log.seek(0, os.SEEK_END) - LOG))
+        log.seek(max(0, log.seek(0, os.SEEK_END) - LOG_TAIL_BYTES))
         copy = Path(folder, "worker.log")
         copy.write_bytes(log.read())
-        return cause_of(copy)
+        return error_or_tail_of(copy)
 
 
 def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
@@ -337,7 +339,7 @@ def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
         return reader.makefile("rb")
 
 
-def _started(log: IO[bytes], project: Project) -> "subprocess.Popen[bytes]":
+def _spawn_worker(log: IO[bytes], project: Project) -> "subprocess.Popen[bytes]":
     """Start a worker in a new Python interpreter."""
     for_worker = {"PYTHONHASHSEED": "0", "PYTHONPATH": project.search_path()}
     for_servers = {"PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED"), "PYTHONPATH": project.exported_path()}

@@ -40,7 +40,7 @@ INCONCLUSIVE: Final = ("unknown", "vacuous", "inert")
 Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
 """The executed line transitions of each file, as (from, to) pairs in the format of coverage.py."""
 
-Repeated: TypeAlias = Literal["example", "plan", "test", "measure", "second"]
+RerunPurpose: TypeAlias = Literal["example", "plan", "test", "measure", "second"]
 """The purpose of a rerun.
 
 - example: a stored example with its original seed.
@@ -151,7 +151,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         return Origin(self.grade, self.reason_code) if self.reason_code else self.origin
 
     @property
-    def place(self) -> str:
+    def crash_points(self) -> str:
         """The crash points that suffice to reproduce the failure. Empty if none are known.
 
         Suspension points are excluded: one race window contains many, and each would create its own failure group.
@@ -188,11 +188,11 @@ class RerunRow(ResultRow, frozen=True, kw_only=True):
     """One line of `repeats.jsonl`: a run outside the plan. `of` identifies the example that was rerun."""
 
     of: str
-    repeats: Repeated = msgspec.field(name="repeats")
+    purpose: RerunPurpose = msgspec.field(name="repeats")
     test: Test
 
     @property
-    def has_looked(self) -> bool:
+    def is_conclusive_pass(self) -> bool:
         """Whether the rerun passed, and also hit every crash or suspension point of its example's failure."""
         required = self.test.plan.blamed if self.test.plan else ()
         reached = self.sites.tried + self.sites.stalled if self.sites else ()

@@ -35,49 +35,56 @@ class SearchJobs:
         campaign: Path | None = None,
         only: Collection[RunKind] = get_args(RunKind),
     ) -> None:
-        self._runs = runs
-        self._tests = len(tests) or 1
+        self._runs_dir = runs
+        self._test_count = len(tests) or 1
         self._chooses_workload = {index for index, job in enumerate(tests) if may_choose_workload(job.test, job.fixed)}
         # A test that can have only random faults needs no scheduler, and only a traced test has a coverage table.
         kinds = [kinds_of(job.test) for job in tests]
         searched = {index: job for index, job in enumerate(tests) if kinds[index] != ("drawn",)}
-        self._keys = {index: key_of(job.test) for index, job in searched.items() if is_traced(job.test)}
-        if campaign is not None and self._keys and not (campaign / SITES).exists():
-            write_tables(campaign, {key: read_table(runs, key) for key in self._keys.values()})
+        self._table_keys = {index: key_of(job.test) for index, job in searched.items() if is_traced(job.test)}
+        if campaign is not None and self._table_keys and not (campaign / SITES).exists():
+            write_tables(campaign, {key: read_table(runs, key) for key in self._table_keys.values()})
         self._schedulers: dict[int, Scheduler] = {}
         for index, job in searched.items():
             allowed_kinds = [kind for kind in kinds[index] if kind in only]
-            table = read_table(campaign or runs, self._keys[index]) if index in self._keys else CoverageTable()
+            table = (
+                read_table(campaign or runs, self._table_keys[index]) if index in self._table_keys else CoverageTable()
+            )
             self._schedulers[index] = Scheduler(job.test, allowed_kinds, table, job.fixed)
 
     def is_ready(self, job: Job) -> bool:
         """Return whether all runs that this job depends on have finished."""
-        number, index = divmod(job.number, self._tests)
+        number, index = divmod(job.number, self._test_count)
         return index not in self._schedulers or self._schedulers[index].is_ready(number)
 
     def planned(self, job: Job) -> Job:
         """Apply the search's choices to a job, which must be the first ready job of its test."""
-        number, index = divmod(job.number, self._tests)
+        number, index = divmod(job.number, self._test_count)
         if index in self._chooses_workload:
             job = _with_test(job, replace(job.test, workload=workload_of_run(number)))
         if index not in self._schedulers:
             return job
         turn = self._schedulers[index].next_test(number, job.test)
         localizes = turn.test.plan is not None
-        return replace(_with_test(job, turn.test), effort=turn.effort, blames=localizes, unplaced=turn.unplaced)
+        return replace(
+            _with_test(job, turn.test),
+            effort=turn.effort,
+            localizes=localizes,
+            skip_localization=turn.skip_localization,
+        )
 
-    def tell(self, row: ResultRow) -> None:
+    def on_result(self, row: ResultRow) -> None:
         """Report a finished job to its scheduler."""
-        number, index = divmod(row.number, self._tests)
+        number, index = divmod(row.number, self._test_count)
         if index in self._schedulers:
             self._schedulers[index].learn(number, row.effort.work if row.effort else 0, row.sites or RunCoverage())
 
     def save(self, last: float = inf) -> None:
         """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""
-        keys = self._keys.items()
-        tables = {key: self._schedulers[index].final_table((last - index) / self._tests) for index, key in keys}
+        keys = self._table_keys.items()
+        tables = {key: self._schedulers[index].final_table((last - index) / self._test_count) for index, key in keys}
         if tables:
-            write_tables(self._runs, tables)
+            write_tables(self._runs_dir, tables)
 
 
 def _with_test(job: Job, test: Test) -> Job:

@@ -37,7 +37,7 @@ from .row import VERSION, RerunRow, ResultRow
 PAGE: Final = "index.html"
 HELD: Final = "held"
 ROWS: Final = "results.jsonl"
-REPEATS: Final = "repeats.jsonl"
+RERUNS: Final = "repeats.jsonl"
 
 R = TypeVar("R", bound=ResultRow)
 
@@ -61,7 +61,7 @@ class CampaignMetadata(Labels, frozen=True, kw_only=True):
     provenance: Mapping[str, Provenance]
 
 
-class Store:
+class RowWriter:
     """Appends result rows to a file under an exclusive lock. Use it as a context manager.
 
     Raises RunDirectoryError if the file is locked or cannot be written.
@@ -76,10 +76,10 @@ class Store:
         if not try_lock(self._file):
             self._file.close()
             raise RunDirectoryError(f"{directory}: this campaign is still running")
-        self._size = _whole(self._path)
+        self._size = _complete_size(self._path)
         self._file.truncate(self._size)  # Drop an incomplete last line.
 
-    def __enter__(self) -> "Store":
+    def __enter__(self) -> "RowWriter":
         return self
 
     def __exit__(
@@ -104,7 +104,7 @@ class Store:
         self._size += len(line)
 
 
-def held_place(campaign: Path, number: int) -> Path:
+def holding_path(campaign: Path, number: int) -> Path:
     """Return the temporary directory of a failed job that has not been saved in full yet."""
     return campaign / HELD / str(number)
 
@@ -113,7 +113,7 @@ def create(runs: Path, metadata: CampaignMetadata) -> Path:
     """Create a campaign directory with its metadata. On failure, remove it and raise RunDirectoryError."""
     data = msgspec.json.format(msgspec.json.encode(metadata, order="deterministic"), indent=2)
     name = metadata.name
-    last = max(_found(runs, name), default=0)  # Pruning leaves gaps in the numbers.
+    last = max(_directories_by_number(runs, name), default=0)  # Pruning leaves gaps in the numbers.
     for number in count(last + 1):
         path = runs / (name if number == 1 else f"{name}-{number}")
         try:
@@ -133,10 +133,10 @@ def create(runs: Path, metadata: CampaignMetadata) -> Path:
 
 def campaigns(runs: Path, name: str) -> list[Path]:
     """Return the directories of the campaign runs with this name, oldest first."""
-    return [path for _, path in sorted(_found(runs, name).items())]
+    return [path for _, path in sorted(_directories_by_number(runs, name).items())]
 
 
-def read_about(directory: Path) -> CampaignMetadata:
+def read_metadata(directory: Path) -> CampaignMetadata:
     """Read `campaign.json`. Raises RunDirectoryError on failure."""
     path = directory / CAMPAIGN
     try:
@@ -168,12 +168,12 @@ def read_inputs(directory: Path) -> dict[str, str]:
     return inputs
 
 
-def read_repeats(directory: Path) -> Iterator[RerunRow]:
+def read_reruns(directory: Path) -> Iterator[RerunRow]:
     """Like `read_rows`, for reruns."""
-    return _read(directory / REPEATS, RerunRow)
+    return _read(directory / RERUNS, RerunRow)
 
 
-def _with_states(row: R) -> R:
+def _with_legacy_doubts(row: R) -> R:
     if row.doubts or row.ignored:
         return row
     return msgspec.structs.replace(row, **stored_text.states_of(row.sentence, row.run_warnings))
@@ -187,7 +187,7 @@ def _read(path: Path, kind: type[R]) -> Iterator[R]:
                 if not line.endswith(b"\n"):
                     return
                 try:
-                    yield _with_states(decode(line))
+                    yield _with_legacy_doubts(decode(line))
                 except msgspec.DecodeError as error:
                     raise RunDirectoryError(
                         f"{path}: line {number} is not a valid result: {error}: remove it"
@@ -198,14 +198,14 @@ def _read(path: Path, kind: type[R]) -> Iterator[R]:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
 
 
-def _found(runs: Path, name: str) -> dict[int, Path]:
+def _directories_by_number(runs: Path, name: str) -> dict[int, Path]:
     """Map run numbers to the directories of this campaign. `etcd-3` may instead be the name of another campaign."""
     pattern = re.compile(rf"{re.escape(name)}(?:-([2-9]|[1-9]\d+))?")
     candidates = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
     return {int(match[1] or 1): path for match, path in candidates if match and read_labels(path).name in ("", name)}
 
 
-def _whole(path: Path) -> int:
+def _complete_size(path: Path) -> int:
     """Return the file's size in bytes, excluding an incomplete last line."""
     size = path.stat().st_size
     with open(path, "rb") as file:

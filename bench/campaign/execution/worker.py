@@ -15,11 +15,11 @@ import msgspec
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.events.files import as_json
-from splitbrain.support.garbage_collection import OBJECTS
+from splitbrain.support.garbage_collection import SIMULATION_GC_THRESHOLD
 from splitbrain.support.interrupts import blocked, unblocked
 
 from ...runtimes.processes.workspace import die_with
-from .job import Job, broken, carry_out, without_result
+from .job import Job, internal_error_row, row_without_result, run_job
 from .row import INTERRUPTED, NOT_STARTED, ResultRow
 
 EARLY: Final = b"!"
@@ -39,7 +39,7 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     os.dup2(2, 1)  # or write to the result stream.
     decoder = msgspec.json.Decoder(Job)
     gc.freeze()  # The modules stay until the end.
-    gc.set_threshold(OBJECTS)
+    gc.set_threshold(SIMULATION_GC_THRESHOLD)
 
     def send(row: ResultRow, prefix: bytes = EARLY) -> None:
         with blocked():  # A partial line would corrupt the next one too.
@@ -56,13 +56,13 @@ def _row(job: Job, early: Callable[[ResultRow], None]) -> ResultRow:
     """Run the job, converting errors and Ctrl-C to a result row."""
     try:
         with unblocked():
-            return carry_out(job, early=early)
+            return run_job(job, early=early)
     except KeyboardInterrupt:
-        return without_result(job, INTERRUPTED, "the run was interrupted during startup")
+        return row_without_result(job, INTERRUPTED, "the run was interrupted during startup")
     except SplitbrainError as error:
-        return without_result(job, NOT_STARTED, str(error))
+        return row_without_result(job, NOT_STARTED, str(error))
     except Exception as error:
-        return broken(job, error)
+        return internal_error_row(job, error)
 
 
 if __name__ == "__main__":

@@ -59,9 +59,11 @@ class _Source:
         self._lines = text.split("\n")
         self._nodes = list(ast.walk(ast.parse(text)))
         forks = (node for node in self._nodes if isinstance(node, ast.If | ast.While | ast.For | ast.AsyncFor))
-        self._forks: dict[int, ast.If | ast.While | ast.For | ast.AsyncFor | ast.match_case]
-        self._forks = {node.lineno: node for node in forks}
-        self._forks |= {node.pattern.lineno: node for node in self._nodes if isinstance(node, ast.match_case)}
+        self._branch_statements: dict[int, ast.If | ast.While | ast.For | ast.AsyncFor | ast.match_case]
+        self._branch_statements = {node.lineno: node for node in forks}
+        self._branch_statements |= {
+            node.pattern.lineno: node for node in self._nodes if isinstance(node, ast.match_case)
+        }
 
     def unreached(self, name: str, function: Mapping[str, Any]) -> Iterator[Unreached]:
         """Yield the start of each unreached region of a function. Branches inside such a region are omitted."""
@@ -73,14 +75,14 @@ class _Source:
             yield self._at(max(around, default=min(missing)), name, NEVER_CALLED)
         for line, target in function["missing_branches"]:
             if line in executed:
-                yield self._at(line, name, self._never(line, target))
+                yield self._at(line, name, self._describe_missed_branch(line, target))
         for node in self._nodes:
             if isinstance(node, ast.Try | ast.TryStar) and node.lineno in executed:
                 unused = (handler for handler in node.handlers if handler.body[0].lineno in missing)
                 yield from (self._at(handler.lineno, name, "never caught") for handler in unused)
 
-    def _never(self, line: int, target: int) -> str:
-        fork = self._forks.get(line)
+    def _describe_missed_branch(self, line: int, target: int) -> str:
+        fork = self._branch_statements.get(line)
         if fork is None:
             return f"never jumped to line {target}" if target > 0 else "never returned"
         inside = fork.body[0].lineno <= target <= (fork.body[-1].end_lineno or 0)

@@ -15,7 +15,7 @@ from splitbrain.reports.model.run_counts import RunCounts
 from ...definition import catalogue
 from ...definition.test import Test
 from ..execution.row import ResultRow
-from ..execution.store import read_about, read_rows
+from ..execution.store import read_metadata, read_rows
 
 RENAMED: Final = {"operations": "max_operations"}
 """Fields of a test whose names have another meaning in a result."""
@@ -34,7 +34,7 @@ def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
     """
     if not isinstance(directory, str | PathLike):
         raise argument_error("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)
-    planned = [job.test for job in read_about(Path(directory)).plan.tests]
+    planned = [job.test for job in read_metadata(Path(directory)).plan.tests]
     tests = [_columns_of(test) for test in planned]
     rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
     test_columns = (name for test in tests for name in test)

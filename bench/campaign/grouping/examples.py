@@ -14,17 +14,17 @@ from ...storage.run_directory import run_path
 from ..execution.job import Job
 from ..execution.plan import CampaignPlan
 from ..execution.row import ResultRow
-from ..execution.store import held_place
+from ..execution.store import holding_path
 from .failure_groups import anomaly_of
 from .tally import Tally
 
-KEEPING: Final = 10
+SAVE_COST_FACTOR: Final = 10
 """The estimated time to trace and save a failure, as a multiple of the run's duration."""
-SHRINKING: Final = 60
+SHRINK_COST_FACTOR: Final = 60
 """The corresponding factor for shrinking."""
-MEASURING: Final = 8
+MEASURE_COST_FACTOR: Final = 8
 """The corresponding factor for rerunning its fault schedule with other seeds."""
-MOST_RESERVED: Final = 0.5
+MAX_RESERVED_FRACTION: Final = 0.5
 """The largest fraction of a campaign's time that is reserved for this work."""
 
 
@@ -37,22 +37,22 @@ class ExampleSaver:
     tally: Tally
     examples: int
     shrink_seconds: float
-    at_once: int
+    concurrency: int
 
-    def reserve(self) -> float:
+    def reserved_seconds(self) -> float:
         """Return the seconds to reserve after the last test for the failures seen so far."""
         needed = []
-        groups_to_save = self.tally.groups.values() if self.examples else ()
+        groups_to_save = self.tally.buckets.values() if self.examples else ()
         for bucket in groups_to_save:
             row = bucket.examples[0]
-            if not self.plan.job_of(row).alone:
-                shrinking = min(SHRINKING * row.seconds, self.shrink_seconds) if bucket.failed else 0.0
-                measuring = MEASURING * row.seconds if bucket.failed else 0.0
-                needed.append(shrinking + measuring + KEEPING * row.seconds * len(bucket.examples))
-        in_parallel = max(sum(needed) / max(1, self.at_once), max(needed, default=0.0))
-        return min(in_parallel, MOST_RESERVED * (self.plan.seconds or 0))
+            if not self.plan.job_of(row).is_real_time:
+                shrinking = min(SHRINK_COST_FACTOR * row.seconds, self.shrink_seconds) if bucket.failed else 0.0
+                measuring = MEASURE_COST_FACTOR * row.seconds if bucket.failed else 0.0
+                needed.append(shrinking + measuring + SAVE_COST_FACTOR * row.seconds * len(bucket.examples))
+        in_parallel = max(sum(needed) / max(1, self.concurrency), max(needed, default=0.0))
+        return min(in_parallel, MAX_RESERVED_FRACTION * (self.plan.seconds or 0))
 
-    def missing(self) -> tuple[list[Job], list[Job]]:
+    def pending_jobs(self) -> tuple[list[Job], list[Job]]:
         """Return the pending save and shrink jobs as two lists: one job per anomaly or crash point, and the rest.
 
         The second list starts with runs that show the same anomaly in a different operation. They are shrunk too.
@@ -63,9 +63,9 @@ class ExampleSaver:
         anomalies = set()
         for bucket in self.tally.sorted():
             anomaly = (
-                bucket.symptom.system,
-                bucket.symptom.bug,
-                bucket.symptom.place or anomaly_of(bucket),
+                bucket.signature.system,
+                bucket.signature.bug,
+                bucket.signature.crash_points or anomaly_of(bucket),
             )
             simplest, *rest = bucket.examples
             jobs = repeated if anomaly in anomalies else first
@@ -82,18 +82,18 @@ class ExampleSaver:
         if left is None or not job.shrink_seconds:
             return job
         waiting = sum(each.shrink_seconds > 0 for each in jobs[jobs.index(job) :])
-        return replace(job, wall_seconds=left / ceil(waiting / max(1, self.at_once)))
+        return replace(job, wall_seconds=left / ceil(waiting / max(1, self.concurrency)))
 
     def _job(self, row: ResultRow, *, shrink: bool) -> Iterator[Job]:
         """Yield a job if the run still needs saving or shrinking. Real-time runs are saved as they run."""
-        directory = place_of(self.directory, self.plan, row)
+        directory = example_directory(self.directory, self.plan, row)
         job = self.plan.job_of(row)
         seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
-        if not job.alone and (seconds or not (directory / REPORT).exists()):
+        if not job.is_real_time and (seconds or not (directory / REPORT).exists()):
             yield replace(job, directory=str(directory), coverage=False, shrink_seconds=seconds)
 
 
-def place_of(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
+def example_directory(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
     """Return the directory for the saved run. It may not exist."""
     if row.directory:
         return directory / row.directory
@@ -102,21 +102,21 @@ def place_of(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
 
 def stored_at(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
     """Return the run's directory, or its temporary one if the campaign was interrupted before saving it."""
-    saved = place_of(directory, plan, row)
-    held = held_place(directory, row.number)
+    saved = example_directory(directory, plan, row)
+    held = holding_path(directory, row.number)
     return held if held.is_dir() and not (saved / REPORT).exists() else saved
 
 
-def put_in_place(row: ResultRow, where: Path) -> None:
+def move_example(row: ResultRow, where: Path) -> None:
     """Move a saved example to `where`, replacing an incomplete copy that had occupied the name."""
     if row.directory and Path(row.directory) != where:
         shutil.rmtree(where, ignore_errors=True)
         Path(row.directory).rename(where)
 
 
-def remove_others(directory: Path, plan: CampaignPlan, tally: Tally) -> None:
+def remove_replaced_examples(directory: Path, plan: CampaignPlan, tally: Tally) -> None:
     """Delete the saved runs that simpler examples have replaced."""
-    examples = {place_of(directory, plan, row) for bucket in tally.groups.values() for row in bucket.examples}
+    examples = {example_directory(directory, plan, row) for bucket in tally.buckets.values() for row in bucket.examples}
     for path in [each.parent for each in directory.glob(f"*/{TEST}")]:
         if path not in examples:
             shutil.rmtree(path, ignore_errors=True)

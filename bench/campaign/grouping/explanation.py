@@ -34,23 +34,25 @@ class Explanation:
         return self.recorded_size is not None
 
     @property
-    def story(self) -> TraceSummary | None:
+    def trace_summary(self) -> TraceSummary | None:
         return None if self.results is None else self.results.record.story
 
     @property
     def command(self) -> str:
         """The command that reproduces the shrunk run, or else the original."""
-        return replay_command(self.report.parent / SHRUNK_DIR) if self.report and self.is_shrunk else self.first_command
+        return (
+            replay_command(self.report.parent / SHRUNK_DIR) if self.report and self.is_shrunk else self.original_command
+        )
 
     @property
-    def first_command(self) -> str:
+    def original_command(self) -> str:
         """The command that reproduces the original run. A search run needs the fault schedule in its directory."""
         return replay_command(self.report.parent) if self.report and self.row.plan else self.row.command
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         """The crash point or race location. Empty if unknown."""
-        return (self.results.record.place if self.results else "") or self.row.place
+        return (self.results.record.place if self.results else "") or self.row.crash_points
 
     @property
     def finding(self) -> Finding | None:
@@ -66,7 +68,7 @@ class Explanation:
         return self.results.violation.title
 
     @property
-    def needs(self) -> tuple[Family, ...] | None:
+    def required_fault_types(self) -> tuple[Family, ...] | None:
         """The type of each required fault. None if unknown."""
         effects = self.required_effects
         return None if effects is None else tuple(effect.family for effect in effects)
@@ -95,7 +97,7 @@ class Explanation:
         return re.sub(r" \d+(?:-\d+)?", "", last.code) if last else ""
 
     def _last_event(self) -> Event | None:
-        trace = self.story
+        trace = self.trace_summary
         if trace is None or not trace.look_at:
             return None
         last = next((position for position in trace.look_at if position not in trace.raised), None)

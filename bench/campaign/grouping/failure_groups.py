@@ -26,7 +26,7 @@ NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "
 """The name prefixes of fault types that only drop, delay or duplicate messages."""
 
 T = TypeVar("T")
-PlaceOf = Callable[[ResultRow], Path | None]
+RunLocator = Callable[[ResultRow], Path | None]
 """Returns the directory of a saved run."""
 
 
@@ -34,7 +34,7 @@ PlaceOf = Callable[[ResultRow], Path | None]
 class Part:
     """The runs with one failure signature, and the details of the simplest one."""
 
-    group: SignatureBucket
+    bucket: SignatureBucket
     explanation: Explanation
 
 
@@ -45,24 +45,24 @@ class FailureGroup:
     parts: tuple[Part, ...]
 
     @property
-    def symptom(self) -> FailureSignature:
-        return self.parts[0].group.symptom
+    def signature(self) -> FailureSignature:
+        return self.parts[0].bucket.signature
 
     @property
     def system(self) -> str:
-        return self.symptom.system
+        return self.signature.system
 
     @property
     def system_name(self) -> str:
-        return self.parts[0].group.system_name
+        return self.parts[0].bucket.system_name
 
     @property
     def bug(self) -> str | None:
-        return self.symptom.bug
+        return self.signature.bug
 
     @property
     def name(self) -> str:
-        return self.parts[0].group.name
+        return self.parts[0].bucket.name
 
     @property
     def full_name(self) -> str:
@@ -70,7 +70,7 @@ class FailureGroup:
 
     @property
     def other_names(self) -> list[str]:
-        return list(dict.fromkeys(group_name(part.group.name) for part in self.parts))[1:]
+        return list(dict.fromkeys(group_name(part.bucket.name) for part in self.parts))[1:]
 
     @property
     def explanation(self) -> Explanation:
@@ -78,68 +78,68 @@ class FailureGroup:
 
     @property
     def examples(self) -> list[ResultRow]:
-        return [row for part in self.parts for row in part.group.examples]
+        return [row for part in self.parts for row in part.bucket.examples]
 
     @property
     def count(self) -> int:
-        return sum(part.group.count for part in self.parts)
+        return sum(part.bucket.count for part in self.parts)
 
     @property
-    def repeats(self) -> int:
-        return sum(part.group.repeats for part in self.parts)
+    def rerun_count(self) -> int:
+        return sum(part.bucket.rerun_count for part in self.parts)
 
     @property
-    def kinds(self) -> Counter[ConfigurationKey]:
-        return _sum(part.group.kinds for part in self.parts)
+    def configurations(self) -> Counter[ConfigurationKey]:
+        return _sum(part.bucket.configurations for part in self.parts)
 
     @property
     def tests(self) -> Counter[int]:
-        return _sum(part.group.tests for part in self.parts)
+        return _sum(part.bucket.tests for part in self.parts)
 
     @property
     def options(self) -> str:
         """The options of its tests; "" if none has any."""
-        options = sorted({kind.options for kind in self.kinds})
+        options = sorted({kind.options for kind in self.configurations})
         return "; ".join(each or "no options" for each in options) if any(options) else ""
 
     @property
-    def families(self) -> frozenset[str]:
+    def common_fault_types(self) -> frozenset[str]:
         """The fault types that had an effect in every run of the group."""
-        return frozenset.intersection(*(part.group.families for part in self.parts))
+        return frozenset.intersection(*(part.bucket.common_fault_types for part in self.parts))
 
     @property
     def new(self) -> bool:
         """Whether there were earlier campaign runs, and none of the group's signatures was open."""
-        return all(part.group.new for part in self.parts)
+        return all(part.bucket.new for part in self.parts)
 
     @property
     def known(self) -> bool:
-        return self.parts[0].group.known
+        return self.parts[0].bucket.known
 
     @property
     def failed(self) -> bool:
-        return self.parts[0].group.failed
+        return self.parts[0].bucket.failed
 
     @property
     def is_inconclusive(self) -> bool:
-        return self.parts[0].group.is_inconclusive
+        return self.parts[0].bucket.is_inconclusive
 
     @property
     def status(self) -> Status:
         """In a campaign's first run, every failure that is not listed as known is `new`."""
         if self.known or not self.failed:
             return "known" if self.known else "no verdict"
-        return "still there" if any(part.group.is_old for part in self.parts) else "new"
+        return "still there" if any(part.bucket.is_old for part in self.parts) else "new"
 
 
-def causes_of(tally: Tally, locate_run: PlaceOf) -> list[FailureGroup]:
+def failure_groups_of(tally: Tally, locate_run: RunLocator) -> list[FailureGroup]:
     """Merge the tally's buckets into failure groups, and return them in display order."""
     parts = [
         Part(bucket, explanation_of(bucket.examples[0], locate_run(bucket.examples[0]))) for bucket in tally.sorted()
     ]
     groups: list[list[Part]] = []
     # The first part represents its group, so prefer one whose required faults are known, and then a frequent one.
-    parts.sort(key=lambda part: (part.explanation.needs is None, -part.group.count))
+    parts.sort(key=lambda part: (part.explanation.required_fault_types is None, -part.bucket.count))
     for part in parts:
         matching = next((others for others in groups if belongs_to(part, others)), None)
         if matching is None:
@@ -155,30 +155,30 @@ def belongs_to(part: Part, others: Sequence[Part]) -> bool:
     A part with known required faults is compared only with the first of them, which has the best explanation. Otherwise
     an unshrunk part could link two parts whose traces end differently.
     """
-    if _must_agree(part.group) != _must_agree(others[0].group):
+    if _merge_key(part.bucket) != _merge_key(others[0].bucket):
         return False
-    if {LOST, STALE} <= {each.group.symptom.origin.reason for each in (part, *others)}:
+    if {LOST, STALE} <= {each.bucket.signature.origin.reason for each in (part, *others)}:
         return False  # A lost write must not hide behind a stale read.
-    if part.group.symptom.place:
+    if part.bucket.signature.crash_points:
         return True  # They have the same crash point.
-    if part.explanation.needs is None:
+    if part.explanation.required_fault_types is None:
         return any(_show_same_anomaly(part, other) for other in others)
-    return _end_alike(part, others[0])
+    return _have_same_ending(part, others[0])
 
 
 def anomaly_of(bucket: SignatureBucket) -> Origin:
     """Equal for groups that differ only in the operation that shows the failure, such as `get` or `cas`."""
-    origin = bucket.symptom.origin
+    origin = bucket.signature.origin
     if not (bucket.failed or bucket.examples[0].reason_code):
         return Origin(origin.finder, bucket.name)
     return Origin(LIVENESS) if origin.finder == LIVENESS else origin
 
 
-def _must_agree(bucket: SignatureBucket) -> tuple[object, ...]:
-    return bucket.symptom.system, bucket.symptom.bug, bucket.symptom.place, bucket.known, bucket.failed
+def _merge_key(bucket: SignatureBucket) -> tuple[object, ...]:
+    return bucket.signature.system, bucket.signature.bug, bucket.signature.crash_points, bucket.known, bucket.failed
 
 
-def _end_alike(one: Part, other: Part) -> bool:
+def _have_same_ending(one: Part, other: Part) -> bool:
     """Return whether both runs require the same fault kinds, and execute the same functions in their last step.
 
     If no code was traced, they must also show the same anomaly. Otherwise both must violate invariants, or fail the
@@ -186,24 +186,27 @@ def _end_alike(one: Part, other: Part) -> bool:
     """
     first = one.explanation
     second = other.explanation
-    if first.needs is None or second.needs is None:
+    if first.required_fault_types is None or second.required_fault_types is None:
         return False
-    if _kinds(first.needs) != _kinds(second.needs) or first.calls != second.calls:
+    if (
+        _fault_kinds(first.required_fault_types) != _fault_kinds(second.required_fault_types)
+        or first.calls != second.calls
+    ):
         return False
-    finders = {one.group.symptom.origin.finder, other.group.symptom.origin.finder}
+    finders = {one.bucket.signature.origin.finder, other.bucket.signature.origin.finder}
     if not first.calls or CRASH in finders:
         return _show_same_anomaly(one, other)
     break_invariants = first.finding is not None and second.finding is not None
-    if break_invariants and one.group.new != other.group.new:
+    if break_invariants and one.bucket.new != other.bucket.new:
         return False  # Invariants often break in the same handler, where a new bug must not hide behind an old one.
     return len(finders) == 1 or break_invariants
 
 
 def _show_same_anomaly(one: Part, other: Part) -> bool:
-    return anomaly_of(one.group) == anomaly_of(other.group)
+    return anomaly_of(one.bucket) == anomaly_of(other.bucket)
 
 
-def _kinds(families: Iterable[Family]) -> set[str]:
+def _fault_kinds(families: Iterable[Family]) -> set[str]:
     """Return the fault kinds, excluding network faults: messages are also delayed without any fault."""
     kinds = {"kill" if FAMILIES[family].kills else family.partition(".")[0] for family in families}
     return kinds - NETWORK

@@ -7,41 +7,41 @@ from splitbrain.reports.formatting.text import pluralize, sanitize_text
 
 from .tally import ConfigurationKey, Tally
 
-ONE_IN: Final = 5
+RUNS_PER_INCONCLUSIVE: Final = 5
 """One in this many runs may be inconclusive."""
 
 
-def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
+def inconclusive_reason_of(tally: Tally, *, has_reruns: bool = False) -> str:
     """The reason why the campaign has tested too little to pass; "" if there is none.
 
     Each configuration is also checked alone, so that the others cannot hide it. It includes all workloads that its
     search chose. Runs that are listed as known do not count, but each configuration needs a run with a verdict.
     """
     if not tally.count:
-        return "no new test was run" if has_repeats else "nothing was tested"
-    buckets = (bucket for bucket in tally.groups.values() if bucket.is_inconclusive and not bucket.known)
+        return "no new test was run" if has_reruns else "nothing was tested"
+    buckets = (bucket for bucket in tally.buckets.values() if bucket.is_inconclusive and not bucket.known)
     inconclusive = sum((bucket.tests for bucket in buckets), Counter[int]())
-    for index, configuration in sorted(tally.runs.items(), key=lambda item: item[1].kind):
-        kind = configuration.kind
+    for index, configuration in sorted(tally.runs.items(), key=lambda item: item[1].configuration):
+        kind = configuration.configuration
         grades = configuration.grades
         runs = f"{pluralize(grades.total(), 'run')} of {_name(tally, kind)}"
         if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
             if _has_unclear_responses(tally, index):
                 return f"no verdict in {runs}: some responses need a declaration"
             return f"nothing was tested in {runs}"
-        if inconclusive[index] > max(1, grades.total() / ONE_IN):
+        if inconclusive[index] > max(1, grades.total() / RUNS_PER_INCONCLUSIVE):
             return f"too many runs are inconclusive ({inconclusive[index]:,} of {runs})"
-    if inconclusive.total() > tally.count / ONE_IN:
+    if inconclusive.total() > tally.count / RUNS_PER_INCONCLUSIVE:
         return f"too many runs are inconclusive ({inconclusive.total():,} of {tally.count:,})"
     return ""
 
 
 def _has_unclear_responses(tally: Tally, test_index: int) -> bool:
-    buckets = (bucket for bucket in tally.groups.values() if bucket.tests[test_index])
+    buckets = (bucket for bucket in tally.buckets.values() if bucket.tests[test_index])
     return any("unclear-response" in bucket.examples[0].doubts for bucket in buckets)
 
 
 def _name(tally: Tally, kind: ConfigurationKey) -> str:
     """Return the system's name, followed by the configuration if the system has several."""
-    has_others = sum(each.kind.system == kind.system for each in tally.runs.values()) > 1
+    has_others = sum(each.configuration.system == kind.system for each in tally.runs.values()) > 1
     return sanitize_text(", ".join(filter(None, (tally.name_of(kind.system), *(kind[1:] if has_others else ())))))

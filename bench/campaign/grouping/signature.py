@@ -29,7 +29,7 @@ class FailureSignature:
     bug: str | None
     origin: Origin
     operation: str = ""
-    place: str = ""
+    crash_points: str = ""
     cause: str = field(default="", compare=False)
     formerly: str = field(default="", compare=False)
 
@@ -37,17 +37,17 @@ class FailureSignature:
     def of(cls, row: ResultRow) -> "FailureSignature":
         origin = row.group_origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
         operation = row.failed_operation if row.group_origin else stored_text.operation_of(row.cause)
-        return cls(row.system, row.bug, origin, operation, row.place, row.cause, row.formerly)
+        return cls(row.system, row.bug, origin, operation, row.crash_points, row.cause, row.formerly)
 
     @property
     def key(self) -> Hashable:
         """Equal for the same bug in two campaigns. If a failure has a crash point, nothing else matters."""
-        return self.system, self.bug, self.place or self.origin.across_versions
+        return self.system, self.bug, self.crash_points or self.origin.across_versions
 
     @property
     def keys(self) -> set[Hashable]:
         """The key, and the texts by which a campaign history without origins may know this signature."""
-        texts = () if self.place else self.wordings
+        texts = () if self.crash_points else self.wordings
         return {self.key, *((self.system, self.bug, "text", each) for each in texts)}
 
     @property

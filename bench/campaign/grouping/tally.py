@@ -14,8 +14,8 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import pluralize, variant
 from splitbrain.reports.metrics.branches import Branches
 from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
-from splitbrain.reports.metrics.search_cost import Efforts
-from splitbrain.reports.model.assertions import Share, Shares
+from splitbrain.reports.metrics.search_cost import SearchTotals
+from splitbrain.reports.model.assertions import AssertionCoverage, Share
 from splitbrain.reports.model.run_counts import RunCounts
 
 from ...exit_codes import INVALID
@@ -37,10 +37,10 @@ class ConfigurationKey(NamedTuple):
 
 
 @dataclass
-class Runs:
+class ConfigurationRuns:
     """The runs of one test of the plan. `configuration` is that of the first run; a search may vary the workload."""
 
-    kind: ConfigurationKey
+    configuration: ConfigurationKey
     grades: Counter[str] = field(default_factory=Counter)
     count: int = 0
     seconds: float = 0.0
@@ -57,20 +57,20 @@ class Runs:
 class SignatureBucket:
     """The runs with one failure signature. `examples` holds the simplest ones, and `count` excludes reruns."""
 
-    symptom: FailureSignature
+    signature: FailureSignature
     system_name: str
     count: int = 0
-    repeats: int = 0
+    rerun_count: int = 0
     examples: list[ResultRow] = field(default_factory=list)
     new: bool = False
     is_old: bool = False
     """In a campaign's first run, a signature is neither new nor old."""
     known: bool = False
-    kinds: Counter[ConfigurationKey] = field(default_factory=Counter)
+    configurations: Counter[ConfigurationKey] = field(default_factory=Counter)
     """The number of runs with this signature, by configuration."""
     tests: Counter[int] = field(default_factory=Counter)
     """The same, by the test's index in the plan."""
-    families: frozenset[str] = frozenset()
+    common_fault_types: frozenset[str] = frozenset()
     """The fault types that had an effect in every one of these runs."""
 
     @property
@@ -99,7 +99,7 @@ class SignatureBucket:
     @property
     def rank(self) -> tuple[bool, bool, bool, int, str, str]:
         """The key for sorting groups: known ones last, then new before old, failures before others, frequent first."""
-        return self.known, not self.new, not self.failed, -self.count, self.symptom.system, self.symptom.cause
+        return self.known, not self.new, not self.failed, -self.count, self.signature.system, self.signature.cause
 
 
 class Tally:
@@ -121,16 +121,16 @@ class Tally:
         variants: Sequence[str] = (),
         names: Mapping[str, str] | None = None,
     ) -> None:
-        self.kinds: dict[ConfigurationKey, Counter[str]] = {}
-        self.groups: dict[tuple[FailureSignature, bool], SignatureBucket] = {}
+        self.configurations: dict[ConfigurationKey, Counter[str]] = {}
+        self.buckets: dict[tuple[FailureSignature, bool], SignatureBucket] = {}
         """By signature and by whether a `known` pattern matches, so that a pattern covers only matching runs."""
-        self.runs: dict[int, Runs] = {}
+        self.runs: dict[int, ConfigurationRuns] = {}
         """By the test's index in the plan."""
-        self.codes: Counter[int] = Counter()
+        self.exit_codes: Counter[int] = Counter()
         self.count = 0
-        self.repeats: Counter[str] = Counter()
+        self.rerun_counts: Counter[str] = Counter()
         """Rerun counts, with the keys `passed`, `failed` and `inconclusive`."""
-        self.ended = 0.0
+        self.elapsed_seconds = 0.0
         self.by_system: dict[str, RunCounts] = {}
         """The summed run counters of each system."""
         self.operations: Counter[str] = Counter()
@@ -138,16 +138,16 @@ class Tally:
         self.warned: dict[str, tuple[int, ResultRow]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
         self.caveats = CaveatCounts()
-        self.excuses: dict[tuple[str, str], tuple[int, str]] = {}
+        self.ignored: dict[tuple[str, str], tuple[int, str]] = {}
         """The first seed and warning of each ignored failure, by system and normalized message."""
         self.sites: dict[str, SiteCoverage] = {}
         """The crash-point coverage of each system."""
-        self.efforts: dict[str, Efforts] = {}
+        self.efforts: dict[str, SearchTotals] = {}
         """The total search effort of each system."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
-        self._shares: dict[str, Shares] = {}
-        self._keep = max(1, keep)
-        self._before = before
+        self._assertion_counts: dict[str, AssertionCoverage] = {}
+        self._max_examples = max(1, keep)
+        self._earlier_keys = before
         self._known = tuple(known)
         self._variants = variants
         self._names = names or {}
@@ -155,45 +155,45 @@ class Tally:
     def add(self, row: ResultRow) -> SignatureBucket | None:
         """Count a planned run. Return its bucket if the run created it."""
         self.count += 1
-        self.ended = max(self.ended, row.at)
-        index, configuration = self._kind_of(row)
-        self.runs.setdefault(index, Runs(configuration)).add(row)
-        self.kinds.setdefault(configuration, Counter())[row.grade] += 1
+        self.elapsed_seconds = max(self.elapsed_seconds, row.at)
+        index, configuration = self._configuration_of(row)
+        self.runs.setdefault(index, ConfigurationRuns(configuration)).add(row)
+        self.configurations.setdefault(configuration, Counter())[row.grade] += 1
         self.operations[row.system] += row.operations
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, RunCounts()) + row.tested
-            self._shares.setdefault(row.system, Shares()).add(row.assertions)
+            self._assertion_counts.setdefault(row.system, AssertionCoverage()).add(row.assertions)
         if row.sites is not None:
             self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
         if row.effort and row.grade != "interrupted":
-            self.efforts.setdefault(row.system, Efforts()).add(row.effort)
+            self.efforts.setdefault(row.system, SearchTotals()).add(row.effort)
         if row.arcs is not None:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
                 files.setdefault(file, set()).update(arcs)
         self.caveats.add(row)
         for text in row.ignored:
-            self.excuses.setdefault((row.system, normalize_message(text)), (row.seed, text))
+            self.ignored.setdefault((row.system, normalize_message(text)), (row.seed, text))
         if row.passed and row.other_warnings:
             runs, example = self.warned.get(row.system, (0, row))
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
-        return None if row.passed else self._add_symptom(row, is_test=True)
+        return None if row.passed else self._add_to_bucket(row, is_test=True)
 
-    def add_repeat(self, row: ResultRow) -> SignatureBucket | None:
+    def add_rerun(self, row: ResultRow) -> SignatureBucket | None:
         """Like `add`, for a rerun. Only failures get a bucket, because reruns are allowed to be inconclusive."""
-        self.ended = max(self.ended, row.at)
+        self.elapsed_seconds = max(self.elapsed_seconds, row.at)
         if row.exit_code != INVALID:
-            self.repeats["passed" if row.passed else "inconclusive"] += 1
+            self.rerun_counts["passed" if row.passed else "inconclusive"] += 1
             return None
-        self.repeats["failed"] += 1
-        return self._add_symptom(row, is_test=False)
+        self.rerun_counts["failed"] += 1
+        return self._add_to_bucket(row, is_test=False)
 
     def runs_of(self, tests: Iterable[int]) -> int:
         """The number of runs of the tests with these positions in the plan."""
         return sum(self.runs[test].count for test in tests if test in self.runs)
 
     def name_of(self, system: str) -> str:
-        return shown_name(system, self._names)
+        return system_display_name(system, self._names)
 
     @property
     def caveat_sentences(self) -> list[str]:
@@ -227,32 +227,34 @@ class Tally:
     @property
     def assertions(self) -> dict[str, tuple[Share, ...]]:
         """For each system with assertions that runs should meet, how many runs met each."""
-        return {system: listed for system, shares in sorted(self._shares.items()) if (listed := shares.listed())}
+        return {
+            system: listed for system, shares in sorted(self._assertion_counts.items()) if (listed := shares.listed())
+        }
 
     @property
     def failures(self) -> int:
         """The number of definite failures that match no `known` pattern."""
-        return self.codes[INVALID]
+        return self.exit_codes[INVALID]
 
     @property
     def outcome(self) -> str:
         """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 rerun failed`."""
         counts = Counter({"passed": self.grades["valid"], "failed": 0})
-        for bucket in self.groups.values():
+        for bucket in self.buckets.values():
             counts[bucket.outcome] += bucket.count
         tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no run finished"
-        reruns = [f"{pluralize(count, 'rerun')} {word}" for word, count in sorted(self.repeats.items())]
+        reruns = [f"{pluralize(count, 'rerun')} {word}" for word, count in sorted(self.rerun_counts.items())]
         return ", ".join((tests, *reruns))
 
     @property
-    def longest_test(self) -> float:
+    def slowest_test_seconds(self) -> float:
         """The mean run duration of the slowest test, in seconds."""
         return max((runs.seconds / runs.count for runs in self.runs.values()), default=0.0)
 
     @property
     def grades(self) -> Counter[str]:
         """The number of runs with each verdict."""
-        return sum(self.kinds.values(), Counter())
+        return sum(self.configurations.values(), Counter())
 
     @property
     def tested(self) -> RunCounts:
@@ -264,14 +266,14 @@ class Tally:
         """The fields of `ConfigurationKey` that the table shows: the options only if a test has some."""
         return (
             ConfigurationKey._fields
-            if any(configuration.options for configuration in self.kinds)
+            if any(configuration.options for configuration in self.configurations)
             else ConfigurationKey._fields[:-1]
         )
 
     def variants(self, system: str) -> dict[str, Counter[str]]:
         """Return a system's verdict counts, by options."""
         by_options: dict[str, Counter[str]] = {}
-        for configuration, grades in sorted(self.kinds.items()):
+        for configuration, grades in sorted(self.configurations.items()):
             if configuration.system == system:
                 by_options.setdefault(configuration.options, Counter()).update(grades)
         return by_options
@@ -283,43 +285,43 @@ class Tally:
 
     def sorted(self) -> Iterator[SignatureBucket]:
         """Return the buckets in display order."""
-        return iter(sorted(self.groups.values(), key=lambda bucket: bucket.rank))
+        return iter(sorted(self.buckets.values(), key=lambda bucket: bucket.rank))
 
-    def _kind_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
+    def _configuration_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
         """Return the plan index and the configuration of a row's test."""
         index = row.number % (len(self._variants) or 1)
         options = self._variants[index] if self._variants else variant(row.bug, row.options)
         return index, ConfigurationKey(row.system, row.workload, row.faults, options)
 
-    def _add_symptom(self, row: ResultRow, *, is_test: bool) -> SignatureBucket | None:
+    def _add_to_bucket(self, row: ResultRow, *, is_test: bool) -> SignatureBucket | None:
         """Add a run that did not pass. `is_test` is false for a rerun. Return the bucket if it is new."""
         signature = FailureSignature.of(row)
-        index, configuration = self._kind_of(row)
+        index, configuration = self._configuration_of(row)
         families = frozenset(row.tested.episodes if row.tested else ())
         known = is_known(signature, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
-        is_first = (signature, known) not in self.groups
+        is_first = (signature, known) not in self.buckets
         if is_first:
-            is_old = self._before is not None and any(each in self._before for each in signature.keys)
-            new = self._before is not None and not is_old
-            self.groups[signature, known] = SignatureBucket(
-                signature, self.name_of(row.system), new=new, is_old=is_old, known=known, families=families
+            is_old = self._earlier_keys is not None and any(each in self._earlier_keys for each in signature.keys)
+            new = self._earlier_keys is not None and not is_old
+            self.buckets[signature, known] = SignatureBucket(
+                signature, self.name_of(row.system), new=new, is_old=is_old, known=known, common_fault_types=families
             )
 
-        bucket = self.groups[signature, known]
+        bucket = self.buckets[signature, known]
         planned_runs = 1 if is_test else 0  # A rerun still creates the counters' keys.
         bucket.count += planned_runs
-        bucket.repeats += 1 - planned_runs
-        bucket.kinds[configuration] += planned_runs
+        bucket.rerun_count += 1 - planned_runs
+        bucket.configurations[configuration] += planned_runs
         bucket.tests[index] += planned_runs
-        bucket.families &= families
+        bucket.common_fault_types &= families
         if not row.command or all(_run_of(row) != _run_of(each) for each in bucket.examples):
             insort(bucket.examples, row, key=lambda each: each.cost)
-        del bucket.examples[self._keep :]
-        self.codes[0 if bucket.known else row.exit_code] += 1
+        del bucket.examples[self._max_examples :]
+        self.exit_codes[0 if bucket.known else row.exit_code] += 1
         return bucket if is_first else None
 
 
-def shown_name(system: str, names: Mapping[str, str]) -> str:
+def system_display_name(system: str, names: Mapping[str, str]) -> str:
     """The declared name of a system. Systems that declare the same name are shown by their modules."""
     name = names.get(system, system)
     return name if [*names.values()].count(name) == 1 else system

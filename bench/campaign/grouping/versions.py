@@ -10,11 +10,11 @@ from typing import Final
 
 from splitbrain.reports.formatting.labels import verdict_name
 
-SIGNIFICANT: Final = 0.05
+SIGNIFICANCE_LEVEL: Final = 0.05
 
 
 @dataclass
-class Tally:
+class VersionTally:
     """The run counts of one version. `others` counts, by outcome, runs that neither passed nor had the failure."""
 
     label: str
@@ -27,9 +27,9 @@ class Tally:
     def runs(self) -> int:
         return self.found + self.passed
 
-    def add(self, grade: str, found_by: Collection[str], wanted: Collection[str], directory: Path | None) -> None:
+    def add(self, grade: str, found_by: Collection[str], checks: Collection[str], directory: Path | None) -> None:
         """Count a run. It reproduces the failure if it fails one of these `checks`."""
-        if set(found_by) & set(wanted):
+        if set(found_by) & set(checks):
             self.found += 1
             self.example = self.example or directory
         elif grade == "valid":
@@ -43,20 +43,20 @@ class Tally:
         return f"{self.label}: {runs}" + (f" (not counted: {others})" if others else "")
 
 
-def comparisons(tallies: Sequence[Tally]) -> Iterator[str]:
+def comparisons(tallies: Sequence[VersionTally]) -> Iterator[str]:
     """A sentence for each pair. The p-values are multiplied by the number of pairs (Bonferroni)."""
     pairs = list(combinations(tallies, 2))
     for one, other in pairs:
         p = min(1.0, len(pairs) * fisher(one, other))
         both = f"{one.label} and {other.label}"
-        if p <= SIGNIFICANT:
+        if p <= SIGNIFICANCE_LEVEL:
             confidence = min(999, floor(1000 * (1 - p))) / 10
             yield f"{both} differ, with {confidence:g}% confidence (Fisher's exact test, p = {p:.2g})."
         else:
             yield f"These runs do not show that {both} differ (Fisher's exact test, p = {p:.2g})."
 
 
-def fisher(one: Tally, other: Tally) -> float:
+def fisher(one: VersionTally, other: VersionTally) -> float:
     """Return the two-sided p-value of Fisher's exact test for equal failure rates."""
     failures = one.found + other.found
     weights = [comb(one.runs, share) * comb(other.runs, failures - share) for share in range(failures + 1)]

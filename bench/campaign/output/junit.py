@@ -7,7 +7,7 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from splitbrain.reports.formatting.labels import status_name, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable, sanitize_text
-from splitbrain.reports.terminal.event_table import story_text
+from splitbrain.reports.terminal.event_table import summary_text
 from splitbrain.reports.terminal.verbose import violation_lines
 
 from ..grouping.failure_groups import FailureGroup
@@ -15,7 +15,7 @@ from ..grouping.statuses import Status
 from ..grouping.tally import ConfigurationKey
 from ..tracking.failure_db import TrackedFailure
 from ..tracking.triage import Triage
-from .terminal import absence, counted_name, is_tolerated, mark, repeated
+from .terminal import absence_sentences, counted_name, group_status_label, is_tolerated, rerun_sentence
 
 TAGS: Final[Mapping[Status, str]] = {"known": "skipped", "not tested": "skipped", "gone": "system-out"}
 """The XML element for each group status. Any other status is a `failure`."""
@@ -25,21 +25,28 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: floa
     """Return the XML. Each configuration without a failure also gets a passing test case."""
     tally = triage.tally
     failed_configurations = {
-        configuration for group in triage.causes if not is_tolerated(triage, group) for configuration in group.kinds
+        configuration
+        for group in triage.failure_groups
+        if not is_tolerated(triage, group)
+        for configuration in group.configurations
     }
     cases = [
-        _of_kind(configuration, tally.name_of(configuration.system), grades["valid"])
-        for configuration, grades in sorted(tally.kinds.items())
+        _passing_case(configuration, tally.name_of(configuration.system), grades["valid"])
+        for configuration, grades in sorted(tally.configurations.items())
         if configuration not in failed_configurations
     ]
-    cases += _of_causes(triage)
+    cases += _failure_group_cases(triage)
     if interrupted:
         cases.append(_failing_case(name, "all tests have run", f"interrupted after {pluralize(tally.count, 'run')}"))
-    if triage.objection and all(case.find("failure") is None for case in cases):
-        cases.append(_failing_case(name, "enough was tested", triage.objection))
+    if triage.inconclusive_reason and all(case.find("failure") is None for case in cases):
+        cases.append(_failing_case(name, "enough was tested", triage.inconclusive_reason))
 
     outcomes = Counter(outcome.tag for case in cases for outcome in case)
-    size = {"tests": str(len(cases)), "failures": str(outcomes["failure"]), "time": f"{seconds or tally.ended:.3f}"}
+    size = {
+        "tests": str(len(cases)),
+        "failures": str(outcomes["failure"]),
+        "time": f"{seconds or tally.elapsed_seconds:.3f}",
+    }
     suites = Element("testsuites", {"name": sanitize_text(name), **size})
     suite = SubElement(suites, "testsuite", {"name": sanitize_text(name), "skipped": str(outcomes["skipped"]), **size})
     suite.extend(cases)
@@ -55,7 +62,7 @@ def _failing_case(campaign: str, name: str, message: str) -> Element:
     return case
 
 
-def _of_kind(configuration: ConfigurationKey, system: str, runs: int) -> Element:
+def _passing_case(configuration: ConfigurationKey, system: str, runs: int) -> Element:
     case = Element(
         "testcase", classname=sanitize_text(system), name=sanitize_text(", ".join(filter(None, configuration[1:])))
     )
@@ -63,7 +70,7 @@ def _of_kind(configuration: ConfigurationKey, system: str, runs: int) -> Element
     return case
 
 
-def _of_causes(triage: Triage) -> Iterator[Element]:
+def _failure_group_cases(triage: Triage) -> Iterator[Element]:
     """Yield a test case per group. Duplicate names are numbered, because CI servers would show only one of them."""
     name_counts: Counter[tuple[str, str]] = Counter()
 
@@ -78,19 +85,19 @@ def _of_causes(triage: Triage) -> Iterator[Element]:
         outcome.text = "\n".join(map(printable, filter(None, lines)))
         return element
 
-    for group in triage.causes:
+    for group in triage.failure_groups:
         example = group.explanation
         count = f"{group.count} × " if group.count else ""
         message = f"{count}{verdict_name(example.row.grade)}: {sanitize_text(example.sentence)}"
-        title = ", ".join(filter(None, (counted_name(group), mark(triage, group))))
+        title = ", ".join(filter(None, (counted_name(group), group_status_label(triage, group))))
         options = group.options and f"with {group.options}"
         tag = "skipped" if is_tolerated(triage, group) else TAGS.get(triage.status(group), "failure")
-        yield case(group, tag, message, (title, options, repeated(group), *_example(group)))
+        yield case(group, tag, message, (title, options, rerun_sentence(group), *_example(group)))
     for unseen in triage.absent:
         status = status_name(unseen.status)
-        message = f"{status}: {sanitize_text(unseen.cause.examples[0].sentence)}"
+        message = f"{status}: {sanitize_text(unseen.tracked.examples[0].sentence)}"
         tag = TAGS.get(unseen.status, "failure")
-        yield case(unseen.cause, tag, message, (f"{status}: {unseen.cause.full_name}", *absence(unseen)))
+        yield case(unseen.tracked, tag, message, (f"{status}: {unseen.tracked.full_name}", *absence_sentences(unseen)))
 
 
 def _example(group: FailureGroup) -> Iterator[str]:
@@ -98,8 +105,8 @@ def _example(group: FailureGroup) -> Iterator[str]:
     example = group.explanation
     if example.results is not None and example.results.violation is not None:
         yield from (line.text for line in violation_lines(example.results.violation))
-    if example.results is not None and example.story is not None:
-        yield from story_text(example.story, example.results.record.started_at)
-    yield example.first_command + (" # before shrinking" if example.is_shrunk else "")
+    if example.results is not None and example.trace_summary is not None:
+        yield from summary_text(example.trace_summary, example.results.record.started_at)
+    yield example.original_command + (" # before shrinking" if example.is_shrunk else "")
     if example.report is not None:
         yield f"Report: {example.report}"

@@ -10,7 +10,16 @@ from splitbrain.reports.model.assertions import shares_sentence
 
 from ..grouping.failure_groups import FailureGroup
 from ..tracking.triage import Triage
-from .terminal import absence, counted_name, faults, listed_causes, mark, repeated, table, tested_sentence
+from .terminal import (
+    absence_sentences,
+    counted_name,
+    group_status_label,
+    labelled_faults,
+    listed_groups,
+    rerun_sentence,
+    table,
+    tested_sentence,
+)
 
 LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|[\w./-]*:[\w+-]+:)+"
 """Mentions, issue numbers, URLs and emojis. GitHub expands them even after a backslash, but not in a code span."""
@@ -35,25 +44,25 @@ def markdown(name: str, triage: Triage) -> str:
         lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
-    for group in listed_causes(triage):
+    for group in listed_groups(triage):
         lines += _group_lines(triage, group)
     for unseen in triage.absent:
-        options = f" (with {_cell(unseen.cause.options)})" if unseen.cause.options else ""
-        evidence = _escaped(printable(" ".join(absence(unseen))))
-        lines += ["", f"**{_cell(unseen.cause.full_name)}**{options}, {status_name(unseen.status)}", "", evidence]
+        options = f" (with {_cell(unseen.tracked.options)})" if unseen.tracked.options else ""
+        evidence = _escaped(printable(" ".join(absence_sentences(unseen))))
+        lines += ["", f"**{_cell(unseen.tracked.full_name)}**{options}, {status_name(unseen.status)}", "", evidence]
     return "\n".join(lines) + "\n"
 
 
 def _group_lines(triage: Triage, group: FailureGroup) -> list[str]:
     example = group.explanation
     options = f" (with {_cell(group.options)})" if group.options else ""
-    title = ", ".join(filter(None, (f"**{_cell(counted_name(group))}**{options}", mark(triage, group))))
+    title = ", ".join(filter(None, (f"**{_cell(counted_name(group))}**{options}", group_status_label(triage, group))))
     lines = ["", title, "", _cell(example.sentence)]
-    if group.repeats:
-        lines += ["", f"{repeated(group)}."]
-    if label_and_faults := faults(group):
+    if group.rerun_count:
+        lines += ["", f"{rerun_sentence(group)}."]
+    if label_and_faults := labelled_faults(group):
         lines += ["", _escaped(": ".join(label_and_faults))]
-    lines += ["", f"    {printable(example.first_command)}"]
+    lines += ["", f"    {printable(example.original_command)}"]
     return lines
 
 

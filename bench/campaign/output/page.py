@@ -17,15 +17,22 @@ from ...storage.file_names import REPORT, SHRUNK_DIR
 from ..execution.plan import CampaignPlan
 from ..execution.row import ResultRow
 from ..execution.store import PAGE, read_rows
-from ..grouping.examples import place_of
+from ..grouping.examples import example_directory
 from ..grouping.failure_groups import FailureGroup
 from ..grouping.tally import Tally
 from ..tracking.failure_db import StatusEntry, tone_of
 from ..tracking.triage import Triage, UnseenFailure
-from .stored_groups import remembered_group, saved_example, trend
-from .terminal import absence, counted, faults, listed_causes, needs, table
+from .stored_groups import saved_example, tracked_group_row, trend
+from .terminal import (
+    absence_sentences,
+    format_verdict_counts,
+    labelled_faults,
+    listed_groups,
+    required_faults_text,
+    table,
+)
 
-MOST: Final = 500
+MAX_LISTED: Final = 500
 """The page lists at most this many failure groups, and this many runs of each verdict besides the examples."""
 VERDICTS: Final = {VALID: ("PASSED", "good"), INVALID: ("FAILED", "bad")}
 
@@ -38,11 +45,12 @@ def overview(
     `shrinking` returns the reason why an example was not fully shrunk.
     """
     tally = triage.tally
-    failure_groups = listed_causes(triage)
+    failure_groups = listed_groups(triage)
     groups = [
-        _group(directory, plan, triage, group, shrinking(group.explanation.row)) for group in failure_groups[:MOST]
+        _group(directory, plan, triage, group, shrinking(group.explanation.row))
+        for group in failure_groups[:MAX_LISTED]
     ]
-    groups += [_absent_group(directory, triage, each) for each in triage.absent[: MOST - len(groups)]]
+    groups += [_absent_group(directory, triage, each) for each in triage.absent[: MAX_LISTED - len(groups)]]
     systems = [
         view.SystemCoverage(tally.name_of(system), tested, tally.coverage.get(system), tally.assertions.get(system, ()))
         for system, tested in sorted(tally.by_system.items())
@@ -60,9 +68,9 @@ def overview(
         verdict=verdict,
         tone=tone,
         extent=f"{runs} in {spent}",
-        title="; ".join(filter(None, (triage.headline or _without_causes(tally), triage.caveat))),
+        title="; ".join(filter(None, (triage.headline or _title_without_failures(tally), triage.caveat))),
         outcome=tally.outcome,
-        grades=counted(tally),
+        grades=format_verdict_counts(tally),
         groups=groups,
         omitted_groups=len(failure_groups) + len(triage.absent) - len(groups),
         runs=list(_runs(directory, plan, tally)),
@@ -83,8 +91,8 @@ def redirect_to(directory: Path) -> str:
     )
 
 
-def _without_causes(tally: Tally) -> str:
-    if tally.groups:
+def _title_without_failures(tally: Tally) -> str:
+    if tally.buckets:
         return "No run failed"
     return "All runs passed" if tally.count else "No run finished"
 
@@ -95,15 +103,15 @@ def _group(
     example = group.explanation
     status = triage.status(group)
     commands = [("Reproduce", example.command)]
-    is_minimized = example.is_shrunk and example.needs is not None and not unfinished
-    if example.report and group.failed and not is_minimized and not plan.job_of(example.row).alone:
+    is_minimized = example.is_shrunk and example.required_fault_types is not None and not unfinished
+    if example.report and group.failed and not is_minimized and not plan.job_of(example.row).is_real_time:
         run = example.report.parent / (SHRUNK_DIR if example.is_shrunk else "")
         commands.append(("Shrink", replay_command(run, "shrink")))
 
-    earlier = triage.earlier.get(group.symptom)
+    earlier = triage.earlier.get(group.signature)
     runs = triage.tally.runs_of(group.tests)
     earlier_entries = earlier.status_history if earlier else {}
-    entries = earlier_entries | {directory.name: StatusEntry(status, group.count, group.repeats, runs)}
+    entries = earlier_entries | {directory.name: StatusEntry(status, group.count, group.rerun_count, runs)}
     return view.FailureGroupRow(
         status=status,
         tone=tone_of(status),
@@ -113,9 +121,9 @@ def _group(
         options=group.options,
         failures=group.count,
         runs=runs,
-        required_faults=needs(group),
+        required_faults=required_faults_text(group),
         report=_report_url(directory, plan, example.row),
-        trend=trend(entries, triage.memory),
+        trend=trend(entries, triage.failure_db),
         details=[(label, text) for label, text in _details(plan, group, unfinished) if text],
         commands=commands,
         examples=[(row.seed, _report_url(directory, plan, row)) for row in group.examples],
@@ -123,25 +131,25 @@ def _group(
 
 
 def _details(plan: CampaignPlan, group: FailureGroup, unfinished: str) -> Iterator[tuple[str, str]]:
-    yield "Workload", ", ".join(sorted({kind.workload for kind in group.kinds}))
-    yield "Location", group.explanation.place
+    yield "Workload", ", ".join(sorted({kind.workload for kind in group.configurations}))
+    yield "Location", group.explanation.location
     yield "Also seen as", "; ".join(group.other_names)
-    if group.repeats:
-        yield "Failed reruns", f"{group.repeats:,}"
-    if not needs(group) and (common := faults(group)):
+    if group.rerun_count:
+        yield "Failed reruns", f"{group.rerun_count:,}"
+    if not required_faults_text(group) and (common := labelled_faults(group)):
         yield common
     if group.failed:
-        yield "Example", _size(plan, group, unfinished)
+        yield "Example", _shrinking_summary(plan, group, unfinished)
 
 
-def _size(plan: CampaignPlan, group: FailureGroup, unfinished: str) -> str:
+def _shrinking_summary(plan: CampaignPlan, group: FailureGroup, unfinished: str) -> str:
     """Describe how far the example was shrunk, or why it was not. `unfinished` is the shrinker's own reason."""
     example = group.explanation
     if example.results is not None and example.recorded_size is not None:
         is_smaller = example.results.size != example.recorded_size
         size = shrinkage(example.results.size, example.recorded_size) if is_smaller else "Could not be shrunk further"
         return f"{size}; then shrinking stopped, because {unfinished}" if unfinished else size
-    if plan.job_of(example.row).alone:
+    if plan.job_of(example.row).is_real_time:
         return "Not shrunk, because a real-time run is not deterministic"
     if example.report is None:
         return "Not shrunk, because no run was saved"
@@ -151,22 +159,22 @@ def _size(plan: CampaignPlan, group: FailureGroup, unfinished: str) -> str:
 
 
 def _absent_group(directory: Path, triage: Triage, absent: UnseenFailure) -> view.FailureGroupRow:
-    saved = absent.cause.examples[0].directory
+    saved = absent.tracked.examples[0].directory
     report = directory.parent / saved / REPORT
     url = quote(f"../{saved}/{REPORT}") if saved and report.exists() else ""
-    group = remembered_group(absent.cause, triage.memory, saved_example(report if url else None), url)
-    return replace(group, details=[("History", " ".join(absence(absent)))])
+    group = tracked_group_row(absent.tracked, triage.failure_db, saved_example(report if url else None), url)
+    return replace(group, details=[("History", " ".join(absence_sentences(absent)))])
 
 
 def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.ListedRun]:
     """The runs to list, failures first."""
-    examples = {row.number for group in tally.groups.values() for row in group.examples}
+    examples = {row.number for group in tally.buckets.values() for row in group.examples}
     variants = plan.variants
     rows = []
     counts: Counter[str] = Counter()
     for row in read_rows(directory):
         counts[row.grade] += 1
-        if counts[row.grade] <= MOST or row.number in examples:
+        if counts[row.grade] <= MAX_LISTED or row.number in examples:
             rows.append(row)
     for row in sorted(rows, key=lambda row: (row.passed, row.exit_code != INVALID, row.number)):
         configuration = (row.workload, row.faults, variants[row.number % len(variants)])
@@ -186,5 +194,5 @@ def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.Li
 
 
 def _report_url(directory: Path, plan: CampaignPlan, row: ResultRow) -> str:
-    report = place_of(directory, plan, row) / REPORT
+    report = example_directory(directory, plan, row) / REPORT
     return quote(report.relative_to(directory).as_posix()) if report.exists() else ""

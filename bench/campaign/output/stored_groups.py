@@ -29,7 +29,7 @@ def saved_example(report: Path | None) -> SavedExample:
         return SavedExample()
 
 
-def remembered_group(
+def tracked_group_row(
     tracked: TrackedFailure, failure_db: FailureDatabase, example: SavedExample, url: str
 ) -> FailureGroupRow:
     """The row of a group as of the newest campaign."""
@@ -53,10 +53,10 @@ def remembered_group(
 def trend(entries: Mapping[str, StatusEntry], failure_db: FailureDatabase) -> list[TrendPoint]:
     """Return one point per retained campaign run, oldest first."""
     points = []
-    for campaign in (campaign_run.directory for campaign_run in failure_db.nights):
+    for campaign in (campaign_run.directory for campaign_run in failure_db.campaign_runs):
         if entry := entries.get(campaign):
             tone = "unsure" if entry.status == "not seen" else tone_of(entry.status)
-            points.append(TrendPoint(campaign, entry.status, tone, entry.tests, entry.repeats, entry.runs))
+            points.append(TrendPoint(campaign, entry.status, tone, entry.failed_runs, entry.failed_reruns, entry.runs))
         else:
             points.append(TrendPoint(campaign))
     return points

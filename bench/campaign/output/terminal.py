@@ -25,19 +25,19 @@ from ..tracking.resolution import missing_passes
 from ..tracking.triage import Triage, UnseenFailure
 from .totals_table import totals_table
 
-MOST: Final = 20
+MAX_GROUPS: Final = 20
 """The maximum number of failure groups in the terminal. The HTML report lists more."""
 NO_FAILOVER: Final = (
     "no failover was tested, although faults hit the leader: try more seeds, and check that the system can fail over"
 )
 
 
-def counted(tally: Tally) -> str:
+def format_verdict_counts(tally: Tally) -> str:
     """Format the number of runs with each verdict."""
-    return _counted(tally.grades) or "no run has finished yet"
+    return _format_counts(tally.grades) or "no run has finished yet"
 
 
-def _counted(grades: Counter[str]) -> str:
+def _format_counts(grades: Counter[str]) -> str:
     return ", ".join(f"{count:,} {grade}" for grade, count in sorted(_by_verdict(grades).items()))
 
 
@@ -52,31 +52,31 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
     if left is None and size is not None and rate:
         left = (size - tally.count) / rate
     total = "" if size is None else f" of {size:,}"
-    remaining = "" if left is None else f"; {length(left)} left"
+    remaining = "" if left is None else f"; {rounded_duration(left)} left"
     if not done:
         return f"{tally.count:,}{total} runs finished{_clock(seconds, left)}"
-    return f"{tally.count:,}{total} runs, {rate:.{0 if rate >= 10 else 1}f} per second{remaining}; {counted(tally)}"
+    return f"{tally.count:,}{total} runs, {rate:.{0 if rate >= 10 else 1}f} per second{remaining}; {format_verdict_counts(tally)}"
 
 
-def repeating_progress(done: int, size: int, seconds: float, left: float | None) -> str:
+def rerun_progress(done: int, size: int, seconds: float, left: float | None) -> str:
     """Format the progress line for reruns."""
     return f"rerunning earlier failures, {done:,} of {size:,} runs done{_clock(seconds, left)}"
 
 
-def keeping_progress(done: int, size: int, seconds: float, left: float | None, *, shrinks: bool) -> str:
+def saving_progress(done: int, size: int, seconds: float, left: float | None, *, shrinks: bool) -> str:
     """Format the progress line for saving and shrinking examples."""
     work = "shrinking and saving" if shrinks else "saving"
     return f"all runs finished; {work} examples, {done} of {size} done{_clock(seconds, left)}"
 
 
-def time_spent(seconds: float, keeping: float, *, shrinks: bool = True) -> str:
+def time_spent(seconds: float, saving_seconds: float, *, shrinks: bool = True) -> str:
     """The length of a campaign, such as `2 min, including 40 s of shrinking`."""
-    whole = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
+    whole = f"{seconds:.1f} s" if seconds < 10 else rounded_duration(seconds)
     work = "shrinking" if shrinks else "saving runs"
-    return f"{whole}, including {keeping:.0f} s of {work}" if keeping >= 1 else whole
+    return f"{whole}, including {saving_seconds:.0f} s of {work}" if saving_seconds >= 1 else whole
 
 
-def length(seconds: float) -> str:
+def rounded_duration(seconds: float) -> str:
     """Format a rounded duration, such as `4 min`."""
     for size, name in ((3600, "h"), (60, "min")):
         if seconds >= 2 * size:
@@ -84,7 +84,7 @@ def length(seconds: float) -> str:
     return f"{max(0, seconds):.0f} s"
 
 
-def cause_lines(bucket: SignatureBucket) -> list[Line]:
+def first_occurrence_lines(bucket: SignatureBucket) -> list[Line]:
     """Announce the first occurrence of a failure signature. Inconclusive runs are not announced."""
     if bucket.is_inconclusive:
         return []
@@ -103,7 +103,7 @@ def cause_lines(bucket: SignatureBucket) -> list[Line]:
 def table(tally: Tally) -> list[tuple[str, ...]]:
     """Return a header row, followed by the verdict counts of each configuration."""
     rows = [(*tally.headings, *tally.columns)]
-    for kind, grades in sorted(tally.kinds.items()):
+    for kind, grades in sorted(tally.configurations.items()):
         names = (name or "-" for name in kind._replace(system=tally.name_of(kind.system))[: len(tally.headings)])
         counts = _by_verdict(grades)
         rows.append((*names, *(f"{counts[verdict]:,}" if counts[verdict] else "-" for verdict in tally.columns)))
@@ -123,28 +123,28 @@ def summary(triage: Triage) -> Iterator[Line]:
         yield Line("  ".join(cells).rstrip(), "dim" if index == 0 else "plain")
     yield Line("")
     yield from totals(tally, verbose=True)
-    yield from _causes(triage, _cause)
+    yield from _group_sections(triage, _verbose_group_lines)
 
 
 def digest(triage: Triage) -> Iterator[Line]:
     """Yield the default summary: totals, warnings, and each failure group with the command that opens it."""
     tally = triage.tally
     yield from totals_table(tally)
-    for system in sorted({kind.system for kind in tally.kinds}):
+    for system in sorted({kind.system for kind in tally.configurations}):
         if len(variants := tally.variants(system)) > 1:
             for options, grades in variants.items():
                 yield Line(
                     f"{sanitize_text(tally.name_of(system))} with {sanitize_text(options) or 'no options'}: "
-                    f"{_counted(grades)}"
+                    f"{_format_counts(grades)}"
                 )
     yield from totals(tally)
-    yield from _causes(triage, _brief_cause)
+    yield from _group_sections(triage, _brief_group_lines)
     yield Line("")
 
 
 def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
-    has_passed = tally.count and not any(tally.codes) and not interrupted
+    has_passed = tally.count and not any(tally.exit_codes) and not interrupted
     tone: Tone = "good" if has_passed else "unsure"
     if tally.failures:
         tone = "bad"
@@ -162,25 +162,25 @@ def verdict_line(triage: Triage, spent: str) -> Line:
     return Line("; ".join(filter(None, (text, triage.caveat))), tone, verdict=True)
 
 
-def listed_causes(triage: Triage) -> list[FailureGroup]:
+def listed_groups(triage: Triage) -> list[FailureGroup]:
     """The groups to show. Inconclusive runs are only counted, unless there are too many for the campaign to pass."""
-    return [group for group in triage.causes if triage.objection or not group.is_inconclusive]
+    return [group for group in triage.failure_groups if triage.inconclusive_reason or not group.is_inconclusive]
 
 
-def _causes(triage: Triage, lines_of: Callable[[FailureGroup, str], Iterator[Line]]) -> Iterator[Line]:
-    failure_groups = listed_causes(triage)
-    for group in failure_groups[:MOST]:
+def _group_sections(triage: Triage, lines_of: Callable[[FailureGroup, str], Iterator[Line]]) -> Iterator[Line]:
+    failure_groups = listed_groups(triage)
+    for group in failure_groups[:MAX_GROUPS]:
         yield Line("")
-        yield from lines_of(group, mark(triage, group))
-    if len(failure_groups) > MOST:
+        yield from lines_of(group, group_status_label(triage, group))
+    if len(failure_groups) > MAX_GROUPS:
         yield Line("")
-        yield Line(f"… and {len(failure_groups) - MOST:,} more failure groups in the report", "dim")
-    for unseen in triage.absent[:MOST]:
+        yield Line(f"… and {len(failure_groups) - MAX_GROUPS:,} more failure groups in the report", "dim")
+    for unseen in triage.absent[:MAX_GROUPS]:
         yield Line("")
-        yield Line(f"{status_name(unseen.status)}: {sanitize_text(unseen.cause.full_name)}", tone_of(unseen.status))
-        if unseen.cause.options:
-            yield Line(f"  with {sanitize_text(unseen.cause.options)}", "dim")
-        yield from (Line(f"  {sanitize_text(sentence, 1_000)}") for sentence in absence(unseen))
+        yield Line(f"{status_name(unseen.status)}: {sanitize_text(unseen.tracked.full_name)}", tone_of(unseen.status))
+        if unseen.tracked.options:
+            yield Line(f"  with {sanitize_text(unseen.tracked.options)}", "dim")
+        yield from (Line(f"  {sanitize_text(sentence, 1_000)}") for sentence in absence_sentences(unseen))
 
 
 def tested_sentence(tested: RunCounts) -> str:
@@ -213,9 +213,9 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
         for text in example.other_warnings:
             yield Line(f"warning: {name(system)}, seed {example.seed}: {sanitize_text(text, 1_000)}{others}", "unsure")
     yield from (Line(text, "unsure") for text in tally.caveat_sentences)
-    yield from excuse_lines(tally)
+    yield from ignored_lines(tally)
     for system, shares in tally.assertions.items():
-        yield from _share_lines(tally.name_of(system), shares)
+        yield from _assertion_lines(tally.name_of(system), shares)
     for system, branches in tally.coverage.items():
         yield Line("")
         yield Line(f"Coverage of {name(system)}: {branches.sentence}", "strong")
@@ -223,13 +223,13 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
             yield Line(f"  {sanitize_text(each.file, 1_000)}:{each.line}  {sanitize_text(each.sentence)}")
 
 
-def excuse_lines(tally: Tally) -> Iterator[Line]:
+def ignored_lines(tally: Tally) -> Iterator[Line]:
     """Yield the ignored failures. Even `-q` prints them."""
-    for (system, _), (seed, text) in sorted(tally.excuses.items()):
+    for (system, _), (seed, text) in sorted(tally.ignored.items()):
         yield Line(f"{sanitize_text(tally.name_of(system))}, seed {seed}: {text}", "unsure", verdict=True)
 
 
-def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
+def _assertion_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
     yield Line("")
     yield Line(f"Assertions in {sanitize_text(system)}: {shares_sentence(shares)}", "strong")
     width = max(len(share.words) for share in shares)
@@ -239,7 +239,7 @@ def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
         yield Line(sanitize_text(text, 1_000), "plain" if share.met else "unsure")
 
 
-def mark(triage: Triage, group: FailureGroup) -> str:
+def group_status_label(triage: Triage, group: FailureGroup) -> str:
     """Return a group's status label, such as `new`. In a campaign's first run, only known groups have one."""
     if group.known or (triage.previous and group.failed):
         return status_name(triage.status(group))
@@ -258,12 +258,12 @@ def counted_name(group: FailureGroup) -> str:
     return f"{group.count:,} × {group.full_name}" if group.count else group.full_name
 
 
-def repeated(group: FailureGroup) -> str:
+def rerun_sentence(group: FailureGroup) -> str:
     """Describe how many reruns reproduced the failure. Return "" if none did."""
-    return f"{number_of(group.repeats, 'rerun')} of earlier examples reproduced it" if group.repeats else ""
+    return f"{number_of(group.rerun_count, 'rerun')} of earlier examples reproduced it" if group.rerun_count else ""
 
 
-def needs(group: FailureGroup) -> str:
+def required_faults_text(group: FailureGroup) -> str:
     """The faults that the shrunk run needs, such as `2 × kill, partition`; "" if that is not known."""
     return fault_list(group.explanation.required_effects)
 
@@ -275,28 +275,28 @@ def fault_list(needed: tuple[Effect, ...] | None) -> str:
     return "none" if needed == () else listed
 
 
-def faults(group: FailureGroup) -> tuple[str, str] | None:
+def labelled_faults(group: FailureGroup) -> tuple[str, str] | None:
     """Return a label and the required faults, or else the faults common to all the group's runs, or else None."""
-    if needs(group):
-        return "Required faults", needs(group)
-    if not group.failed or not group.families:
+    if required_faults_text(group):
+        return "Required faults", required_faults_text(group)
+    if not group.failed or not group.common_fault_types:
         return None
-    label = "Faults in its run" if group.count + group.repeats == 1 else "Faults in all its runs"
-    return label, ", ".join(sorted(group.families))
+    label = "Faults in its run" if group.count + group.rerun_count == 1 else "Faults in all its runs"
+    return label, ", ".join(sorted(group.common_fault_types))
 
 
-def absence(absent: UnseenFailure) -> Iterator[str]:
+def absence_sentences(absent: UnseenFailure) -> Iterator[str]:
     """Explain why a tracked failure that did not recur is resolved or still open."""
-    group = absent.cause
+    group = absent.tracked
     failures, runs = group.frequency
     yield f"Seen in {failures:,} of {number_of(runs, 'run')}, most recently in campaign {group.last_seen}."
     if absent.status == "not tested":
         yield f"This campaign does not test {group.system_name}{f' with the bug {group.bug}' if group.bug else ''}."
         return
-    yield from _repeated_examples([row for row in absent.repeats if row.repeats == "example"])
-    if group.repeats.failures and group.repeats.passes:
-        before = f"{group.repeats.failures:,} of {number_of(group.repeats.runs, 'run')}"
-        yield f"With other seeds, its faults failed in {before} before, and in 0 of {group.repeats.passes:,} since."
+    yield from _example_rerun_sentences([row for row in absent.reruns if row.purpose == "example"])
+    if group.rerun_counts.failures and group.rerun_counts.passes:
+        before = f"{group.rerun_counts.failures:,} of {number_of(group.rerun_counts.runs, 'run')}"
+        yield f"With other seeds, its faults failed in {before} before, and in 0 of {group.rerun_counts.passes:,} since."
     passed = f"Since then, {number_of(group.passes_since_seen, 'relevant run')} passed"
     if absent.status == "gone":
         yield f"{passed}."
@@ -306,20 +306,20 @@ def absence(absent: UnseenFailure) -> Iterator[str]:
         yield f'To let the campaign pass until then, add "{group.full_name}" to `known` in the campaign file.'
 
 
-def _repeated_examples(rows: Sequence[RerunRow]) -> Iterator[str]:
+def _example_rerun_sentences(rows: Sequence[RerunRow]) -> Iterator[str]:
     for row in rows:
         if row.exit_code == INVALID:
             yield f"Its example with seed {row.seed} now fails differently: {group_name(row.name)}."
         elif not row.passed:
             yield f"Its example with seed {row.seed} now has no verdict ({verdict_name(row.grade)}): {row.sentence}."
-        elif not row.has_looked:
+        elif not row.is_conclusive_pass:
             yield f"Its example with seed {row.seed} no longer reaches the location of the failure."
-    if passed := sum(row.has_looked for row in rows):
+    if passed := sum(row.is_conclusive_pass for row in rows):
         many = "Its" if passed == len(rows) else f"{passed} of its"
         yield "Its example now passes." if len(rows) == 1 else f"{many} {len(rows)} examples now pass."
 
 
-def _brief_cause(group: FailureGroup, label: str) -> Iterator[Line]:
+def _brief_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
     """Yield a line such as `new  3 × paxos: lost write (bug lazy-disk); required faults: kill`, and a command."""
     example = group.explanation
     prefix = f"{label}  " if label else ""
@@ -327,39 +327,39 @@ def _brief_cause(group: FailureGroup, label: str) -> Iterator[Line]:
     text = sanitize_text(counted_name(group), 400)
     if group.options:
         text += f" ({sanitize_text(group.options)})"
-    if example.needs is not None:
-        text += f"; required faults: {needs(group)}"
+    if example.required_fault_types is not None:
+        text += f"; required faults: {required_faults_text(group)}"
     yield Line(prefix + text, "dim" if group.known else TONES.get(example.row.grade, "unsure"))
     if not group.failed or example.report is None:
         yield Line(f"{indent}seed {example.row.seed}: {sanitize_text(example.sentence, 1_000)}")
-    if example.place:
-        yield Line(f"{indent}location: {sanitize_text(example.place, 1_000)}")
+    if example.location:
+        yield Line(f"{indent}location: {sanitize_text(example.location, 1_000)}")
     command = example.command if example.report is None else replay_command(example.report.parent, "show")
     yield Line(indent + command, "command")
 
 
-def _cause(group: FailureGroup, label: str) -> Iterator[Line]:
+def _verbose_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
     example = group.explanation
     tone: Tone = "dim" if group.known else TONES.get(example.row.grade, "unsure")
     yield Line(", ".join(filter(None, (sanitize_text(counted_name(group), 400), label))), tone)
     if group.options:
         yield Line(f"  with {sanitize_text(group.options)}", "dim")
-    if group.repeats:
-        yield Line(f"  {repeated(group)}", "dim")
+    if group.rerun_count:
+        yield Line(f"  {rerun_sentence(group)}", "dim")
     if group.other_names:
         yield Line(f"  also seen as {sanitize_text('; '.join(group.other_names))}", "dim")
     if example.sentence:
         shrunk = ", shrunk" if example.is_shrunk else ""
         yield Line(f"  seed {example.row.seed}{shrunk}: {sanitize_text(example.sentence, 1_000)}")
-    if example.place:
-        yield Line(f"  location: {sanitize_text(example.place, 1_000)}")
-    if example.needs is not None:
-        yield Line(f"  required faults: {needs(group)}")
+    if example.location:
+        yield Line(f"  location: {sanitize_text(example.location, 1_000)}")
+    if example.required_fault_types is not None:
+        yield Line(f"  required faults: {required_faults_text(group)}")
     yield Line(f"  {example.command}", "command")
 
 
 def _clock(seconds: float, left: float | None) -> str:
     ends = ""
     if left is not None:
-        ends = f", {length(left)} left" if left > 0 else ", past the time limit"
+        ends = f", {rounded_duration(left)} left" if left > 0 else ", past the time limit"
     return f"; {seconds // 60:.0f}:{int(seconds % 60):02} elapsed{ends} (Ctrl-C keeps the results)"

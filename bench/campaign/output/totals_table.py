@@ -15,7 +15,7 @@ HEADER: Final = ("system", "runs", "failed", "inconclusive", "operations", "faul
 
 
 def totals_table(tally: Tally) -> Iterator[Line]:
-    systems = sorted({kind.system for kind in tally.kinds})
+    systems = sorted({kind.system for kind in tally.configurations})
     if systems:
         header, *rows = aligned([HEADER, *(_row(tally, system) for system in systems)], left=1)
         yield Line(header, "dim")

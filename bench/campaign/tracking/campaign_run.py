@@ -4,47 +4,47 @@ from collections import defaultdict
 from pathlib import Path
 
 from ..execution.row import RerunRow, ResultRow
-from ..execution.store import CampaignMetadata, read_repeats, read_rows
+from ..execution.store import CampaignMetadata, read_reruns, read_rows
 from ..grouping.signature import FailureSignature
 from ..grouping.tally import SignatureBucket, Tally
 from .failure_db import FailureDatabase
 from .resolution import Outcome
-from .tracker import watches
+from .tracker import trackers_of
 
 
 class CampaignRun:
     """`earlier_db` is the failure database of the earlier campaign runs. `keep` is the example count per signature."""
 
-    def __init__(self, directory: Path, metadata: CampaignMetadata, before: FailureDatabase, keep: int = 1) -> None:
+    def __init__(self, directory: Path, metadata: CampaignMetadata, earlier_db: FailureDatabase, keep: int = 1) -> None:
         self.directory = directory
-        self.about = metadata
+        self.metadata = metadata
         self.plan = metadata.plan
-        self.before = before
-        self.watches = [tracker for tracked in before.causes for tracker in watches(tracked, metadata)]
-        self.repeats: list[RerunRow] = []
+        self.earlier_db = earlier_db
+        self.trackers = [tracker for tracked in earlier_db.failure_groups for tracker in trackers_of(tracked, metadata)]
+        self.reruns: list[RerunRow] = []
         self.started = 0.0
-        earlier_keys = self if before.nights else None  # See `__contains__`: reruns can add keys later.
+        earlier_keys = self if earlier_db.campaign_runs else None  # See `__contains__`: reruns can add keys later.
         self.tally = Tally(keep, earlier_keys, metadata.known, self.plan.variants, metadata.names)
 
     def __contains__(self, key: object) -> bool:
         """Return whether the signature key belongs to an unresolved group from an earlier campaign run."""
-        return any(key in tracker.keys and tracker.cause.status != "gone" for tracker in self.watches)
+        return any(key in tracker.keys and tracker.tracked.status != "gone" for tracker in self.trackers)
 
     def add(self, row: ResultRow) -> SignatureBucket | None:
         """Count a run or rerun. Return its bucket if the row created it."""
         self.started = self.started or row.started
         if not isinstance(row, RerunRow):
             return self.tally.add(row)
-        self.repeats.append(row)
-        if row.repeats == "measure":
+        self.reruns.append(row)
+        if row.purpose == "measure":
             return None
-        for tracker in self.watches:
+        for tracker in self.trackers:
             tracker.add(row)
-        return self.tally.add_repeat(row)
+        return self.tally.add_rerun(row)
 
     def read(self) -> "CampaignRun":
         """Count all stored rows. Raises RunDirectoryError if they cannot be read."""
-        for rows in (read_repeats(self.directory), read_rows(self.directory)):
+        for rows in (read_reruns(self.directory), read_rows(self.directory)):
             for row in rows:
                 self.add(row)
         return self
@@ -52,7 +52,7 @@ class CampaignRun:
     def outcomes(self) -> defaultdict[int, list[Outcome]]:
         """Return the stored outcomes, by the test's index in the plan."""
         by_test: defaultdict[int, list[Outcome]] = defaultdict(list)
-        in_real_time = [job.alone for job in self.plan.tests]
+        in_real_time = [job.is_real_time for job in self.plan.tests]
         for row in read_rows(self.directory):
             index = row.number % len(self.plan.tests)
             signature = None if row.passed else FailureSignature.of(row)

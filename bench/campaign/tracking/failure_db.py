@@ -19,7 +19,7 @@ from splitbrain.reports.terminal.line import Tone
 
 from ..grouping.statuses import FAILING, STATUSES, Status
 
-CAUSES: Final = "causes.json"
+FAILURE_DB: Final = "causes.json"
 FORMAT: Final = 1
 RETAINED_CAMPAIGNS: Final = 30
 """The number of runs per campaign name whose files and status history are retained."""
@@ -36,7 +36,7 @@ class Example(msgspec.Struct, frozen=True, kw_only=True):
     """An example run of a group. The first four fields come from its row. `directory` is relative to `runs/`, or ""."""
 
     cause: str
-    place: str = msgspec.field(default="", name="place")
+    crash_points: str = msgspec.field(default="", name="place")
     formerly: str = ""
     name: str
     sentence: str
@@ -92,13 +92,13 @@ class StatusEntry(msgspec.Struct, frozen=True):
     """
 
     status: Status
-    tests: int = msgspec.field(default=0, name="tests")
-    repeats: int = msgspec.field(default=0, name="repeats")
+    failed_runs: int = msgspec.field(default=0, name="tests")
+    failed_reruns: int = msgspec.field(default=0, name="repeats")
     runs: int | None = None
 
     @property
     def is_seen(self) -> bool:
-        return bool(self.tests or self.repeats)
+        return bool(self.failed_runs or self.failed_reruns)
 
 
 class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
@@ -117,7 +117,7 @@ class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
     failed: bool = True
     examples: tuple[Example, ...]
     samples: tuple[Sample, ...] = ()
-    repeats: RerunCounts = msgspec.field(default=RerunCounts(), name="repeats")
+    rerun_counts: RerunCounts = msgspec.field(default=RerunCounts(), name="repeats")
     passes_since_seen: int = msgspec.field(default=0, name="looked")
     last_seen: str
     status_history: dict[str, StatusEntry] = msgspec.field(default_factory=dict, name="marks")
@@ -151,7 +151,7 @@ class Summary(msgspec.Struct, frozen=True, kw_only=True):
     started: float
     outcome: str
     shortfall: str = ""
-    objection: str = msgspec.field(default="", name="objection")
+    inconclusive_reason: str = msgspec.field(default="", name="objection")
 
 
 class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
@@ -160,14 +160,14 @@ class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
     format: int = FORMAT
     name: str = ""
     next_seed: int = 0
-    nights: tuple[Summary, ...] = msgspec.field(default=(), name="nights")
-    causes: tuple[TrackedFailure, ...] = msgspec.field(default=(), name="causes")
+    campaign_runs: tuple[Summary, ...] = msgspec.field(default=(), name="nights")
+    failure_groups: tuple[TrackedFailure, ...] = msgspec.field(default=(), name="causes")
 
     @property
     def counts(self) -> Counter[Status]:
         """The number of failure groups with each status in the latest campaign run."""
-        newest = self.nights[-1].directory if self.nights else ""
-        return Counter(tracked.status for tracked in self.causes if newest in tracked.status_history)
+        newest = self.campaign_runs[-1].directory if self.campaign_runs else ""
+        return Counter(tracked.status for tracked in self.failure_groups if newest in tracked.status_history)
 
     @property
     def is_failing(self) -> bool:
@@ -179,9 +179,9 @@ class _Format(msgspec.Struct):
     format: int
 
 
-def read_memory(directory: Path) -> FailureDatabase | None:
+def read_failure_db(directory: Path) -> FailureDatabase | None:
     """Read a campaign run's database, or return None if it has none. Raises RunDirectoryError if it is unreadable."""
-    path = directory / CAUSES
+    path = directory / FAILURE_DB
     try:
         stored = path.read_bytes()
         if msgspec.json.decode(stored, type=_Format).format > FORMAT:
@@ -195,9 +195,9 @@ def read_memory(directory: Path) -> FailureDatabase | None:
         raise RunDirectoryError(f"{path}: not a valid campaign history: {error}") from None
 
     are_groups_complete = all(
-        tracked.examples and tracked.samples and tracked.status_history for tracked in database.causes
+        tracked.examples and tracked.samples and tracked.status_history for tracked in database.failure_groups
     )
-    if not database.nights or not are_groups_complete:
+    if not database.campaign_runs or not are_groups_complete:
         raise RunDirectoryError(f"{path}: not a valid campaign history: it contains an empty list")
     return database
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ..grouping.signature import FailureSignature
 from .failure_db import Sample, Seeds, TrackedFailure
 
-SIGNIFICANT: Final = 0.05
+SIGNIFICANCE_LEVEL: Final = 0.05
 """The p-value at or below which a group is resolved."""
 
 
@@ -23,12 +23,12 @@ class Outcome(NamedTuple):
 
     seed: int | None
     operations: int
-    symptom: FailureSignature | None
+    signature: FailureSignature | None
 
 
-def is_gone(tracked: TrackedFailure) -> bool:
+def is_resolved(tracked: TrackedFailure) -> bool:
     """Return whether the passes since the last failure would be unlikely if the bug were still present."""
-    return round(_chance(tracked), 9) <= SIGNIFICANT
+    return round(_p_value(tracked), 9) <= SIGNIFICANCE_LEVEL
 
 
 def missing_passes(tracked: TrackedFailure) -> int:
@@ -37,9 +37,9 @@ def missing_passes(tracked: TrackedFailure) -> int:
 
     def is_enough(more: int) -> bool:
         samples = tuple(replace(each, passes=each.passes + more) if each is best else each for each in tracked.samples)
-        return is_gone(replace(tracked, samples=samples))
+        return is_resolved(replace(tracked, samples=samples))
 
-    return bisect_left(range(round(best.runs / SIGNIFICANT)), True, key=is_enough)
+    return bisect_left(range(round(best.runs / SIGNIFICANCE_LEVEL)), True, key=is_enough)
 
 
 def chance_of_none(failures: int, runs_before: int, runs_now: float) -> float:
@@ -50,17 +50,17 @@ def chance_of_none(failures: int, runs_before: int, runs_now: float) -> float:
 def with_failures(sample: Sample, outcomes: Sequence[Outcome], signatures: Container[FailureSignature]) -> Sample:
     """Update a sample after the failure occurred. Earlier passes now count as runs with the bug present."""
     passes = round(sample.passes)
-    seeds = _joined(*sample.seeds, *sample.passed_seeds)
+    seeds = _merge_ranges(*sample.seeds, *sample.passed_seeds)
     operations = sample.operations + passes * sample.operations // max(1, sample.runs)
-    fresh = _fresh(outcomes, seeds)
-    new_failures = sum(outcome.symptom in signatures for outcome in fresh)
+    fresh = _uncounted(outcomes, seeds)
+    new_failures = sum(outcome.signature in signatures for outcome in fresh)
     failures = max(1, sample.failures + new_failures)  # The only failure may have been in a rerun.
     return Sample(
         test=sample.test,
         failures=failures,
         runs=max(failures, sample.runs + passes + len(fresh)),
         operations=operations + sum(each.operations for each in fresh),
-        seeds=_joined(*seeds, *_seeds(outcomes)),
+        seeds=_merge_ranges(*seeds, *_seed_ranges(outcomes)),
     )
 
 
@@ -69,20 +69,20 @@ def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, in
 
     Runs that average under half the operations of the earlier ones are weighted by their length.
     """
-    passed = [each for each in _fresh(outcomes, sample.passed_seeds) if each.symptom is None]
+    passed = [each for each in _uncounted(outcomes, sample.passed_seeds) if each.signature is None]
     by_length = sum(each.operations for each in passed) * sample.runs / (sample.operations or 1)
     weight = by_length if sample.operations and by_length < len(passed) / 2 else len(passed)
-    seeds = _joined(*sample.passed_seeds, *_seeds(outcomes))
+    seeds = _merge_ranges(*sample.passed_seeds, *_seed_ranges(outcomes))
     return replace(sample, passes=sample.passes + weight, passed_seeds=seeds), len(passed)
 
 
-def _chance(tracked: TrackedFailure) -> float:
+def _p_value(tracked: TrackedFailure) -> float:
     """Return the product of the p-values of each test, and of the example's fault schedule with other seeds.
 
     If that schedule never failed with other seeds, its passes count for its test instead. They are discounted if it may
     fail less often than the test: no failure in n runs is treated as half a failure in n + 1.
     """
-    reruns = tracked.repeats
+    reruns = tracked.rerun_counts
     first, *others = tracked.samples
     weight = 0.0
     if not reruns.failures:
@@ -93,7 +93,7 @@ def _chance(tracked: TrackedFailure) -> float:
     return of_tests * chance_of_none(reruns.failures, reruns.runs, reruns.passes)
 
 
-def _fresh(outcomes: Sequence[Outcome], counted: Seeds) -> list[Outcome]:
+def _uncounted(outcomes: Sequence[Outcome], counted: Seeds) -> list[Outcome]:
     return [
         outcome
         for outcome in outcomes
@@ -101,11 +101,11 @@ def _fresh(outcomes: Sequence[Outcome], counted: Seeds) -> list[Outcome]:
     ]
 
 
-def _seeds(outcomes: Sequence[Outcome]) -> list[tuple[int, int]]:
+def _seed_ranges(outcomes: Sequence[Outcome]) -> list[tuple[int, int]]:
     return [(each.seed, each.seed + 1) for each in outcomes if each.seed is not None]
 
 
-def _joined(*ranges: tuple[int, int]) -> Seeds:
+def _merge_ranges(*ranges: tuple[int, int]) -> Seeds:
     joined: list[tuple[int, int]] = []
     for first, end in sorted(ranges):
         if joined and first <= joined[-1][1]:

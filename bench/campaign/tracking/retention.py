@@ -8,9 +8,9 @@ from pathlib import Path
 from splitbrain.errors import SplitbrainError
 
 from ...storage.file_names import CAMPAIGN, SITES, TEST
-from ..execution.store import HELD, PAGE, REPEATS, ROWS, campaigns, read_about, read_labels
+from ..execution.store import HELD, PAGE, RERUNS, ROWS, campaigns, read_labels, read_metadata
 from .campaign_run import CampaignRun
-from .failure_db import CAUSES, RETAINED_CAMPAIGNS, FailureDatabase, NewerFormatError, read_memory
+from .failure_db import FAILURE_DB, RETAINED_CAMPAIGNS, FailureDatabase, NewerFormatError, read_failure_db
 from .triage import triage_of
 
 
@@ -24,7 +24,7 @@ def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) ->
     to_recount = list[Path]()
     for directory in reversed(directories[-RETAINED_CAMPAIGNS:]):
         try:
-            if stored := read_memory(directory):
+            if stored := read_failure_db(directory):
                 database = stored
                 break
         except NewerFormatError:
@@ -34,7 +34,7 @@ def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) ->
         to_recount.insert(0, directory)
     for directory in to_recount:
         try:
-            database = triage_of(CampaignRun(directory, read_about(directory), database).read()).memory
+            database = triage_of(CampaignRun(directory, read_metadata(directory), database).read()).failure_db
         except SplitbrainError as error:
             note(f"cannot load the failure groups of campaign {directory.name}: {error}")
     return database
@@ -46,7 +46,10 @@ def prune(runs: Path, failure_db: FailureDatabase) -> None:
     Campaign runs of releases without pruning have no stored name, and are preserved. So are files added by users.
     """
     open_examples = {
-        runs / example.directory for tracked in failure_db.causes if tracked.is_open for example in tracked.examples
+        runs / example.directory
+        for tracked in failure_db.failure_groups
+        if tracked.is_open
+        for example in tracked.examples
     }
     for directory in campaigns(runs, failure_db.name)[:-RETAINED_CAMPAIGNS]:
         if read_labels(directory).name != failure_db.name:
@@ -56,6 +59,6 @@ def prune(runs: Path, failure_db: FailureDatabase) -> None:
             shutil.rmtree(run, ignore_errors=True)
         with suppress(OSError):
             if saved.isdisjoint(open_examples):
-                for name in (ROWS, REPEATS, PAGE, CAUSES, SITES, CAMPAIGN):
+                for name in (ROWS, RERUNS, PAGE, FAILURE_DB, SITES, CAMPAIGN):
                     (directory / name).unlink(missing_ok=True)
                 directory.rmdir()

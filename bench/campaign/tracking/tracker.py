@@ -46,58 +46,58 @@ class FailureTracker:
         reruns: The results of rerunning its examples so far.
     """
 
-    cause: TrackedFailure
-    about: CampaignMetadata
-    places: Sequence[int]
+    tracked: TrackedFailure
+    metadata: CampaignMetadata
+    test_indices: Sequence[int]
     known: bool
     keys: set[Hashable] = field(default_factory=set)
-    repeats: list[RerunRow] = field(default_factory=list)
+    reruns: list[RerunRow] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        for example in self.cause.examples:
+        for example in self.tracked.examples:
             self.keys.update(self.keys_of(example))
 
     def keys_of(self, example: Example) -> set[Hashable]:
         """Return the example's signature keys for the current system. Its text is a key only if it has no origin."""
-        subject = self._test_at(self.places[0]) if self.places else self.cause
-        signature = _symptom_of(example, subject.system, subject.bug)
+        subject = self._test_at(self.test_indices[0]) if self.test_indices else self.tracked
+        signature = _signature_of(example, subject.system, subject.bug)
         return {signature.key} if example.origin else signature.keys
 
     def add(self, rerun: RerunRow) -> None:
         """Record a rerun if it belongs to this group. If it reproduces an example, learn the failure's current key."""
-        for example in self.cause.examples:
+        for example in self.tracked.examples:
             if rerun.of == example.key:
-                self.repeats.append(rerun)
-                if rerun.repeats == "example" and rerun.exit_code == INVALID and _is_reproduction(rerun, example):
+                self.reruns.append(rerun)
+                if rerun.purpose == "example" and rerun.exit_code == INVALID and _is_reproduction(rerun, example):
                     self.keys.add(FailureSignature.of(rerun).key)
 
     def has(self, signature: FailureSignature) -> bool:
         return not self.keys.isdisjoint(signature.keys)
 
-    def fails_again(self, example: Example) -> bool:
+    def has_reproduced(self, example: Example) -> bool:
         """Return whether a rerun of the example, with its original seed, had this group's failure."""
-        reruns = (rerun for rerun in self.repeats if rerun.of == example.key and rerun.repeats == "example")
+        reruns = (rerun for rerun in self.reruns if rerun.of == example.key and rerun.purpose == "example")
         return any(map(self._has_same_failure, reruns))
 
     @property
     def is_reproduced(self) -> bool:
-        return any(map(self._has_same_failure, self.repeats))
+        return any(map(self._has_same_failure, self.reruns))
 
     @property
     def is_stuck(self) -> bool:
         """Whether the first example no longer tests for the failure: it cannot run, or every rerun was inconclusive."""
-        example = self.cause.examples[0]
-        reruns = [rerun for rerun in self.repeats if rerun.of == example.key and rerun.repeats != "test"]
-        has_verdict = any(rerun.has_looked or rerun.exit_code == INVALID for rerun in reruns)
+        example = self.tracked.examples[0]
+        reruns = [rerun for rerun in self.reruns if rerun.of == example.key and rerun.purpose != "test"]
+        has_verdict = any(rerun.is_conclusive_pass or rerun.exit_code == INVALID for rerun in reruns)
         if reruns and not has_verdict:
             return True
-        return self.updated(example.test) is None
+        return self.adapted_test(example.test) is None
 
-    def with_repeats(self) -> TrackedFailure:
+    def with_reruns(self) -> TrackedFailure:
         """Return the group with the reruns added to its counts. An original seed proves little, and is not counted."""
-        reruns = [rerun for rerun in self.repeats if rerun.repeats != "example"]
-        passed_kinds = [rerun.repeats for rerun in reruns if rerun.has_looked]
-        old_counts = self.cause.repeats
+        reruns = [rerun for rerun in self.reruns if rerun.purpose != "example"]
+        passed_kinds = [rerun.purpose for rerun in reruns if rerun.is_conclusive_pass]
+        old_counts = self.tracked.rerun_counts
         new_counts = replace(
             old_counts,
             tried=old_counts.tried + len(reruns),
@@ -105,7 +105,7 @@ class FailureTracker:
             test_passes=old_counts.test_passes + passed_kinds.count("test"),
         )
         return replace(
-            self.cause, repeats=new_counts, passes_since_seen=self.cause.passes_since_seen + len(passed_kinds)
+            self.tracked, rerun_counts=new_counts, passes_since_seen=self.tracked.passes_since_seen + len(passed_kinds)
         )
 
     def nearest(self, stored: Mapping[str, Any]) -> int:
@@ -117,9 +117,9 @@ class FailureTracker:
             differing_fields = {name for name in OPTIONS if current.get(name) != stored.get(name)}
             return len(differing_fields.intersection(SYSTEM_FIELDS)), len(differing_fields)
 
-        return min(self.places, key=distance)
+        return min(self.test_indices, key=distance)
 
-    def updated(self, stored: Mapping[str, Any]) -> Test | None:
+    def adapted_test(self, stored: Mapping[str, Any]) -> Test | None:
         """Adapt a stored test to the current system. Return None if the result is invalid or must not run.
 
         The user's own clusters and hosts run only tests from the current plan. For them, return the nearest current
@@ -132,48 +132,52 @@ class FailureTracker:
             system_fields["options"] = tuple(options.items())
         try:
             test = msgspec.convert({**stored, **msgspec.to_builtins(system_fields)}, Test)
-            runs_in_real_time = Job(test=test).alone
+            runs_in_real_time = Job(test=test).is_real_time
             runs_on_user_hosts = runs_in_real_time and (test.remote is not None or is_cluster(test.system))
         except (msgspec.ValidationError, SplitbrainError):
             return None
         if not runs_on_user_hosts:
             return test
-        return replace(current, seed=test.seed) if setting_of(test) == setting_of(current) else None
+        return replace(current, seed=test.seed) if equivalence_key(test) == equivalence_key(current) else None
 
-    def looking(self, sample: Sample) -> list[int]:
+    def equivalent_tests(self, sample: Sample) -> list[int]:
         """Return the indices of the current tests that are equivalent to the sample's test.
 
         If there are none and the group `is_stuck`, fall back to the nearest test.
         """
-        test = self.updated(sample.test)
+        test = self.adapted_test(sample.test)
         if test is not None:
-            indices = [index for index in self.places if setting_of(self._test_at(index)) == setting_of(test)]
+            indices = [
+                index for index in self.test_indices if equivalence_key(self._test_at(index)) == equivalence_key(test)
+            ]
             if indices:
                 return indices
         return [self.nearest(sample.test)] if self.is_stuck else []
 
     def _test_at(self, index: int) -> Test:
-        return self.about.plan.tests[index].test
+        return self.metadata.plan.tests[index].test
 
     def _has_same_failure(self, rerun: RerunRow) -> bool:
         return rerun.exit_code == INVALID and self.has(FailureSignature.of(rerun))
 
 
-def watches(group: TrackedFailure, metadata: CampaignMetadata) -> Iterator[FailureTracker]:
+def trackers_of(group: TrackedFailure, metadata: CampaignMetadata) -> Iterator[FailureTracker]:
     """Yield one tracker for the group, or split it in two if only some of its examples match a `known` pattern."""
     indices = _test_indices(group, metadata)
     system = metadata.plan.tests[indices[0]].test.system if indices else group.system
     system_names = (group.system, group.system_name, system, metadata.names.get(system, system))
     examples_by_known: dict[bool, list[Example]] = {}
     for example in group.examples:
-        known = is_known(_symptom_of(example, system, group.bug), example.name, system_names, metadata.known)
+        known = is_known(_signature_of(example, system, group.bug), example.name, system_names, metadata.known)
         examples_by_known.setdefault(known, []).append(example)
     for known, examples in examples_by_known.items():
         subgroup = group
         if len(examples_by_known) > 1:
             subgroup = replace(as_rarest(group), examples=tuple(examples))
         if examples[0] is not group.examples[0]:
-            subgroup = replace(subgroup, repeats=RerunCounts())  # The rerun counts describe only the first example.
+            subgroup = replace(
+                subgroup, rerun_counts=RerunCounts()
+            )  # The rerun counts describe only the first example.
         yield FailureTracker(subgroup, metadata, indices, known)
 
 
@@ -192,14 +196,16 @@ def _aim_of(stored: Mapping[str, Any]) -> Mapping[str, Any]:
     return stored.get("plan", {}).get("aim") or {}
 
 
-def setting_of(test: Test) -> Hashable:
+def equivalence_key(test: Test) -> Hashable:
     """Return a key that is equal for *equivalent* tests, which differ only in `INCIDENTAL_FIELDS`."""
     return repr([getattr(test, name) for name in OPTIONS if name not in INCIDENTAL_FIELDS])
 
 
-def _symptom_of(example: Example, system: str, bug: str | None) -> FailureSignature:
+def _signature_of(example: Example, system: str, bug: str | None) -> FailureSignature:
     origin = example.origin or legacy.origin_of(example.cause, example.sentence)
-    return FailureSignature(system, bug, origin, place=example.place, cause=example.cause, formerly=example.formerly)
+    return FailureSignature(
+        system, bug, origin, crash_points=example.crash_points, cause=example.cause, formerly=example.formerly
+    )
 
 
 def _is_reproduction(rerun: RerunRow, example: Example) -> bool:
@@ -209,7 +215,7 @@ def _is_reproduction(rerun: RerunRow, example: Example) -> bool:
     The same test then still fails in the same nanosecond.
     """
     signature = FailureSignature.of(rerun)
-    stored_origin = _symptom_of(example, rerun.system, rerun.bug).origin
+    stored_origin = _signature_of(example, rerun.system, rerun.bug).origin
     if signature.origin.across_versions == stored_origin.across_versions:
         return True
     if example.origin is None:

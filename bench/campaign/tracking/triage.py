@@ -10,13 +10,13 @@ from splitbrain.reports.formatting.text import pluralize
 from ...exit_codes import INVALID, NOT_A_PASS, VALID, worst
 from ..execution.row import RerunRow
 from ..grouping.examples import stored_at
-from ..grouping.failure_groups import FailureGroup, causes_of
-from ..grouping.inconclusive import objection_to
+from ..grouping.failure_groups import FailureGroup, failure_groups_of
+from ..grouping.inconclusive import inconclusive_reason_of
 from ..grouping.signature import FailureSignature
 from ..grouping.statuses import STATUSES, Status
 from ..grouping.tally import Tally
 from .campaign_run import CampaignRun
-from .db_update import Remembering
+from .db_update import DatabaseUpdate
 from .failure_db import RETAINED_CAMPAIGNS, FailureDatabase, Summary, TrackedFailure, headline, in_order
 
 
@@ -24,12 +24,12 @@ from .failure_db import RETAINED_CAMPAIGNS, FailureDatabase, Summary, TrackedFai
 class UnseenFailure:
     """A previously open group that did not recur, with its reruns in this campaign run."""
 
-    cause: TrackedFailure
-    repeats: Sequence[RerunRow] = ()
+    tracked: TrackedFailure
+    reruns: Sequence[RerunRow] = ()
 
     @property
     def status(self) -> Status:
-        return self.cause.status
+        return self.tracked.status
 
 
 @dataclass(frozen=True)
@@ -46,71 +46,75 @@ class Triage:
     """
 
     tally: Tally
-    causes: Sequence[FailureGroup] = ()
+    failure_groups: Sequence[FailureGroup] = ()
     absent: Sequence[UnseenFailure] = ()
     shortfall: str = ""
     earlier: Mapping[FailureSignature, TrackedFailure] = field(default_factory=dict)
-    memory: FailureDatabase = field(default_factory=FailureDatabase)
-    objection: str = ""
+    failure_db: FailureDatabase = field(default_factory=FailureDatabase)
+    inconclusive_reason: str = ""
 
     @property
     def exit_code(self) -> int:
         """The exit code, assuming no interruption. Inconclusive runs affect it only through `inconclusive_reason`."""
-        buckets = (bucket for bucket in self.tally.groups.values() if not (bucket.known or bucket.is_inconclusive))
+        buckets = (bucket for bucket in self.tally.buckets.values() if not (bucket.known or bucket.is_inconclusive))
         codes = [bucket.examples[0].exit_code for bucket in buckets]
-        if self.memory.is_failing:
+        if self.failure_db.is_failing:
             codes.append(INVALID)
-        elif self.objection:
+        elif self.inconclusive_reason:
             codes.append(NOT_A_PASS)
         return worst([*codes, VALID])
 
     @property
     def caveat(self) -> str:
         """The shortfall and the inconclusive reason, for the end of a heading."""
-        return "; ".join(filter(None, (self.shortfall, self.objection)))
+        return "; ".join(filter(None, (self.shortfall, self.inconclusive_reason)))
 
     @property
     def previous(self) -> str:
         """The directory name of the previous campaign run. Empty if there was none."""
-        return self.memory.nights[-2].directory if self.memory.nights[1:] else ""
+        return self.failure_db.campaign_runs[-2].directory if self.failure_db.campaign_runs[1:] else ""
 
     @property
     def counts(self) -> Counter[Status]:
         """The number of failure groups with each status."""
-        return Counter((*map(self.status, self.causes), *(each.status for each in self.absent)))
+        return Counter((*map(self.status, self.failure_groups), *(each.status for each in self.absent)))
 
     @property
     def headline(self) -> str:
         return headline(self.counts)
 
     def status(self, group: FailureGroup) -> Status:
-        return "back" if group.status == "new" and group.symptom in self.earlier else group.status
+        return "back" if group.status == "new" and group.signature in self.earlier else group.status
 
 
 def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage:
     """Group the failures using their saved runs, and compare the groups with the failure database."""
     tally = campaign_run.tally
     name = campaign_run.directory.name
-    failure_groups = causes_of(tally, partial(stored_at, campaign_run.directory, campaign_run.plan))
-    update = Remembering(campaign_run, failure_groups)
-    unseen = sorted(update.absent(), key=lambda each: STATUSES.index(each[1].status))
+    failure_groups = failure_groups_of(tally, partial(stored_at, campaign_run.directory, campaign_run.plan))
+    update = DatabaseUpdate(campaign_run, failure_groups)
+    unseen = sorted(update.unseen_entries(), key=lambda each: STATUSES.index(each[1].status))
     shortfall = shortfall_of(tally.count, campaign_run.plan.size, interrupted=interrupted)
-    inconclusive_reason = "" if interrupted else objection_to(tally, has_repeats=bool(campaign_run.repeats))
+    inconclusive_reason = "" if interrupted else inconclusive_reason_of(tally, has_reruns=bool(campaign_run.reruns))
     summary = Summary(
         directory=name,
         started=campaign_run.started,
         outcome=tally.outcome,
         shortfall=shortfall,
-        objection=inconclusive_reason,
+        inconclusive_reason=inconclusive_reason,
     )
     failure_db = FailureDatabase(
-        name=campaign_run.about.name,
+        name=campaign_run.metadata.name,
         next_seed=campaign_run.next_seed,
-        nights=(*campaign_run.before.nights, summary)[-RETAINED_CAMPAIGNS:],
-        causes=tuple(in_order((*map(update.seen, failure_groups), *(group for _, group in unseen)))),
+        campaign_runs=(*campaign_run.earlier_db.campaign_runs, summary)[-RETAINED_CAMPAIGNS:],
+        failure_groups=tuple(in_order((*map(update.entry_for, failure_groups), *(group for _, group in unseen)))),
     )
-    absent = [UnseenFailure(group, tracker.repeats) for tracker, group in unseen if name in group.status_history]
-    earlier = {group.symptom: trackers[0].cause for group in failure_groups if (trackers := update.earlier(group))}
+    absent = [UnseenFailure(group, tracker.reruns) for tracker, group in unseen if name in group.status_history]
+    earlier = {
+        group.signature: trackers[0].tracked
+        for group in failure_groups
+        if (trackers := update.matching_trackers(group))
+    }
     return Triage(tally, failure_groups, absent, shortfall, earlier, failure_db, inconclusive_reason)
 
 

@@ -9,7 +9,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.responses import is_readable, quoted
 
-from ..finished_run import ResponseQuestion
+from ..finished_run import AmbiguousResponse
 from .suggestions import pattern_for
 
 CLAIMS: Final = {
@@ -21,7 +21,7 @@ CLAIMS: Final = {
 }
 
 
-def about_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> ResponseQuestion:
+def describe_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousResponse:
     pattern = pattern_for(guess, exchanges)
     if guess.meaning == "value":
         confirmation = "pass a `value` phrase that covers the whole response"
@@ -40,10 +40,10 @@ def about_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> ResponseQuest
         f"a violation depends on an ambiguous response: {_described(guess)}. "
         f"If {CLAIMS[guess.meaning]}, {confirmation}; otherwise {denial}"
     )
-    return ResponseQuestion("ambiguous-response", sentence, guess)
+    return AmbiguousResponse("ambiguous-response", sentence, guess)
 
 
-def about_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> ResponseQuestion:
+def describe_unrecognized_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> AmbiguousResponse:
     read = reads[-1]
     pattern = pattern_for(read, exchanges)
     advice = []
@@ -58,7 +58,7 @@ def about_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> Res
         advice.append(f"If it is a corrupt value, pass {extractor}")
     advice.append(f"If it is an error, pass unknown={pattern}")
     problem = f"{pluralize(len(reads), 'successful read')} had an unrecognized response: {_described(read)}"
-    return ResponseQuestion("unrecognized-read", ". ".join((problem, *advice)), read)
+    return AmbiguousResponse("unrecognized-read", ". ".join((problem, *advice)), read)
 
 
 def _described(exchange: Exchange) -> str:

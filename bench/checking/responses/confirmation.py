@@ -47,16 +47,16 @@ SENTINELS: Final = frozenset({"0", "-1"})
 
 def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
     """Return the exchanges on which no violation may rest, in their original order."""
-    index = _Facts(history)
+    index = _HistoryIndex(history)
     unconfirmed = {
         exchange for exchange in exchanges if exchange.certainty == "ambiguous" or index.is_miss_with_value(exchange)
     }
 
     meanings = _guessed_meanings(exchanges)
     samples = [index.sample(exchange) for exchange in exchanges if exchange.meaning in meanings]
-    for group in _grouped(samples, _purpose):
+    for group in _group_by(samples, _comparison_key):
         guesses = {sample.exchange for sample in group if sample.is_guess}
-        unconfirmed |= guesses - {sample.exchange for sample in _confirmed(group)}
+        unconfirmed |= guesses - {sample.exchange for sample in _confirmed_samples(group)}
     return [exchange for exchange in exchanges if exchange in unconfirmed and not _is_rejected_read(exchange)]
 
 
@@ -66,11 +66,11 @@ def contested_guesses(history: History, exchanges: Sequence[Exchange]) -> list[E
     Two forms are rivals if both have witnesses, and the store sends both for similar requests, even without faults.
     Then `saved` and `leadership lost` cannot be told apart, because the error may be the more common one.
     """
-    index = _Facts(history)
+    index = _HistoryIndex(history)
     meanings = _guessed_meanings(exchanges) & {"ok", "missing", "mismatch"}
     contested: list[Exchange] = []
     all_samples = [index.sample(exchange) for exchange in exchanges if exchange.meaning in meanings]
-    for group in _grouped(all_samples, _purpose):
+    for group in _group_by(all_samples, _comparison_key):
         samples = _split_by_codes(group)
         rivals = _rival_forms(samples)
         contested += (sample.exchange for sample in samples if sample.form in rivals and sample.is_guess)
@@ -111,7 +111,7 @@ class _Sample:
         return self.exchange.certainty == "guess"
 
 
-class _Facts:
+class _HistoryIndex:
     """Indexes a history's reads and writes by key, to turn exchanges into samples."""
 
     def __init__(self, history: History) -> None:
@@ -119,14 +119,14 @@ class _Facts:
         self._faults_start = min((event.time for event in history.nemesis if event.what == "start"), default=inf)
         self._faults_end = min((event.time for event in history.nemesis if event.what == "heal"), default=inf)
         self._writes: defaultdict[Value, list[Operation]] = defaultdict(list)
-        self._written: defaultdict[Value, set[str]] = defaultdict(set)
-        self._read: defaultdict[Value, set[str]] = defaultdict(set)
+        self._written_values: defaultdict[Value, set[str]] = defaultdict(set)
+        self._read_values: defaultdict[Value, set[str]] = defaultdict(set)
         for op in history.operations:
             if op.f in READS:
-                self._read[op.key] |= values_in(op.output)
+                self._read_values[op.key] |= values_in(op.output)
             elif op.outcome != "fail" and op.output is not False:
                 self._writes[op.key].append(op)
-                self._written[op.key] |= written_by(op)
+                self._written_values[op.key] |= written_by(op)
 
     def sample(self, exchange: Exchange) -> _Sample:
         operation = self._operations[exchange.operation]
@@ -153,13 +153,13 @@ class _Facts:
     def _has_written_value(self, exchange: Exchange) -> bool:
         key = self._operations[exchange.operation].key
         first_value = exchange.value.partition("_")[0]  # Appended values are separated by "_".
-        return first_value in self._written[key]
+        return first_value in self._written_values[key]
 
     def _is_witness(self, exchange: Exchange, operation: Operation) -> bool:
         writes = self._writes[operation.key]
         match exchange.meaning:
             case "ok":  # An empty response cannot be an error message, so it only has to be the usual one.
-                return not exchange.text or written_by(operation) <= self._read[operation.key]
+                return not exchange.text or written_by(operation) <= self._read_values[operation.key]
             case "value":
                 return self._has_written_value(exchange)
             case "missing":
@@ -181,14 +181,14 @@ def _is_rejected_read(exchange: Exchange) -> bool:
     return exchange.kind == "read" and exchange.meaning == "not_leader"
 
 
-def _purpose(sample: _Sample) -> Hashable:
+def _comparison_key(sample: _Sample) -> Hashable:
     """Responses with the same key are expected to share a form. A rejection's form may depend on the request type."""
     exchange = sample.exchange
     is_rejection = exchange.meaning in ("mismatch", "not_leader")
     return exchange.meaning, exchange.kind if is_rejection else ""
 
 
-def _confirmed(samples: Sequence[_Sample]) -> Iterator[_Sample]:
+def _confirmed_samples(samples: Sequence[_Sample]) -> Iterator[_Sample]:
     """Yield the samples of one meaning that have a usual form: overall, for their request type, or for their server.
 
     A store may have several usual forms, such as `created` and `updated`, or `committed` and `forwarded`.
@@ -199,8 +199,8 @@ def _confirmed(samples: Sequence[_Sample]) -> Iterator[_Sample]:
     yield from _with_usual_form(samples)
     if meaning not in ("ok", "value"):
         return
-    by_request = _grouped(samples, lambda sample: (sample.exchange.kind, sample.is_new_key))
-    by_server = _grouped(samples, lambda sample: sample.exchange.server)
+    by_request = _group_by(samples, lambda sample: (sample.exchange.kind, sample.is_new_key))
+    by_server = _group_by(samples, lambda sample: sample.exchange.server)
     for subgroup in (*by_request, *by_server):
         usual = _with_usual_form(subgroup)
         is_unanimous = len(usual) == len(subgroup)
@@ -238,7 +238,9 @@ def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
     # An acknowledgement may depend on the server and the request, as `created` and `updated` do.
     comparable = (sample for sample in samples if sample.form in candidates and sample.is_new_key is not None)
     rivals: set[Form] = set()
-    for group in _grouped(comparable, lambda sample: (sample.exchange.server, sample.exchange.kind, sample.is_new_key)):
+    for group in _group_by(
+        comparable, lambda sample: (sample.exchange.server, sample.exchange.kind, sample.is_new_key)
+    ):
         forms = {sample.form for sample in group}
         if len(forms) > 1:
             rivals |= forms
@@ -247,7 +249,7 @@ def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
 
 def _split_by_codes(samples: Iterable[_Sample]) -> list[_Sample]:
     """Make possible status codes part of each sample's form, so that `{"ok": 0}` differs from `{"ok": 1}`."""
-    groups = _grouped(samples, lambda sample: sample.form)
+    groups = _group_by(samples, lambda sample: sample.form)
     return [sample for same_form in groups for sample in _with_status_codes(same_form)]
 
 
@@ -279,12 +281,12 @@ def _may_be_status_code(same_form: Sequence[_Sample], position: int) -> bool:
     may_be_term = min(values) == "1" and values == witnessed
     if not may_be_term:
         return True
-    by_server = _grouped(same_form, lambda sample: sample.exchange.server)
+    by_server = _group_by(same_form, lambda sample: sample.exchange.server)
     sequences = ([sample.variables[position] for sample in samples] for samples in by_server)
     return any(sequence != sorted(sequence) for sequence in sequences)
 
 
-def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> Iterable[list[T]]:
+def _group_by(items: Iterable[T], key: Callable[[T], Hashable]) -> Iterable[list[T]]:
     groups: defaultdict[Hashable, list[T]] = defaultdict(list)
     for item in items:
         groups[key(item)].append(item)

@@ -12,7 +12,7 @@ from ..finished_run import FinishedRun
 
 def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
     """An ambiguous response makes the run inconclusive. If the run failed or was interrupted, it is a warning."""
-    ambiguity = run.question
+    ambiguity = run.ambiguous_response
     if ambiguity is not None and _only_lacks_reads(record, run, verdicts):
         warning = f"liveness was not confirmed: {record.liveness.sentence}"
         liveness = replace(record.liveness, promised=False)
@@ -39,8 +39,13 @@ def with_responses(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdi
 def _only_lacks_reads(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> bool:
     """Whether liveness alone failed, while the store was sending unrecognized responses that may have been results."""
     has_other_failure = record.findings or any(verdict.validity is Validity.INVALID for verdict in verdicts)
-    if record.grade != "invalid" or has_other_failure or run.question is None or record.liveness.since is None:
+    if (
+        record.grade != "invalid"
+        or has_other_failure
+        or run.ambiguous_response is None
+        or record.liveness.since is None
+    ):
         return False
-    exchange = run.question.exchange
+    exchange = run.ambiguous_response.exchange
     is_after_faults = run.history.operations[exchange.operation].invoked >= record.liveness.since
     return exchange.meaning == "unrecognized" and is_after_faults

@@ -26,32 +26,32 @@ from splitbrain.systems.stores.responses import failure_words, is_readable
 from ...definition.test import Test
 from ..finished_run import FinishedRun
 from ..grades import CHECK_INTERRUPTED
-from ..guarded_checker import Guarded
+from ..guarded_checker import GuardedChecker
 from ..stages import check_in_stages
-from .ambiguities import about_guess, about_reads
+from .ambiguities import describe_guess, describe_unrecognized_reads
 from .confirmation import contested_guesses, unconfirmed_guesses, values_in, written_by
 
 UNCONFIRMED: Final = "the result depends on an unconfirmed response"
 _EMPTY_FIELD: Final = re.compile(r'":\s*(null|"")')
 
 
-def reviewed(run: FinishedRun, test: Test, checkers: Sequence[Checker], budget: Budget) -> FinishedRun:
+def review_responses(run: FinishedRun, test: Test, checkers: Sequence[Checker], budget: Budget) -> FinishedRun:
     """Return the run with the history to check, and with any ambiguous response that keeps it from passing."""
     history, exchanges = run.history, run.summary.exchanges
     if reads := _unrecognized_reads(exchanges):
-        run = replace_data(run, question=about_reads(reads, exchanges))
+        run = replace_data(run, ambiguous_response=describe_unrecognized_reads(reads, exchanges))
     if test.requests and not test.rules.confirms_responses:
         return run  # Earlier releases shrank runs without keeping the operations that confirm a form.
 
     def is_invalid_without(ignored: Sequence[Exchange]) -> bool:
-        checked = _without(history, ignored, test.clients)
-        verdicts = next(check_in_stages(checked, [*map(Guarded, checkers)], budget, requested=True)).verdicts
+        checked = _without_guesses(history, ignored, test.clients)
+        verdicts = next(check_in_stages(checked, [*map(GuardedChecker, checkers)], budget, requested=True)).verdicts
         return any(verdict.validity is Validity.INVALID for verdict in verdicts)
 
     guesses = [*dict.fromkeys(unconfirmed_guesses(history, exchanges) + contested_guesses(history, exchanges))]
     if not guesses:
         return run
-    revised = replace_data(run, history=_without(history, guesses, test.clients), is_revised=True)
+    revised = replace_data(run, history=_without_guesses(history, guesses, test.clients), is_revised=True)
     if run.interrupted:
         return revised
     try:
@@ -59,12 +59,14 @@ def reviewed(run: FinishedRun, test: Test, checkers: Sequence[Checker], budget: 
             return run
         if is_invalid_without(guesses):
             return revised
-        return replace_data(revised, question=about_guess(_decisive(guesses, is_invalid_without), exchanges))
+        return replace_data(
+            revised, ambiguous_response=describe_guess(_decisive_guess(guesses, is_invalid_without), exchanges)
+        )
     except KeyboardInterrupt:
         return replace_data(revised, interrupted=CHECK_INTERRUPTED)
 
 
-def _decisive(guesses: Sequence[Exchange], is_invalid_without: Callable[[Sequence[Exchange]], bool]) -> Exchange:
+def _decisive_guess(guesses: Sequence[Exchange], is_invalid_without: Callable[[Sequence[Exchange]], bool]) -> Exchange:
     """Find a guess that a violation depends on: the end of the shortest prefix whose removal leaves no violation."""
     index = bisect_left(range(len(guesses) - 1), True, key=lambda last: not is_invalid_without(guesses[: last + 1]))
     return guesses[index]
@@ -88,7 +90,7 @@ def _unrecognized_reads(exchanges: Sequence[Exchange]) -> list[Exchange]:
     return [exchange for exchange in reads if not is_error_message(exchange.text)]
 
 
-def _without(history: History, guesses: Sequence[Exchange], clients: int) -> History:
+def _without_guesses(history: History, guesses: Sequence[Exchange], clients: int) -> History:
     """Return the history in which no outcome depends on these responses."""
     doubtful = {guess.operation for guess in guesses}
     for guess in guesses:

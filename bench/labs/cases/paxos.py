@@ -7,7 +7,7 @@ from typing import Any, Final
 from splitbrain.support.units import MILLISECOND
 
 from ..lab import Part, case, numbered
-from ..scenario import PATIENCE, Scenario
+from ..scenario import OPERATION_TIMEOUT_MS, Scenario
 from . import replicated, stores, torn
 
 PEER: Final = {"decided": dict, "min": int, "max": int}
@@ -48,10 +48,11 @@ class Peers:
             probes = self.run.probes(PEER)
             return [(name, instance) for name, instance in expected if instance not in probes[name]["decided"]]
 
-        if not self.run.wait(PATIENCE, lambda: not missing()):
+        if not self.run.wait(OPERATION_TIMEOUT_MS, lambda: not missing()):
             name, instance = missing()[0]
             self.run.fail(
-                f"{name} did not learn the decision for instance {instance} within {PATIENCE // 1000} s", name
+                f"{name} did not learn the decision for instance {instance} within {OPERATION_TIMEOUT_MS // 1000} s",
+                name,
             )
 
     def expect(self, key: str, number: int, after: str) -> None:
@@ -166,8 +167,8 @@ class Rules:
 
     def __init__(self, run: Scenario) -> None:
         self._run = run
-        self._before: dict[tuple[str, int], dict[str, Any]] = {}
-        self._given_up: set[tuple[str, int, object]] = set()
+        self._last_probes: dict[tuple[str, int], dict[str, Any]] = {}
+        self._abandoned_ballots: set[tuple[str, int, object]] = set()
 
     def __call__(self) -> None:
         run = self._run
@@ -179,9 +180,9 @@ class Rules:
         for name, probe in probes.items():
             new = {**probe, "leads": name in leaders}
             incarnation = (name, run.world.epoch(name))
-            if new != self._before.get(incarnation):
-                self._check(incarnation, self._before.get(incarnation, new), new, probes)
-                self._before[incarnation] = new
+            if new != self._last_probes.get(incarnation):
+                self._check(incarnation, self._last_probes.get(incarnation, new), new, probes)
+                self._last_probes[incarnation] = new
 
     def _check(
         self, incarnation: tuple[str, int], old: dict[str, Any], new: dict[str, Any], probes: dict[str, Any]
@@ -202,8 +203,8 @@ class Rules:
             )
 
         if old["leads"] and not new["leads"]:
-            self._given_up.add((*incarnation, old["promised"]))
-        if new["leads"] and (*incarnation, ballot) in self._given_up:
+            self._abandoned_ballots.add((*incarnation, old["promised"]))
+        if new["leads"] and (*incarnation, ballot) in self._abandoned_ballots:
             fail(f"{name} reused ballot {ballot} after stepping down as leader", name)
         without_promise = [server for server, probe in probes.items() if probe["promised"] < ballot]
         if new["leads"] and 2 * len(without_promise) >= len(self._run.servers):

@@ -14,9 +14,9 @@ class Rules:
 
     def __init__(self, run: Scenario) -> None:
         self._run = run
-        self._before: dict[tuple[str, int], dict[str, Any]] = {}
+        self._last_probes: dict[tuple[str, int], dict[str, Any]] = {}
         self._leaders: dict[int, str] = {}
-        self._committed: dict[int, int] = {}
+        self._committed_terms: dict[int, int] = {}
 
     def __call__(self) -> None:
         run = self._run
@@ -25,9 +25,9 @@ class Rules:
         for name, probe in probes.items():
             new = {**probe, "leads": name in leaders}
             incarnation = (name, run.world.epoch(name))
-            if new != self._before.get(incarnation):
-                self._check(name, self._before.get(incarnation, new), new)
-                self._before[incarnation] = new
+            if new != self._last_probes.get(incarnation):
+                self._check(name, self._last_probes.get(incarnation, new), new)
+                self._last_probes[incarnation] = new
                 if new["leads"]:
                     self._check_leader(name, new["term"], probes)
 
@@ -44,7 +44,7 @@ class Rules:
             fail(f"{name} changed its vote in term {term} from {old['vote']} to {new['vote']}", name)
         if commit > new["last"]:
             fail(f"{name} has committed entry {commit}, but its log ends at {new['last']}", name)
-        if (known := self._committed.setdefault(commit, entry_term)) != entry_term:
+        if (known := self._committed_terms.setdefault(commit, entry_term)) != entry_term:
             fail(
                 f"{name} committed index {commit} with term {entry_term}, but it was committed with term {known}", name
             )

@@ -15,14 +15,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
-MEMORY: Final = 256 << 20
+MAX_MEMORY_BYTES: Final = 256 << 20
 """The address space of a node, in bytes."""
-SECONDS: Final = 20
+MAX_CPU_SECONDS: Final = 20
 """The CPU time limit of one node process."""
 
 _NOBODY: Final = 65534
-_MACHINES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
-_ALLOWED: Final = {
+_AUDIT_ARCHITECTURES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
+_ALLOWED_SYSCALLS: Final = {
     "brk": (12, 214),
     "clock_gettime": (228, 113),
     "exit_group": (231, 94),
@@ -40,18 +40,18 @@ _LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
 _ALLOW, _REFUSE = 0x7FFF0000, 0x00050000 | errno.EPERM
 _SET_PDEATHSIG, _SET_SECCOMP, _SET_NO_NEW_PRIVS, _FILTER = 1, 22, 38, 2
 
-AVAILABLE: Final = sys.platform == "linux" and platform.machine() in _MACHINES and sys.maxsize > 2**32
+AVAILABLE: Final = sys.platform == "linux" and platform.machine() in _AUDIT_ARCHITECTURES and sys.maxsize > 2**32
 """Whether processes can be confined on this machine."""
 
 
-def limit(*, for_good: bool = True) -> None:
+def limit_resources(*, permanently: bool = True) -> None:
     """Limit the memory and the processor time of this process."""
     import resource  # Windows lacks it.
 
-    limits = {resource.RLIMIT_CPU: SECONDS, resource.RLIMIT_CORE: 0, resource.RLIMIT_AS: MEMORY}
+    limits = {resource.RLIMIT_CPU: MAX_CPU_SECONDS, resource.RLIMIT_CORE: 0, resource.RLIMIT_AS: MAX_MEMORY_BYTES}
     for kind, maximum in limits.items():
         with suppress(ValueError):  # The limit is lower already, or macOS does not have it.
-            resource.setrlimit(kind, (maximum, maximum if for_good else resource.getrlimit(kind)[1]))
+            resource.setrlimit(kind, (maximum, maximum if permanently else resource.getrlimit(kind)[1]))
 
 
 @contextmanager
@@ -60,12 +60,12 @@ def limited() -> Iterator[None]:
     import resource
 
     before = resource.getrlimit(resource.RLIMIT_CPU)
-    limit(for_good=False)
+    limit_resources(permanently=False)
     yield
     resource.setrlimit(resource.RLIMIT_CPU, before)
 
 
-def prepared() -> Callable[[], None]:
+def prepare() -> Callable[[], None]:
     """Return a function that irreversibly confines the calling process, or raises OSError if the kernel refuses."""
     if not AVAILABLE:
         return lambda: None
@@ -96,11 +96,11 @@ def _seccomp_filter() -> list[tuple[int, int, int, int]]:
     """Return the BPF program. An instruction is (opcode, skip if true, skip if false, operand)."""
     program = [
         (_LOAD, 0, 0, 4),  # seccomp_data.arch
-        (_IF_EQUAL, 1, 0, _MACHINES[platform.machine()]),
+        (_IF_EQUAL, 1, 0, _AUDIT_ARCHITECTURES[platform.machine()]),
         (_RETURN, 0, 0, _REFUSE),
         (_LOAD, 0, 0, 0),  # seccomp_data.nr
     ]
-    column = list(_MACHINES).index(platform.machine())
-    for numbers in _ALLOWED.values():
+    column = list(_AUDIT_ARCHITECTURES).index(platform.machine())
+    for numbers in _ALLOWED_SYSCALLS.values():
         program += [(_IF_EQUAL, 0, 1, numbers[column]), (_RETURN, 0, 0, _ALLOW)]
     return [*program, (_RETURN, 0, 0, _REFUSE)]

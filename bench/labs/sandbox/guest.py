@@ -16,18 +16,18 @@ from splitbrain.histories.event import Invocation
 from splitbrain.systems.storage import Disk
 
 from ...runtimes.nodes.determinism_guard import Guard
-from ...runtimes.nodes.host import SEND, SET, Host
+from ...runtimes.nodes.host import SEND, SET_TIMER, Host
 from ...runtimes.nodes.links import Link
-from ...runtimes.simulated.changes import frozen
+from ...runtimes.simulated.changes import snapshot_of
 from ..sources import node_class
 from . import confinement, wire
 from .packing import Packer, class_of, signature_of
 
-PATIENCE: Final = 1
+HANDLER_TIMEOUT_SECONDS: Final = 1
 """A handler is interrupted after between one and two times this many CPU seconds."""
-SMALL: Final = 200
+MAX_ATTACHED_PROBE_BYTES: Final = 200
 """A `probe` result of up to this many bytes is attached to each reply, which saves a round trip."""
-MOST_PRINTED: Final = 100_000
+MAX_PRINTED_CHARACTERS: Final = 100_000
 """The limit applies to each handler."""
 
 
@@ -39,41 +39,41 @@ class Guest:
         self._name = name
         self._actions: list[wire.Action] = []
         self._packer = Packer(signature_of, class_of)
-        self._probed: object = None
-        self._encoded = b""
-        self._offers_probe = False
-        self._busy = False
+        self._last_probe: object = None
+        self._encoded_probe = b""
+        self._attaches_probe = False
+        self._has_ticked = False
         """Whether the CPU timer has fired during this request. A second tick interrupts the handler."""
-        sys.stdout = sys.stderr = self._printed = _Printed()
+        sys.stdout = sys.stderr = self._printed = _CapturedOutput()
         signal.signal(signal.SIGPROF, self._interrupt)
-        signal.setitimer(signal.ITIMER_PROF, PATIENCE, PATIENCE)
+        signal.setitimer(signal.ITIMER_PROF, HANDLER_TIMEOUT_SECONDS, HANDLER_TIMEOUT_SECONDS)
 
     def serve(self, channel: socket.socket) -> None:
         """Handle the simulator's requests until it closes the channel."""
         with Guard():
             while True:
                 method, self.now, arguments = msgspec.msgpack.decode(wire.receive(channel.recv))
-                self._busy = False
+                self._has_ticked = False
                 self._actions.clear()
                 try:
                     wire.send(channel, self._effects(getattr(self, method)(*arguments)))
                 except BaseException as error:
-                    wire.send(channel, wire.Effects(self._lines(), error=_sentence(error)))
+                    wire.send(channel, wire.Effects(self._take_log_lines(), error=_describe_error(error)))
 
     def start(
         self, kind: str, arguments: Any, names: list[str], client: bool, epoch: int, seed: int, disk: Any
     ) -> None:
-        make = partial(node_class(kind, client=client), *self._packer.unpacked(arguments))
+        make = partial(node_class(kind, client=client), *self._packer.unpack(arguments))
         host = self._host = Host(self._name, make, seed, self, client)
         host.links = {name: Link(self._name, name) for name in names}
         host.epoch = epoch - 1
         host.disk = _ReportingDisk(self._actions, self._packer)
-        host.disk.visible = self._packer.unpacked(disk)
+        host.disk.visible = self._packer.unpack(disk)
         for part in host.boot():
             part.instance.start(part.context)
 
     def deliver(self, src: str, path: str, data: Any) -> None:
-        message = self._packer.unpacked(data)
+        message = self._packer.unpack(data)
         part = self._host.parts.get(path)
         if part is None or type(message) not in part.handlers:
             name = type(message).__name__
@@ -87,44 +87,44 @@ class Guest:
 
     def invoke(self, fields: Any) -> None:
         client: Any = self._host.node
-        client.on_invoke(self._host.parts[""].context, Invocation(**self._packer.unpacked(fields)))
+        client.on_invoke(self._host.parts[""].context, Invocation(**self._packer.unpack(fields)))
 
     def probe(self) -> bytes:
         node: Any = self._host.node
-        self._offers_probe = False
+        self._attaches_probe = False
         current = node.probe()
-        if not self._encoded or current != self._probed:
-            probed = frozen(current, set())
-            self._probed, self._encoded = probed, msgspec.msgpack.encode(self._packer.described(probed))
-        self._offers_probe = len(self._encoded) <= SMALL
-        return self._encoded
+        if not self._encoded_probe or current != self._last_probe:
+            probed = snapshot_of(current, set())
+            self._last_probe, self._encoded_probe = probed, msgspec.msgpack.encode(self._packer.pack_state(probed))
+        self._attaches_probe = len(self._encoded_probe) <= MAX_ATTACHED_PROBE_BYTES
+        return self._encoded_probe
 
     def memory(self) -> bytes:
-        return msgspec.msgpack.encode(self._packer.described(frozen(self._host.node, set(), 20)))
+        return msgspec.msgpack.encode(self._packer.pack_state(snapshot_of(self._host.node, set(), 20)))
 
     def _effects(self, value: bytes | None) -> wire.Effects:
         host, actions = self._host, self._actions
         for output in host.outputs:
             if output[0] == SEND:
                 link, message, path = output[1:4]
-                actions.append(wire.Send(link.dst, path, self._packer.packed(message)))
-            elif output[0] == SET:
+                actions.append(wire.Send(link.dst, path, self._packer.pack(message)))
+            elif output[0] == SET_TIMER:
                 actions.append(wire.Timer(name=output[1], delay=output[3]))
             else:
                 _, op, outcome, result, error = output
-                actions.append(wire.Complete(op.operation, outcome, self._packer.packed(result), error))
+                actions.append(wire.Complete(op.operation, outcome, self._packer.pack(result), error))
         host.outputs.clear()
 
-        if value is None and self._offers_probe:
+        if value is None and self._attaches_probe:
             try:
                 value = self.probe()
             except Exception:  # The error counts only if the simulator asks.
                 value = None
         if host.lines or self._printed.tell():
-            actions += self._lines()
+            actions += self._take_log_lines()
         return wire.Effects(actions, list(host.timers), str(host.node.role()), value or b"")
 
-    def _lines(self) -> list[wire.Action]:
+    def _take_log_lines(self) -> list[wire.Action]:
         """The text that the handler has logged or printed."""
         logged = self._host.lines if hasattr(self, "_host") else []
         lines = [line.partition(" ")[2] for line in logged] + self._printed.getvalue().splitlines()
@@ -133,16 +133,16 @@ class Guest:
         return [wire.Log(line[:1000]) for line in lines[:100]]
 
     def _interrupt(self, *_: object) -> None:
-        if self._busy:
+        if self._has_ticked:
             raise KeyboardInterrupt  # Not caught by `except Exception` in a student's loop.
-        self._busy = True
+        self._has_ticked = True
 
 
-class _Printed(io.StringIO):
+class _CapturedOutput(io.StringIO):
     """Captures a handler's output up to a limit, so that a printing loop times out instead of exhausting memory."""
 
     def write(self, text: str, /) -> int:
-        super().write(text[: max(0, MOST_PRINTED - self.tell())])
+        super().write(text[: max(0, MAX_PRINTED_CHARACTERS - self.tell())])
         return len(text)
 
 
@@ -155,7 +155,7 @@ class _ReportingDisk(Disk):
         self._packer = packer
 
     def put(self, key: str, value: object) -> None:
-        self._actions.append(wire.Put(key, self._packer.packed(value)))
+        self._actions.append(wire.Put(key, self._packer.pack(value)))
         self.visible[key] = value
 
     def delete(self, key: str) -> None:
@@ -167,12 +167,12 @@ class _ReportingDisk(Disk):
         return 0
 
 
-def _sentence(error: BaseException) -> str:
+def _describe_error(error: BaseException) -> str:
     """Format the error with the innermost line of student code in its traceback."""
     if isinstance(error, KeyboardInterrupt):
-        text = f"a handler computed for more than {PATIENCE} s without returning"
+        text = f"a handler computed for more than {HANDLER_TIMEOUT_SECONDS} s without returning"
     elif isinstance(error, MemoryError):
-        text = f"the node needed more than {confinement.MEMORY >> 20} MB of memory"
+        text = f"the node needed more than {confinement.MAX_MEMORY_BYTES >> 20} MB of memory"
     elif isinstance(error, ModuleNotFoundError):
         text = f"a solution cannot import {error.name}: the handout lists the modules that it can import"
     else:

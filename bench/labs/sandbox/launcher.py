@@ -13,11 +13,11 @@ from typing import Final, NoReturn
 import msgspec
 
 from ...runtimes.nodes.determinism_guard import dotted_names
-from ..sources import CONTRACT, Importer
+from ..sources import STUDENT_API, Importer
 from . import confinement, wire
 from .guest import Guest
 
-LIBRARY: Final = (
+PRELOADED_MODULES: Final = (
     "__future__ abc array base64 bisect collections collections.abc contextlib copy dataclasses decimal enum fractions "
     "functools hashlib heapq itertools json logging math operator pickle pprint random re statistics string struct "
     "textwrap types typing zlib"
@@ -28,7 +28,7 @@ LIBRARY: Final = (
 def main() -> None:
     """Compile the sources that arrive on standard input, which is a socket. Then fork nodes on request."""
     control = socket.socket(fileno=0)
-    for module in LIBRARY.split():
+    for module in PRELOADED_MODULES.split():
         import_module(module)
     wire.send(control, None)
 
@@ -38,7 +38,7 @@ def main() -> None:
             if isinstance(code, CodeType):
                 dotted_names(code)  # Warm the cache: this is a third of a node's startup time.
 
-    confine = confinement.prepared()
+    confine = confinement.prepare()
     _hide_package()
     sys.meta_path[:] = [importer]
     gc.freeze()
@@ -69,19 +69,19 @@ def _serve(control: socket.socket, confine: Callable[[], None]) -> NoReturn:
             children[name] = os.fork()
             if not children[name]:
                 control.close()
-                _live(name.decode(), channel, confine)
+                _run_node(name.decode(), channel, confine)
 
 
 def _hide_package() -> None:
     """Replace the package by a module with the node contract only."""
     for name in [name for name in sys.modules if name.partition(".")[0] == "splitbrain"]:
         del sys.modules[name]
-    sys.modules["splitbrain"] = CONTRACT
+    sys.modules["splitbrain"] = STUDENT_API
 
 
-def _live(name: str, channel: socket.socket, confine: Callable[[], None]) -> NoReturn:
+def _run_node(name: str, channel: socket.socket, confine: Callable[[], None]) -> NoReturn:
     try:
-        confinement.limit()
+        confinement.limit_resources()
         guest = Guest(name)
         try:
             confine()

@@ -15,7 +15,7 @@ import msgspec
 from ...runtimes.nodes.host import HandlerError
 from . import wire
 
-SILENCE: Final = 60
+REPLY_TIMEOUT_SECONDS: Final = 60
 """The seconds that the simulator waits for a process. An endless loop ends sooner, by its processor time."""
 
 _IDLE: Final[dict[int, "Launcher"]] = {}
@@ -33,7 +33,7 @@ class Launcher:
         packages = (sys.modules[__name__.partition(".")[0]], msgspec)
         folders = os.pathsep.join(str(Path(str(package.__file__)).absolute().parents[1]) for package in packages)
         loader = {name: os.environ[name] for name in ("LD_LIBRARY_PATH", "PYTHONHOME") if name in os.environ}
-        self._control, theirs = _pair()
+        self._control, theirs = _socket_pair()
         with theirs:
             self._process = subprocess.Popen(
                 [sys.executable, "-P", "-S", "-m", f"{__package__}.launcher"],
@@ -48,21 +48,21 @@ class Launcher:
             wire.receive(self._control.recv)
             self._compile()
         except BaseException:
-            self._end()
+            self._kill()
             raise
 
     @classmethod
-    def of(cls, sources: Mapping[str, bytes]) -> "Launcher":
+    def acquire(cls, sources: Mapping[str, bytes]) -> "Launcher":
         """The idle launcher if it has these sources, else a new one."""
         idle = _IDLE.get(os.getpid())
         if idle is not None and idle._sources == sources and idle._process.poll() is None:
             return _IDLE.pop(os.getpid())
-        end_idle()
+        kill_idle_launcher()
         return cls(sources)
 
     def fork(self, name: str) -> socket.socket:
         """The channel to a new process, which replaces the one of this name."""
-        ours, theirs = _pair()
+        ours, theirs = _socket_pair()
         with theirs:
             socket.send_fds(self._control, [name.encode()], [theirs.fileno()])
         return ours
@@ -73,9 +73,9 @@ class Launcher:
             self._control.sendall(b"all")
             wire.receive(self._control.recv)
         except (OSError, EOFError):
-            self._end()
+            self._kill()
         else:
-            end_idle()
+            kill_idle_launcher()
             _IDLE[os.getpid()] = self
 
     def _compile(self) -> None:
@@ -85,25 +85,25 @@ class Launcher:
         except (OSError, EOFError):
             raise HandlerError("the Python files cannot be compiled within the time and memory limits") from None
 
-    def _end(self) -> None:
+    def _kill(self) -> None:
         self._control.close()
         self._process.kill()  # A copy of this process may have the socket too. On Linux the nodes die with it.
         self._process.wait()
 
 
 @atexit.register
-def end_idle() -> None:
+def kill_idle_launcher() -> None:
     """End the idle launcher of this process, if there is one."""
     if idle := _IDLE.pop(os.getpid(), None):
-        idle._end()
+        idle._kill()
 
 
-def _pair() -> tuple[socket.socket, socket.socket]:
+def _socket_pair() -> tuple[socket.socket, socket.socket]:
     """Return a socket pair whose first socket raises BlockingIOError after `REPLY_TIMEOUT_SECONDS`.
 
     Python's socket timeout would cost an extra system call.
     """
     ours, theirs = socket.socketpair()
     for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
-        ours.setsockopt(socket.SOL_SOCKET, option, struct.pack("ll", SILENCE, 0))
+        ours.setsockopt(socket.SOL_SOCKET, option, struct.pack("ll", REPLY_TIMEOUT_SECONDS, 0))
     return ours, theirs

@@ -8,24 +8,24 @@ from typing import Any, Final
 
 import msgspec
 
-from splitbrain.errors import ContractError, WorldError
+from splitbrain.errors import BenchError, ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.support.units import SECOND
 from splitbrain.systems.node import ClientNode, Context, Message, Node
 from splitbrain.systems.storage import kind_of_write
 from splitbrain.systems.system import Remarks
 
-from ...runtimes.nodes.host import HandlerError, NodeContext, functions_of
+from ...runtimes.nodes.host import HandlerError, NodeContext, message_handlers
 from . import confinement, wire
-from .launching import SILENCE, Launcher
+from .launching import REPLY_TIMEOUT_SECONDS, Launcher
 from .packing import Packer
 
-WHOLE: Final = 900
-STORM: Final = 20_000
+CASE_TIMEOUT_SECONDS: Final = 900
+MAX_OUTPUTS_PER_SECOND: Final = 20_000
 """The maximum number of messages and timers of one node in a second of simulated time."""
-TRAFFIC: Final = 256 << 20
+MAX_TRAFFIC_BYTES: Final = 256 << 20
 """The maximum number of bytes that all nodes of a case send, store and log."""
-CLASSES: Final = 500
+MAX_MESSAGE_CLASSES: Final = 500
 
 _EFFECTS: Final = msgspec.msgpack.Decoder(wire.Effects)
 
@@ -79,7 +79,7 @@ class Sandbox:
             self._channels.popitem()[1].close()
         self.packer = Packer(_signature_of, partial(self.class_of, ""))
         while self._classes:
-            del functions_of(Proxy)[self._classes.popitem()[1]]
+            del message_handlers(Proxy)[self._classes.popitem()[1]]
         return Remarks()
 
     def fork(self, name: str) -> socket.socket:
@@ -87,14 +87,14 @@ class Sandbox:
         try:
             if self._launcher is None:
                 self.traffic = 0
-                self.deadline = monotonic() + WHOLE
-                self._launcher = Launcher.of(self._sources)
+                self.deadline = monotonic() + CASE_TIMEOUT_SECONDS
+                self._launcher = Launcher.acquire(self._sources)
             self._channels[name] = self._launcher.fork(name)
             refusal = msgspec.msgpack.decode(wire.receive(self._channels[name].recv))
         except (OSError, EOFError) as error:
             refusal = str(error) or "its process has ended"
         if refusal:
-            raise WorldError(f"the sandbox failed to start: {refusal}")
+            raise BenchError(f"the sandbox failed to start: {refusal}")
         return self._channels[name]
 
     def class_of(self, path: str, signature: str) -> type[Message]:
@@ -103,14 +103,14 @@ class Sandbox:
             module, qualified, *fields = signature.split()
             name = qualified.rpartition(".")[2]
             has_safe_names = all(word.isidentifier() and not word.startswith("__") for word in (name, *fields))
-            if not has_safe_names or len(self._classes) >= CLASSES or len(signature) > 1000:
+            if not has_safe_names or len(self._classes) >= MAX_MESSAGE_CLASSES or len(signature) > 1000:
                 raise ValueError(signature)
             origin = {"__origin_of__": (path, signature)}
             message_class: Any = msgspec.defstruct(
                 name, [(word, int) for word in fields], bases=(Message,), module=module, namespace=origin
             )
             self._classes[path, signature] = message_class
-            functions_of(Proxy)[message_class] = Proxy.deliver
+            message_handlers(Proxy)[message_class] = Proxy.deliver
         return self._classes[path, signature]
 
 
@@ -128,57 +128,62 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
 
     def __init__(self, sandbox: Sandbox, kind: str, arguments: Sequence[object], *, client: bool) -> None:
         self._sandbox = sandbox
-        self._made = (kind, sandbox.packer.described(tuple(arguments)))
+        self._constructor = (kind, sandbox.packer.pack_state(tuple(arguments)))
         self._client = client
         self._role = ""
         self._timers: set[str] = set()
         self._op: Invocation | None = None
-        self._offered = self._read = b""
-        self._probed: object = None
+        self._latest_probe_bytes = self._decoded_probe_bytes = b""
+        self._decoded_probe: object = None
         self._second = self._outputs = 0
         """The current simulated second, and the messages and timers that the node has produced in it."""
 
     def start(self, ctx: Context) -> None:
         assert isinstance(ctx, NodeContext)
-        self._line = _Line(self._sandbox, ctx.id)
-        disk = self._sandbox.packer.described({key: ctx.storage.get(key) for key in ctx.storage.keys("")})
-        self._handle(ctx, "start", *self._made, ctx.names, self._client, ctx.epoch, ctx.random.getrandbits(63), disk)
+        self._connection = _Connection(self._sandbox, ctx.id)
+        disk = self._sandbox.packer.pack_state({key: ctx.storage.get(key) for key in ctx.storage.keys("")})
+        self._handle(
+            ctx, "start", *self._constructor, ctx.names, self._client, ctx.epoch, ctx.random.getrandbits(63), disk
+        )
 
     def role(self) -> str:
         return self._role
 
     def probe(self) -> object:
         """The result of the node's `probe`."""
-        self._offered = self._offered or self._answer("probe")
-        if self._offered != self._read:
-            self._read, self._probed = self._offered, self._value(self._offered, "probe")
-        return self._probed
+        self._latest_probe_bytes = self._latest_probe_bytes or self._query("probe")
+        if self._latest_probe_bytes != self._decoded_probe_bytes:
+            self._decoded_probe_bytes, self._decoded_probe = (
+                self._latest_probe_bytes,
+                self._decode(self._latest_probe_bytes, "probe"),
+            )
+        return self._decoded_probe
 
     def memory(self) -> object:
         """The attributes of the node."""
-        return self._value(self._answer("memory"), "memory")
+        return self._decode(self._query("memory"), "memory")
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         self._op = op
-        self._handle(ctx, "invoke", self._sandbox.packer.described(msgspec.structs.asdict(op)))
+        self._handle(ctx, "invoke", self._sandbox.packer.pack_state(msgspec.structs.asdict(op)))
 
     def deliver(self, ctx: Context, src: str, message: Any) -> None:
-        self._handle(ctx, "deliver", src, message.__origin_of__[0], self._sandbox.packer.packed(message))
+        self._handle(ctx, "deliver", src, message.__origin_of__[0], self._sandbox.packer.pack(message))
 
     def fire(self, ctx: Context, name: str) -> None:
         self._handle(ctx, "fire", name)
 
-    def _answer(self, method: str) -> bytes:
-        effects, _ = self._line.call(method, 0, ())
+    def _query(self, method: str) -> bytes:
+        effects, _ = self._connection.call(method, 0, ())
         if effects.error or not effects.value:
-            raise self._line.failure(effects.error or _GARBLED)
+            raise self._connection.failure(effects.error or _GARBLED)
         return effects.value
 
-    def _value(self, encoded: bytes, method: str) -> object:
+    def _decode(self, encoded: bytes, method: str) -> object:
         try:
-            return self._sandbox.packer.unpacked(msgspec.msgpack.decode(encoded))
+            return self._sandbox.packer.unpack(msgspec.msgpack.decode(encoded))
         except Exception:
-            raise self._line.failure(f"its {method} is not plain data") from None
+            raise self._connection.failure(f"its {method} is not plain data") from None
 
     def _handle(self, ctx: Context, method: str, *arguments: object) -> None:
         now = ctx.now
@@ -186,25 +191,27 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
             self._second = now // SECOND
             self._outputs = 0
 
-        effects, size = self._line.call(method, now, arguments)
+        effects, size = self._connection.call(method, now, arguments)
         self._role = effects.role[:40]
-        self._offered = effects.value
+        self._latest_probe_bytes = effects.value
         self._sandbox.traffic += size - len(effects.value) + 50 * len(effects.actions)
-        if self._sandbox.traffic > TRAFFIC:
-            raise self._line.failure(f"the nodes have sent, stored and printed more than {TRAFFIC >> 20} MB in all")
+        if self._sandbox.traffic > MAX_TRAFFIC_BYTES:
+            raise self._connection.failure(
+                f"the nodes have sent, stored and printed more than {MAX_TRAFFIC_BYTES >> 20} MB in all"
+            )
 
         try:
-            self._act(ctx, effects.actions)
+            self._apply_actions(ctx, effects.actions)
         except Exception as error:
-            raise self._line.failure(str(error) if isinstance(error, ContractError) else _GARBLED) from None
+            raise self._connection.failure(str(error) if isinstance(error, ContractError) else _GARBLED) from None
         if effects.error:
-            raise self._line.failure(effects.error)
+            raise self._connection.failure(effects.error)
         for name in self._timers.difference(effects.timers):
             ctx.cancel_timer(name)
             self._timers.remove(name)
 
-    def _act(self, ctx: Context, actions: Iterable[wire.Action]) -> None:
-        unpacked = self._sandbox.packer.unpacked
+    def _apply_actions(self, ctx: Context, actions: Iterable[wire.Action]) -> None:
+        unpacked = self._sandbox.packer.unpack
         for action in actions:
             if type(action) is wire.Send:
                 message = unpacked(action.message)
@@ -212,13 +219,13 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
                     nested = self._sandbox.class_of(action.path, _signature_of(type(message)))
                     message = nested(*msgspec.structs.astuple(message))
                 self._outputs += 1
-                if self._outputs > STORM:
-                    raise _storm(f"{type(message).__name__} to {action.dst}")
+                if self._outputs > MAX_OUTPUTS_PER_SECOND:
+                    raise _storm_error(f"{type(message).__name__} to {action.dst}")
                 ctx.send(action.dst, message)
             elif type(action) is wire.Timer:
                 self._outputs += 1
-                if self._outputs > STORM:
-                    raise _storm(f"the timer {action.name} with a delay of {action.delay:,} ns")
+                if self._outputs > MAX_OUTPUTS_PER_SECOND:
+                    raise _storm_error(f"the timer {action.name} with a delay of {action.delay:,} ns")
                 self._timers.add(action.name)
                 ctx.set_timer(action.name, action.delay, action.name)
             elif type(action) is wire.Sync:
@@ -233,14 +240,16 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
                 ctx.complete(self._op, action.outcome, unpacked(action.output), action.error)
 
 
-def _storm(last: str) -> ContractError:
-    return ContractError(f"a storm of more than {STORM:,} messages and timers in one second, the last was {last}")
+def _storm_error(last: str) -> ContractError:
+    return ContractError(
+        f"a storm of more than {MAX_OUTPUTS_PER_SECOND:,} messages and timers in one second, the last was {last}"
+    )
 
 
 _GARBLED: Final = "its process sent a reply that the simulator cannot read"
 
 
-class _Line:
+class _Connection:
     """The connection to the process of a node."""
 
     def __init__(self, sandbox: Sandbox, name: str) -> None:
@@ -252,14 +261,14 @@ class _Line:
         """The reply, and its size. Raises HandlerError if there is none."""
         try:
             wire.send(self._channel, (method, now, arguments))
-            data = wire.receive(self._read, wire.LARGEST)
+            data = wire.receive(self._read, wire.MAX_EFFECTS_BYTES)
             return _EFFECTS.decode(data), len(data)
         except BlockingIOError:
-            reason = f"its process did not reply for {SILENCE} s"
+            reason = f"its process did not reply for {REPLY_TIMEOUT_SECONDS} s"
         except (OSError, EOFError):
-            reason = f"its process ended, by itself or after {confinement.SECONDS} s of processor time"
+            reason = f"its process ended, by itself or after {confinement.MAX_CPU_SECONDS} s of processor time"
         except OverflowError:
-            reason = f"one handler sent and stored more than {wire.LARGEST >> 20} MB"
+            reason = f"one handler sent and stored more than {wire.MAX_EFFECTS_BYTES >> 20} MB"
         except (msgspec.MsgspecError, RecursionError, UnicodeError):
             reason = _GARBLED
         raise self.failure(reason)
@@ -269,7 +278,7 @@ class _Line:
 
     def _read(self, size: int) -> bytes:
         if monotonic() > self._deadline:
-            raise self.failure(f"the case has taken more than {WHOLE} s")
+            raise self.failure(f"the case has taken more than {CASE_TIMEOUT_SECONDS} s")
         return self._channel.recv(size)
 
 

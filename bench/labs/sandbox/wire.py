@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import msgspec
 
-LARGEST: Final = 16 << 20
+MAX_EFFECTS_BYTES: Final = 16 << 20
 """The maximum size of the effects of one handler, in bytes."""
 
 
@@ -73,14 +73,14 @@ def send(channel: socket.socket, data: object) -> None:
     channel.sendall(len(body).to_bytes(4) + body)
 
 
-def receive(read: Callable[[int], bytes], largest: int = 1 << 32) -> bytes:
+def receive(read: Callable[[int], bytes], max_bytes: int = 1 << 32) -> bytes:
     """Read a frame. The peer sends only one per turn. Raises EOFError or OverflowError."""
     first = read(1 << 16)
     if len(first) == 4 + int.from_bytes(first[:4]):
         return first[4:]
     data = bytearray(first)
     while len(data) < 4 + (size := int.from_bytes(data[:4])):
-        if size > largest:
+        if size > max_bytes:
             raise OverflowError
         if not (more := read(1 << 16)):
             raise EOFError

@@ -19,9 +19,9 @@ from splitbrain.nemesis.fault import Unit
 from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.plan import Plan
-from splitbrain.nemesis.scene import Scene, Way
+from splitbrain.nemesis.scene import DepartureFault, Scene
 from splitbrain.nemesis.selection import limit
-from splitbrain.reports.metrics.churn import Change
+from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.systems.system import FaultModel
 
 from ...definition.test import Test
@@ -40,13 +40,15 @@ class ChurnController(SteppedController):
     def __init__(
         self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: ChurnRequests
     ) -> None:
-        max_wait = 2 * model.failover if model.failover else search_tuning.PATIENCE
+        max_wait = 2 * model.failover if model.failover else search_tuning.RECOVERY_TIMEOUT_NS
         super().__init__(test, requests, len(plan.faults), max_wait)
         scenes = plan.walk
-        self.count = PacketCount(needs_sends=model.traced and any(scene.ends_at != "packets" for scene in scenes))
+        self.packet_count = PacketCount(
+            needs_sends=model.traced and any(scene.ends_at != "packets" for scene in scenes)
+        )
         self._members = [name for name, group in groups.items() if scenes[0].group in ("", group)]
         self._tolerances = [model.tolerance(groups[name]) for name in self._members]
-        self.changes: list[Change] = []
+        self.changes: list[QuorumChange] = []
         self._scenes = scenes
         self._requests = requests
         self._timeout = test.timeout
@@ -61,13 +63,13 @@ class ChurnController(SteppedController):
         """The longest time from such a change to an acknowledged write."""
 
     @property
-    def reported_changes(self) -> tuple[Change, ...]:
+    def reported_changes(self) -> tuple[QuorumChange, ...]:
         return tuple(self.changes)
 
     def began(self, unit: Unit, now: int) -> bool:
         if unit.fault.family in KILLS:
-            pending_reads = self._requests.owed
-            pending_reads.owe(unit.nodes, pending_reads.written[-search_tuning.KEYS_AFTER_RESTART :], now)
+            pending_reads = self._requests.pending_reads
+            pending_reads.add(unit.nodes, pending_reads.written[-search_tuning.KEYS_AFTER_RESTART :], now)
         if unit.fault.unit == self._last_restart:  # The fault model may have spared some servers.
             restarted = unit.nodes if unit.fault.family in KILLS else ()
             self.changes[-1] = self.changes[-1]._replace(restarted=restarted, loses_power=unit.fault.family == "power")
@@ -76,42 +78,45 @@ class ChurnController(SteppedController):
     def ended(self, unit: int, now: int) -> None:
         """Do nothing, because client responses show when a server is back."""
 
-    def _course(self) -> Steps:
+    def _run_steps(self) -> Steps:
         """Run the scenes. If service stops, restore all servers. If that fails, leave it to the liveness check."""
-        yield from self._sleep(search_tuning.AT_ONCE)
+        yield from self._sleep(search_tuning.INSTANT_NS)
         outage_count = 0
         for scene in self._scenes:
-            if scene.writes and not (yield from self._serve(scene)):
+            if scene.writes and not (yield from self._read_and_write(scene)):
                 outage_count += 1
                 yield from self._bring_all_back()
-                if not (yield from self._serve(scene)) or outage_count == search_tuning.MOST_STALLS:
+                if (
+                    not (yield from self._read_and_write(scene))
+                    or outage_count == search_tuning.MAX_UNSERVED_MAJORITIES
+                ):
                     return
-            yield from self._play(scene)
-            yield from self._sleep(search_tuning.AT_ONCE)
-        yield from self._serve(Scene(writes=1))
+            yield from self._run_scene(scene)
+            yield from self._sleep(search_tuning.INSTANT_NS)
+        yield from self._read_and_write(Scene(writes=1))
         yield from self._bring_all_back()
         yield from self._read_everywhere()
 
     # The requests
 
-    def _serve(self, scene: Scene) -> Attempt:
+    def _read_and_write(self, scene: Scene) -> Attempt:
         """Wait for a leader, read what the last faults may have harmed, and write."""
         requests = self._requests
-        if not (yield from self._until_served(requests.read, self._asked)):
+        if not (yield from self._until_served(requests.read, self._contactable)):
             return False
-        yield from self._read_owed()
+        yield from self._send_pending_reads()
         if not scene.keeps_key:
             requests.change_key()
-        if not (yield from self._until_served(requests.write, self._asked)):
+        if not (yield from self._until_served(requests.write, self._contactable)):
             return False
         self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
         if not scene.keeps_key:  # A new leader's first entry replaces stranded ones, so it must stay visible.
             requests.change_key()
         writers = islice(cycle(self._serving), scene.writes - 1)
-        yield from self._finish([requests.write(server, self._short) for server in writers])
+        yield from self._await_requests([requests.write(server, self._short_timeout) for server in writers])
         for server in self._absent:  # It may still believe that it leads. Its read stays open when it returns.
             requests.read(server, None)
-        yield from self._sleep(requests.latency + search_tuning.LEAST_TIMEOUT)
+        yield from self._sleep(requests.latency + search_tuning.MIN_TIMEOUT_NS)
         return True
 
     def _strand_writes(self, scene: Scene, departing: str) -> None:
@@ -125,7 +130,7 @@ class ChurnController(SteppedController):
             stranded -= 1
         for _ in range(stranded):
             self._requests.write(
-                departing, min(self._timeout, 2 * self._requests.latency + search_tuning.LEAST_TIMEOUT)
+                departing, min(self._timeout, 2 * self._requests.latency + search_tuning.MIN_TIMEOUT_NS)
             )
 
     def _until_served(self, send: Callable[[str, int | None], TargetedRequest], servers: Sequence[str]) -> Attempt:
@@ -137,41 +142,41 @@ class ChurnController(SteppedController):
             return any(attempt.has_succeeded for attempt in attempts)
 
         for server in cycle(sorted(servers, key=lambda name: name not in self._serving)):
-            if is_served() or self._now >= started_at + self._patience:
+            if is_served() or self._now >= started_at + self._max_wait:
                 break
-            gap = max(search_tuning.PROBE_GAP, int(search_tuning.PROBE_GROWTH * (self._now - started_at)))
+            gap = max(search_tuning.PROBE_GAP_NS, int(search_tuning.PROBE_GROWTH * (self._now - started_at)))
             if all(attempt.is_over for attempt in attempts if attempt.server == server):
-                attempts.append(send(server, min(self._timeout, self._short + 2 * gap)))
+                attempts.append(send(server, min(self._timeout, self._short_timeout + 2 * gap)))
             yield Until(self._now + gap, is_served)
-        self._requests.forget()
+        self._requests.drop_unsent()
         return is_served()
 
-    def _read_owed(self) -> Steps:
+    def _send_pending_reads(self) -> Steps:
         """Send pending reads. A second round covers keys on which servers differed, and clients that reconnected."""
         for _ in range(2):
-            reads = (self._requests.read_owed(server, self._short) for server in self._asked)
-            yield from self._finish([read for batch in reads for read in batch])
+            reads = (self._requests.read_pending(server, self._short_timeout) for server in self._contactable)
+            yield from self._await_requests([read for batch in reads for read in batch])
 
     def _read_everywhere(self) -> Steps:
         """Read at each server. Wait no longer than an election, because a server may respond only while it leads."""
-        self._patience = self._election
-        for server in self._asked:
+        self._max_wait = self._election_timeout
+        for server in self._contactable:
             yield from self._until_served(self._requests.read, [server])
-        yield from self._read_owed()
+        yield from self._send_pending_reads()
 
-    def _finish(self, pending: Sequence[TargetedRequest]) -> Steps:
+    def _await_requests(self, pending: Sequence[TargetedRequest]) -> Steps:
         """Wait for the requests. If one fails, drop the unsent requests for the same server."""
-        end = self._now + self._election
+        end = self._now + self._election_timeout
         while pending and self._now < end:
             yield Until(end, lambda: any(request.is_over for request in pending))  # noqa: B023
             for request in pending:
                 if request.is_over and not request.has_succeeded:
-                    self._requests.forget(request.server)
+                    self._requests.drop_unsent(request.server)
             pending = [request for request in pending if not request.is_over]
 
     # The faults
 
-    def _play(self, scene: Scene) -> Steps:
+    def _run_scene(self, scene: Scene) -> Steps:
         """Wait for the packet that ends the scene, and then change the majority."""
         if scene.ends_at != "packets":
             yield from self._await_trigger(scene)
@@ -179,71 +184,71 @@ class ChurnController(SteppedController):
             yield from self._count_in_writes(scene.packets)
         else:
             yield from self._count_in_election(scene.packets)
-        self._change(scene)
+        self._change_majority(scene)
 
     def _await_trigger(self, scene: Scene) -> Steps:
         """Wait until a server is elected or commits. A commit needs a write, which goes to the likely leader."""
-        count = self.count
-        yield from self._find_leader() if scene.writes else self._sleep(search_tuning.ECHO)
+        count = self.packet_count
+        yield from self._find_leader() if scene.writes else self._sleep(search_tuning.BACKLOG_DRAIN_NS)
         count.begin(scene.packets, self._present, self._now, scene.ends_at)
-        deadline = self._now + self._election
+        deadline = self._now + self._election_timeout
         while not count.is_complete and self._now < deadline:
             if scene.writes or (scene.ends_at == "response" and count.first_speaker):
                 self._write_at(self._leader if scene.writes else count.first_speaker)
-            yield Until(self._now + search_tuning.PROBE_GAP, lambda: count.is_complete)
-        yield from self._sleep(search_tuning.AT_ONCE)
+            yield Until(self._now + search_tuning.PROBE_GAP_NS, lambda: count.is_complete)
+        yield from self._sleep(search_tuning.INSTANT_NS)
         self._leader = self._acting_leader(scene)
 
     def _write_at(self, guess: str) -> None:
         """Write at a server in a leading role, or else at the guessed leader if it has clients."""
-        server = max(self._asked, key=lambda name: (self._leads(name), name == guess))
-        self._requests.write(server, self._short)
+        server = max(self._contactable, key=lambda name: (self._is_leader(name), name == guess))
+        self._requests.write(server, self._short_timeout)
 
     def _acting_leader(self, scene: Scene) -> str:
         """The receiver of the message that ended the scene, or else a server in a leading role."""
-        if scene.ends_at != "packets" and self.count.is_complete:
-            _, receiver = self.count.packets[-1]
+        if scene.ends_at != "packets" and self.packet_count.is_complete:
+            _, receiver = self.packet_count.packets[-1]
             return receiver
-        return max(self._present, key=lambda name: (self._leads(name), name == self.count.first_sender))
+        return max(self._present, key=lambda name: (self._is_leader(name), name == self.packet_count.first_sender))
 
     def _count_in_writes(self, packets: int) -> Steps:
         """A whole scene ends in the middle of two further operations."""
         yield from self._find_leader()
         if serving := sorted(self._serving, key=lambda name: name == self._leader):
             self._requests.write(serving[-1], None)
-            self._requests.work(serving[0], self._short)
-        yield from self._count(packets, self._short)
+            self._requests.send_workload_request(serving[0], self._short_timeout)
+        yield from self._await_packets(packets, self._short_timeout)
 
     def _count_in_election(self, packets: int) -> Steps:
         """Count packets in an election, which the first sender began. If the leader stayed, count in a catch-up."""
         if self._leader in self._absent:
-            yield from self._sleep(search_tuning.ECHO)
-        yield from self._count(packets, self._election)
+            yield from self._sleep(search_tuning.BACKLOG_DRAIN_NS)
+        yield from self._await_packets(packets, self._election_timeout)
         if self._leader not in self._present:
-            self._leader = self.count.first_sender or self._present[0]
+            self._leader = self.packet_count.first_sender or self._present[0]
 
     def _find_leader(self) -> Steps:
         """Identify the leader. It sends first while clients are idle. Roles are more reliable, but may be stale."""
-        count = self.count
+        count = self.packet_count
         has_roles = any(server.role for server in count.servers.values())
         count.begin(1, self._present, self._now)
         yield Until(
-            self._now + search_tuning.OLD_ROLE,
-            lambda: count.is_complete and (self._leads(count.first_sender) or not has_roles),
+            self._now + search_tuning.MAX_ROLE_AGE_NS,
+            lambda: count.is_complete and (self._is_leader(count.first_sender) or not has_roles),
         )
-        self._leader = max(self._present, key=lambda name: (self._leads(name), name == count.first_sender))
+        self._leader = max(self._present, key=lambda name: (self._is_leader(name), name == count.first_sender))
 
-    def _count(self, packets: int, timeout: int) -> Steps:
-        self.count.begin(packets, self._present, self._now)
-        yield Until(self._now + timeout, lambda: self.count.is_complete)
+    def _await_packets(self, packets: int, timeout: int) -> Steps:
+        self.packet_count.begin(packets, self._present, self._now)
+        yield Until(self._now + timeout, lambda: self.packet_count.is_complete)
         # A shrunk run has the fault at a fixed time, which must not be the packet's.
-        yield from self._sleep(search_tuning.AT_ONCE)
+        yield from self._sleep(search_tuning.INSTANT_NS)
 
-    def _change(self, scene: Scene) -> None:
+    def _change_majority(self, scene: Scene) -> None:
         """Remove one server of the last packet. An absent server may return first, and a server may restart."""
-        leader, follower = self._talkers()
+        leader, follower = self._last_packet_servers()
         departing, survivor = (leader, follower) if scene.leaves == "leader" else (follower, leader)
-        self._requests.forget()
+        self._requests.drop_unsent()
         self._changed_at = self._now
         returning = self._make_room(scene)
         self._restart(scene, survivor, returning)
@@ -253,54 +258,57 @@ class ChurnController(SteppedController):
         shape = "isolate" if fault_type == "partition" else ""
         self._absent[departing] = self._inject(family=fault_type, shape=shape, on=departing, lasts=UNTIL_UNDONE)
         self._strand_writes(scene, departing)
-        packets = len(self.count.packets)
-        ending = scene.ends_at if self.count.is_complete else "packets"
-        self.changes.append(Change(packets, bool(scene.writes), departing, fault_type, returning, ending=ending))
+        packets = len(self.packet_count.packets)
+        ending = scene.ends_at if self.packet_count.is_complete else "packets"
+        self.changes.append(QuorumChange(packets, bool(scene.writes), departing, fault_type, returning, ending=ending))
 
     def _make_room(self, scene: Scene) -> str:
         """Bring a server back if a whole minority is absent. Returns its name, or ""."""
-        if len(self._absent) < self._minority:
+        if len(self._absent) < self._minority_size:
             return ""
         returning = [*self._absent][0 if scene.returns == "first" else -1]
         self._outbox.append(Undo(self._absent.pop(returning)))
         return returning
 
-    def _talkers(self) -> list[str]:
+    def _last_packet_servers(self) -> list[str]:
         """The two servers of the last packet, the leader first. Without a packet, any two."""
-        talkers = self.count.packets[-1] if self.count.packets else self._present
+        talkers = self.packet_count.packets[-1] if self.packet_count.packets else self._present
         return sorted(talkers, key=lambda name: name != self._leader)[:2]
 
-    def _may_stop_another(self, fault_type: Way, returning: str) -> bool:
+    def _may_stop_another(self, fault_type: DepartureFault, returning: str) -> bool:
         """Whether the fault model allows it. A paused server is back at once, a killed one is not."""
-        servers = self.count.servers
+        servers = self.packet_count.servers
         stopped = [
             name
             for name, server in servers.items()
-            if not server.up or server.tries or (server.blocked and name != returning)
+            if not server.up or server.start_attempts or (server.blocked and name != returning)
         ]
         return all(len(stopped) < limit(fault_type, tolerance) for tolerance in self._tolerances)
 
     def _restart(self, scene: Scene, survivor: str, returning: str) -> None:
         """Inject the scene's restart if all servers are running. The fault model counts one as down until it serves."""
         on = {"nobody": "", "survivor": survivor, "absent": returning, "all": "all"}[scene.restarts]
-        if on and all(server.up and not server.tries and not server.blocked for server in self.count.servers.values()):
-            family, delay = ("power", search_tuning.AT_ONCE) if scene.loses_power else ("kill", 0)
-            self._last_restart = self._inject(family=family, on=on, delay=delay, lasts=search_tuning.QUICK_RESTART)
+        if on and all(
+            server.up and not server.start_attempts and not server.blocked
+            for server in self.packet_count.servers.values()
+        ):
+            family, delay = ("power", search_tuning.INSTANT_NS) if scene.loses_power else ("kill", 0)
+            self._last_restart = self._inject(family=family, on=on, delay=delay, lasts=search_tuning.QUICK_RESTART_NS)
 
     def _bring_all_back(self) -> Steps:
         self._outbox += map(Undo, self._absent.values())
         self._absent.clear()
         self._changed_at = self._now
-        yield from self._sleep(search_tuning.AT_ONCE)
+        yield from self._sleep(search_tuning.INSTANT_NS)
 
     # Observations of the system
 
-    def _leads(self, name: str) -> bool:
-        server = self.count.servers[name]
+    def _is_leader(self, name: str) -> bool:
+        server = self.packet_count.servers[name]
         return server.up and server.believes() in PRIMARY_ROLES
 
     @property
-    def _minority(self) -> int:
+    def _minority_size(self) -> int:
         return (len(self._members) - 1) // 2
 
     @property
@@ -308,23 +316,26 @@ class ChurnController(SteppedController):
         return [name for name in self._members if name not in self._absent]
 
     @property
-    def _asked(self) -> list[str]:
+    def _contactable(self) -> list[str]:
         """The present servers that have clients. They may be outside the churn group, as a gateway is."""
-        return [name for name in dict.fromkeys(self._requests.owed.contacts) if name not in self._absent]
+        return [name for name in dict.fromkeys(self._requests.pending_reads.contacts) if name not in self._absent]
 
     @property
     def _serving(self) -> list[str]:
         """The present servers that have served since the last change."""
-        return [name for name in self._asked if self._requests.served_at.get(name, -1) >= self._changed_at]
+        return [name for name in self._contactable if self._requests.served_at.get(name, -1) >= self._changed_at]
 
     @property
-    def _election(self) -> int:
+    def _election_timeout(self) -> int:
         """A time within which the system very likely elects a leader."""
-        return min(self._patience, max(search_tuning.LEAST_ELECTION, 2 * self._longest_wait))
+        return min(self._max_wait, max(search_tuning.MIN_ELECTION_NS, 2 * self._longest_wait))
 
     @property
-    def _short(self) -> int:
+    def _short_timeout(self) -> int:
         """A timeout within which a working server very likely responds."""
         if not self._longest_wait:
             return self._timeout
-        return min(self._timeout, search_tuning.SLACK * (self._requests.latency + search_tuning.LEAST_TIMEOUT))
+        return min(
+            self._timeout,
+            search_tuning.LATENCY_TIMEOUT_FACTOR * (self._requests.latency + search_tuning.MIN_TIMEOUT_NS),
+        )

@@ -14,7 +14,17 @@ from splitbrain.nemesis.fault import Unit
 from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.plan import Aim, Move
-from splitbrain.nemesis.search_tuning import AT_ONCE, BURST, DOWN, FEW, IDLE, PATIENCE, REJOIN, ROUNDS, STALL
+from splitbrain.nemesis.search_tuning import (
+    BURST_OPERATIONS,
+    DOWNTIME_NS,
+    INSTANT_NS,
+    MAX_MOVE_ROUNDS,
+    MIN_FAULTS_PER_ROUND,
+    RECOVERY_TIMEOUT_NS,
+    REJOIN_NS,
+    STUCK_AFTER_NS,
+    TIME_SKIP_NS,
+)
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import FaultModel
 
@@ -29,36 +39,38 @@ from .stepped import UNTIL_UNDONE, SteppedController, Steps
 class CrashPointController(SteppedController):
     """Runs the moves, while the runtime reports crash points to the selector."""
 
-    def __init__(self, test: Test, aim: Aim, model: FaultModel, requests: CrashPointRequests, first: int) -> None:
-        self._failover = model.failover or PATIENCE
-        super().__init__(test, Backoff(requests), first, max(PATIENCE, model.liveness or 0, 2 * self._failover))
-        self.aimer = CrashPointSelector(aim, model, self._units, test.seed)
-        self.aimer.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
+    def __init__(self, test: Test, aim: Aim, model: FaultModel, requests: CrashPointRequests, first_unit: int) -> None:
+        self._failover = model.failover or RECOVERY_TIMEOUT_NS
+        super().__init__(
+            test, Backoff(requests), first_unit, max(RECOVERY_TIMEOUT_NS, model.liveness or 0, 2 * self._failover)
+        )
+        self.selector = CrashPointSelector(aim, model, self._unit_ids, test.seed)
+        self.selector.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
         self._aim = aim
         self._requests = requests
         self._has_failovers = model.failover != 0
         self._deposes_by_writes = test.rules.deposes_by_writes
-        self._disturbed = 0
+        self._disturbed_at = 0
         """When a fault last began or ended."""
         self._may_idle = True
 
     def begin(self, now: int) -> None:
         super().begin(now)
-        self._disturbed = now
+        self._disturbed_at = now
 
     def actions(self, now: int) -> list[Action]:
-        waited = now - max(self._requests.served_since, self._disturbed)
-        self.aimer.is_stalled = waited > STALL and bool(self.aimer.faults)
+        waited = now - max(self._requests.served_since, self._disturbed_at)
+        self.selector.is_stalled = waited > STUCK_AFTER_NS and bool(self.selector.faults)
         return super().actions(now)
 
     def began(self, unit: Unit, now: int) -> bool:
-        self._disturbed = now
+        self._disturbed_at = now
         if unit.nodes:
             self._requests.read_all()
         return False
 
     def ended(self, unit: int, now: int) -> None:
-        self._disturbed = now
+        self._disturbed_at = now
 
     def crashed(self, ignore_reason: str) -> None:
         """Stop skipping time if a skip made a server exit. That server has a deadline, and would exit every time."""
@@ -68,107 +80,112 @@ class CrashPointController(SteppedController):
 
     # The sequence of moves
 
-    def _course(self) -> Steps:
+    def _run_steps(self) -> Steps:
         for move in self._moves():
-            yield from self._calm()
-            if not self._is_calm():
+            yield from self._await_recovery()
+            if not self._has_recovered():
                 return
             yield from _MOVES[move](self)
-        yield from self._calm()
+        yield from self._await_recovery()
 
     def _moves(self) -> Iterator[Move]:
         """The last restart shows damage that a server notices only when it reads its files again."""
-        selector = self.aimer
-        for _ in range(ROUNDS if self._aim.most else 1):
+        selector = self.selector
+        for _ in range(MAX_MOVE_ROUNDS if self._aim.most else 1):
             before = len(selector.faults)
             yield from (move for move in self._aim.moves if not (selector.faults and selector.is_done))
-            if len(selector.faults) - before < FEW:
+            if len(selector.faults) - before < MIN_FAULTS_PER_ROUND:
                 selector.level += 1
         if selector.faults and "restart" in self._aim.moves:
             yield "restart"
 
-    def _calm(self) -> Steps:
+    def _await_recovery(self) -> Steps:
         """Wait at least a second after the last fault, and then until the system has recovered or time runs out."""
-        last = self._disturbed
+        last = self._disturbed_at
         yield Until(last + SECOND)
-        yield Until(last + REJOIN, lambda: not self.aimer.interrupted)
-        yield Until(last + self._patience, lambda: self._disturbed != last or self._is_calm())
-        if self._disturbed != last:
-            yield from self._calm()
+        yield Until(last + REJOIN_NS, lambda: not self.selector.interrupted_step)
+        yield Until(last + self._max_wait, lambda: self._disturbed_at != last or self._has_recovered())
+        if self._disturbed_at != last:
+            yield from self._await_recovery()
 
-    def _is_calm(self) -> bool:
-        are_ready = all(server.up and not server.tries for server in self.aimer.servers.values())
-        return are_ready and self._requests.served_since > self._disturbed and self._requests.has_read_all
+    def _has_recovered(self) -> bool:
+        are_ready = all(server.up and not server.start_attempts for server in self.selector.servers.values())
+        return are_ready and self._requests.served_since > self._disturbed_at and self._requests.has_read_all
 
     # The moves
 
     def _depose(self) -> Steps:
         """Isolate the leader with unreplicated writes, which it must discard when it returns."""
-        if len(self._names) < 2 or not self._has_failovers:
+        if len(self._server_names) < 2 or not self._has_failovers:
             return
         by_writes = self._deposes_by_writes and not self._leader()
-        old_leader = self._last_writer() if by_writes else self._leader() or self._names[0]
+        old_leader = self._last_writer() if by_writes else self._leader() or self._server_names[0]
         started_at = self._now
 
         def is_replaced() -> bool:
-            others = (name for name in self.aimer.replicas if name != old_leader)
-            has_written = by_writes and any(self.aimer.last_writes.get(name, 0) > started_at for name in others)
-            return has_written or bool(self._leader(but=old_leader))
+            others = (name for name in self.selector.replicas if name != old_leader)
+            has_written = by_writes and any(self.selector.last_writes.get(name, 0) > started_at for name in others)
+            return has_written or bool(self._leader(excluding=old_leader))
 
         partition = self._inject(family="partition", shape="isolate", on=old_leader, lasts=UNTIL_UNDONE)
         yield Until(self._now + self._failover, is_replaced)
         if is_replaced() or not by_writes:
-            yield from self._serve(4)
+            yield from self._await_successes(4)
         self._outbox.append(Undo(partition))
         yield from self._sleep(SECOND)
 
     def _idle(self) -> Steps:
         """Skip time, so that the slow timers of snapshots, purges and checkpoints fire."""
         if self._may_idle:
-            self._inject(family="idle", delay=IDLE, lasts=DOWN)
+            self._inject(family="idle", delay=TIME_SKIP_NS, lasts=DOWNTIME_NS)
             yield from self._sleep(SECOND)
 
     def _wait(self) -> Steps:
         """`_idle` without the skipped time. The later faults and requests keep their numbers and their times."""
-        next(self._units)
+        next(self._unit_ids)
         self._requests.read_all()
-        self._disturbed = self._now
-        yield from self._sleep(DOWN)
-        self._disturbed = self._now
-        yield from self._sleep(SECOND - DOWN)
+        self._disturbed_at = self._now
+        yield from self._sleep(DOWNTIME_NS)
+        self._disturbed_at = self._now
+        yield from self._sleep(SECOND - DOWNTIME_NS)
 
     def _oversleep(self) -> Steps:
         """In a control run, skip all the time while a server is down, so that all its data is old when it starts."""
         stop = self._aim.at_changes or "power"
         self._inject(
-            family=stop, on=self._leader() or self._names[0], delay=AT_ONCE if stop == "power" else 0, lasts=2 * DOWN
+            family=stop,
+            on=self._leader() or self._server_names[0],
+            delay=INSTANT_NS if stop == "power" else 0,
+            lasts=2 * DOWNTIME_NS,
         )
-        yield from self._sleep(DOWN)
-        self._inject(family="idle", delay=IDLE * self._aim.moves.count("oversleep"), lasts=DOWN)
+        yield from self._sleep(DOWNTIME_NS)
+        self._inject(family="idle", delay=TIME_SKIP_NS * self._aim.moves.count("oversleep"), lasts=DOWNTIME_NS)
         yield from self._sleep(SECOND)
 
     def _burst(self) -> Steps:
         """Send a burst of requests, so that files fill up and are rotated or compacted."""
         self._requests.is_burst = True
-        yield from self._serve(BURST)
+        yield from self._await_successes(BURST_OPERATIONS)
         self._requests.is_burst = False
 
     def _restart(self) -> Steps:
         """Restart a server to exercise its recovery code, preferring the one that was stopped last."""
-        self._inject(family="kill", on=self.aimer.last_server or self._leader() or self._names[0], lasts=DOWN)
-        yield from self._sleep(2 * DOWN)
+        self._inject(
+            family="kill", on=self.selector.last_server or self._leader() or self._server_names[0], lasts=DOWNTIME_NS
+        )
+        yield from self._sleep(2 * DOWNTIME_NS)
 
     def _blackout(self) -> Steps:
         """Cut the power at an arbitrary moment, which exposes a server that never syncs."""
-        self._inject(family="power", delay=AT_ONCE, lasts=DOWN)
-        yield from self._sleep(2 * DOWN)
-        self.aimer.is_held = False
+        self._inject(family="power", delay=INSTANT_NS, lasts=DOWNTIME_NS)
+        yield from self._sleep(2 * DOWNTIME_NS)
+        self.selector.is_held = False
 
     def _lag(self) -> Steps:
         """Keep a follower down while the others write and compact, so that it must catch up."""
-        if len(self._names) < 3:
+        if len(self._server_names) < 3:
             return
-        follower = [name for name in self._names if name != self._leader()][-1]
+        follower = [name for name in self._server_names if name != self._leader()][-1]
         away = self._inject(family="kill", on=follower, lasts=UNTIL_UNDONE)
         yield from self._burst()
         if "idle" in self._aim.moves:
@@ -184,42 +201,47 @@ class CrashPointController(SteppedController):
         With three servers: it takes writes together with one partner. Then that partner is cut off, the third server
         comes back, and the survivor restarts. Only its files have those writes now.
         """
-        survivor = self.aimer.last_server
-        if len(self._names) < 3 or not survivor:
+        survivor = self.selector.last_server
+        if len(self._server_names) < 3 or not survivor:
             return
-        others = [name for name in self._names if name != survivor]
+        others = [name for name in self._server_names if name != survivor]
         behind = others[: len(others) // 2]
         partners = others[-(len(others) // 2) :]
         first_partition = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=UNTIL_UNDONE)
-        yield from self._serve(BURST // 5)
+        yield from self._await_successes(BURST_OPERATIONS // 5)
         second_partition = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=UNTIL_UNDONE)
         self._outbox.append(Undo(first_partition))
         for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.
-            self._inject(family="kill", on=survivor, lasts=DOWN)
+            self._inject(family="kill", on=survivor, lasts=DOWNTIME_NS)
             yield from self._sleep(2 * SECOND)
-        yield Until(self._now + self._patience, lambda: self._requests.has_read_all)
-        yield from self._serve(BURST // 10)
+        yield Until(self._now + self._max_wait, lambda: self._requests.has_read_all)
+        yield from self._await_successes(BURST_OPERATIONS // 10)
         self._outbox.append(Undo(second_partition))
         yield from self._sleep(SECOND)
 
     @property
-    def _names(self) -> list[str]:
-        return list(self.aimer.servers)
+    def _server_names(self) -> list[str]:
+        return list(self.selector.servers)
 
-    def _serve(self, operations: int) -> Steps:
+    def _await_successes(self, operations: int) -> Steps:
         """Wait for this number of further successful operations, or until time runs out."""
         target = self._requests.successes + operations
-        yield Until(self._now + self._patience, lambda: self._requests.successes >= target)
+        yield Until(self._now + self._max_wait, lambda: self._requests.successes >= target)
 
     def _last_writer(self) -> str:
         """The replica that has acknowledged the latest write, or else the first one."""
-        return max(self.aimer.replicas, key=lambda name: self.aimer.last_writes.get(name, 0))
+        return max(self.selector.replicas, key=lambda name: self.selector.last_writes.get(name, 0))
 
-    def _leader(self, but: str = "") -> str:
+    def _leader(self, excluding: str = "") -> str:
         """A server that believes that it leads; "" if there is none."""
-        servers = self.aimer.servers.items()
+        servers = self.selector.servers.items()
         return next(
-            (name for name, server in servers if name != but and server.up and server.believes() in PRIMARY_ROLES), ""
+            (
+                name
+                for name, server in servers
+                if name != excluding and server.up and server.believes() in PRIMARY_ROLES
+            ),
+            "",
         )
 
 

@@ -21,7 +21,7 @@ class FaultController(Protocol):
     def end(self) -> None:
         """Called when the fault phase ends."""
 
-    def is_due(self, fault: Fault, now: int) -> None:
+    def on_outage_due(self, fault: Fault, now: int) -> None:
         """Called at an outage's scheduled time. The controller decides when it actually starts."""
 
     def actions(self, now: int) -> list[Action]:

@@ -20,16 +20,16 @@ from .churn import Attempt, ChurnController
 from .interface import Until
 from .stepped import UNTIL_UNDONE, Steps
 
-_SIDE_FAULT: Final = UNTIL_UNDONE - 1
+_SIDE_FAULT_NS: Final = UNTIL_UNDONE - 1
 """The duration of other faults that the controller ends. Only one fault per scene lasts `UNTIL_UNDONE`."""
 
 
-class NodeWalkCourse(ChurnController):
+class NodeChurnController(ChurnController):
     def __init__(
         self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: ChurnRequests
     ) -> None:
         super().__init__(test, plan, model, groups, requests)
-        self._failover = model.failover or search_tuning.LEAST_ELECTION
+        self._failover = model.failover or search_tuning.MIN_ELECTION_NS
         self._clients = test.clients
         self._hidden: dict[str, int] = {}
         """The absent servers that clients cannot reach, each with its fault."""
@@ -47,17 +47,17 @@ class NodeWalkCourse(ChurnController):
 
     # The requests
 
-    def _serve(self, scene: Scene) -> Attempt:
+    def _read_and_write(self, scene: Scene) -> Attempt:
         """Find the server that responds, read the keys that were written since it was last read, and write."""
         requests = self._requests
-        deadline = self._now + self._patience
+        deadline = self._now + self._max_wait
         while not (yield from self._complete(requests.read(self._contact, None))):
             if self._now >= deadline:
                 return False
-            yield from self._sleep(search_tuning.PROBE_GAP)
-        self._contact = self.count.responder or self._contact
+            yield from self._sleep(search_tuning.PROBE_GAP_NS)
+        self._contact = self.packet_count.responder or self._contact
         requests.route_to(self._contact)
-        for key in requests.owed.latest_owed_by(self._contact, search_tuning.MOST_OWED_READS):
+        for key in requests.pending_reads.latest_keys_for(self._contact, search_tuning.MAX_READS_PER_STEP):
             if not (yield from self._complete(requests.read_key(self._contact, key, None))):
                 return False
         if not scene.keeps_key:
@@ -69,8 +69,8 @@ class NodeWalkCourse(ChurnController):
 
     def _complete(self, request: TargetedRequest) -> Attempt:
         """One request at a time reuses one client, which already knows the leader."""
-        yield Until(self._now + self._patience, lambda: request.is_over)
-        self._requests.forget()
+        yield Until(self._now + self._max_wait, lambda: request.is_over)
+        self._requests.drop_unsent()
         return request.has_succeeded
 
     def _start_requests(self, scene: Scene) -> None:
@@ -79,7 +79,7 @@ class NodeWalkCourse(ChurnController):
         if scene.writes:
             self._requests.reconfigure(self._contact)
         if scene.ends_at == "packets":  # In other scenes, the response to a read would be taken for a commit.
-            self._requests.work(self._contact, None)
+            self._requests.send_workload_request(self._contact, None)
             self._requests.read(self._contact, None)
 
     def _start_write(self, scene: Scene) -> None:
@@ -94,11 +94,11 @@ class NodeWalkCourse(ChurnController):
             self._start_write(scene)
 
     def _read_everywhere(self) -> Steps:
-        yield from self._serve(Scene(writes=1))
+        yield from self._read_and_write(Scene(writes=1))
 
     # The faults
 
-    def _play(self, scene: Scene) -> Steps:
+    def _run_scene(self, scene: Scene) -> Steps:
         self._set_message_faults(scene.message_faults)
         if scene.races:
             yield from self._race()
@@ -112,18 +112,18 @@ class NodeWalkCourse(ChurnController):
         self._leader = self._acting_leader(scene)
         if scene.loses_quorum:
             yield from self._lose_quorum()
-        if scene.splits and self._minority >= 2:
+        if scene.splits and self._minority_size >= 2:
             self._split(scene)
         else:
-            self._change(scene)
+            self._change_majority(scene)
         self._reveal_present()
         if scene.hides:
             yield from self._hide([*self._absent][-1])
 
     def _split(self, scene: Scene) -> None:
         """Cut off the leader together with a follower. It still gets responses, but must not commit."""
-        leader, follower = self._talkers()
-        self._requests.forget()
+        leader, follower = self._last_packet_servers()
+        self._requests.drop_unsent()
         self._outbox += map(Undo, self._absent.values())
         partition = self._inject(family="partition", shape="isolate", on=f"{leader},{follower}", lasts=UNTIL_UNDONE)
         self._absent = {leader: partition, follower: partition}
@@ -140,7 +140,7 @@ class NodeWalkCourse(ChurnController):
         """Leave the leader alone until its timers expire. Unlike isolated servers, dead ones start no elections."""
         others = ",".join(name for name in self._members if name != self._leader)
         self._inject(family="kill", on=others, lasts=self._failover)
-        yield from self._sleep(self._failover + search_tuning.AT_ONCE)
+        yield from self._sleep(self._failover + search_tuning.INSTANT_NS)
 
     def _set_message_faults(self, enabled: Sequence[MessageFault]) -> None:
         for name, (family, shape, rate, relative_delay) in search_tuning.MESSAGE_FAULTS.items():
@@ -150,29 +150,31 @@ class NodeWalkCourse(ChurnController):
             elif not is_active and name in enabled:
                 delay = int(relative_delay * self._failover)
                 self._message_faults[name] = self._inject(
-                    family=family, shape=shape, rate=rate, delay=delay, lasts=_SIDE_FAULT
+                    family=family, shape=shape, rate=rate, delay=delay, lasts=_SIDE_FAULT_NS
                 )
 
     def _await_ending(self, scene: Scene) -> Steps:
         """Keep a write in flight, because a client may give up during an election and leave nothing to commit."""
-        self.count.begin(scene.packets, self._present, self._now, scene.ends_at)
+        self.packet_count.begin(scene.packets, self._present, self._now, scene.ends_at)
         for _ in range(search_tuning.WRITE_ATTEMPTS):
-            yield Until(self._now + self._failover // search_tuning.WRITE_ATTEMPTS, lambda: self.count.is_complete)
-            if self.count.is_complete:
+            yield Until(
+                self._now + self._failover // search_tuning.WRITE_ATTEMPTS, lambda: self.packet_count.is_complete
+            )
+            if self.packet_count.is_complete:
                 break
             if not self._requests.in_flight:
                 self._start_write(scene)
-        yield from self._sleep(search_tuning.AT_ONCE)
+        yield from self._sleep(search_tuning.INSTANT_NS)
 
     def _apply_rule(self, scene: Scene) -> list[int]:
         """Start the scene's standing rule. Returns the faults that end with the scene."""
-        message_class = self.count.reply_class(scene.reply_class)
+        message_class = self.packet_count.reply_class(scene.reply_class)
         self._redeliver(message_class if scene.rule == "redeliver" else "")
         if scene.rule == "admin":
             self._inject(family="admin", lasts=self._failover)
         if scene.rule == "restart" and message_class:
             # In a race only the old leader votes. A candidate that restarts after a refusal would drop out.
-            servers = ",".join(filter(self._leads, self._members) if scene.races else self._members)
+            servers = ",".join(filter(self._is_leader, self._members) if scene.races else self._members)
             return [self._arm_restart(servers, message_class, nth) for nth in range(1, len(self._members) + 1)]
         return []
 
@@ -185,7 +187,12 @@ class NodeWalkCourse(ChurnController):
         if message_class:
             interval = int(search_tuning.REDELIVERY_INTERVAL * self._failover)
             self._redeliveries[message_class] = self._inject(
-                family="old-messages", shape="servers", type=message_class, rate=1.0, delay=interval, lasts=_SIDE_FAULT
+                family="old-messages",
+                shape="servers",
+                type=message_class,
+                rate=1.0,
+                delay=interval,
+                lasts=_SIDE_FAULT_NS,
             )
 
     def _arm_restart(self, servers: str, message_class: str, nth: int) -> int:
@@ -197,7 +204,9 @@ class NodeWalkCourse(ChurnController):
 
     def _arm_kill(self, trigger: Trigger) -> int:
         """The server is back at once, so the messages on their way still reach it."""
-        fault = Fault(unit=next(self._units), family="kill", on="trigger", at=trigger, lasts=search_tuning.AT_ONCE)
+        fault = Fault(
+            unit=next(self._unit_ids), family="kill", on="trigger", at=trigger, lasts=search_tuning.INSTANT_NS
+        )
         self._outbox.append(Arm(fault))
         return fault.unit
 
@@ -208,16 +217,16 @@ class NodeWalkCourse(ChurnController):
         """
         yield from self._bring_all_back()
         yield Until(self._now + self._failover, lambda: not self._requests.in_flight)
-        yield from self._sleep(search_tuning.ECHO)
+        yield from self._sleep(search_tuning.BACKLOG_DRAIN_NS)
         pause = int(search_tuning.RACE_PAUSE * self._failover)
         self._inject(family="pause", on=",".join(self._members), lasts=pause)
         yield from self._sleep(pause)
 
     def _hide(self, server: str) -> Steps:
         """Cut the server off from clients too. Otherwise retries give both sides the same commands, and equal logs."""
-        yield from self._sleep(search_tuning.BEFORE_HIDING)
+        yield from self._sleep(search_tuning.BEFORE_HIDING_NS)
         side = ",".join(name for name, fault in self._absent.items() if fault == self._absent[server])
-        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=side, lasts=_SIDE_FAULT)
+        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=side, lasts=_SIDE_FAULT_NS)
 
     def _reveal_present(self) -> None:
         self._outbox += [Undo(self._hidden.pop(server)) for server in self._present if server in self._hidden]

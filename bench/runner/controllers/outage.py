@@ -24,15 +24,15 @@ from splitbrain.systems.random_streams import stream
 from ...definition.generators import DONE, Context, Generator, Step, Update, Wait
 from ...definition.test import Test
 from ...runtimes.actions import Action, Inject, Undo
-from .outage_triggers import Moments
+from .outage_triggers import OutageTriggers
 
-SERVED: Final = 8
+MIN_SUCCESSES: Final = 8
 """This many operations must succeed before an outage begins."""
-STALL: Final = 250 * MILLISECOND
+STALL_NS: Final = 250 * MILLISECOND
 """A client that has waited this long for a success is not served."""
-GROWTH: Final = 0.25
+GAP_GROWTH: Final = 0.25
 """The gap between operations as a fraction of the elapsed time, so that a fast failover is detected early."""
-ENDS_AT_A_WRITE: Final = 1 / 3
+END_AT_WRITE_PROBABILITY: Final = 1 / 3
 FIRST_WRITES: Final = (1, 1, 2)
 """The share of short outages that end at an acknowledged write, and the choices for that write's number."""
 
@@ -50,21 +50,21 @@ class Stage:
     name: Literal["calm", "onset", "away", "recovery"]
     since: int | None
     end: int
-    keep: int
+    reserve: int
 
-    def next_operation(self, last: int, left: int) -> int:
+    def next_operation_at(self, last: int, left: int) -> int:
         """The earliest time of the operation after the one at the time `last`, if `left` operations are left."""
-        steps = max(0, left - self.keep) + 1
+        steps = max(0, left - self.reserve) + 1
         even_gap = (self.end - last) // steps
         if self.since is None or even_gap <= 0:
             return last + even_gap
         elapsed = max(last - self.since, MILLISECOND)
         growth: float = (1 + (self.end - last) / elapsed) ** (1 / steps) - 1  # the least that reaches the end
-        return last + min(even_gap, int(elapsed * max(GROWTH, growth)))
+        return last + min(even_gap, int(elapsed * max(GAP_GROWTH, growth)))
 
 
 @dataclass(frozen=True)
-class Haste:
+class ShortOutage:
     """Makes an outage save its operations for just after the failover, and then last only for its `linger`.
 
     Attributes:
@@ -73,16 +73,16 @@ class Haste:
             not yet know that they are committed.
     """
 
-    part: float
+    start_fraction: float
     writes: int | None
 
 
-def recovery(downtime: int) -> int:
+def recovery_time(downtime: int) -> int:
     """Return a simulated system's recovery time. One that is slow to detect an outage is slow to detect its end."""
     return downtime // 3
 
 
-class Outages:
+class OutageController:
     """A `FaultController` that runs a plan's outages one at a time, with the faults that they trigger.
 
     The fault phase lasts for the outline's time, plus the outages if the test is `open_ended`. If the test
@@ -96,88 +96,88 @@ class Outages:
 
     def __init__(self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool) -> None:
         self.current: Outage | None = None
-        self.length = 0
-        self.finished = 0
+        self.total_duration = 0
+        self.finished_count = 0
         self.warnings: list[str] = []
         self._test = test
         self._outline = outline
         self._real_time = real_time
-        self._to_come = sum(fault.outage for fault in plan)
-        self._unused = test.operations
-        self._reserved = 0
+        self._remaining_outages = sum(fault.outage for fault in plan)
+        self._unused_operations = test.operations
+        self._reserved_operations = 0
         """The operations that the present outage must leave to later outages and to the schedule."""
-        self._moments = Moments(plan)
+        self._triggers = OutageTriggers(plan)
         self._next_outage: Fault | None = None
-        self._last = 0
+        self._last_request_at = 0
         """The time of the last request."""
         self._end = outline.time
         self._is_counted = test.is_counted
         self._extended_end = 0
-        self._wake: int | None = None
+        self._wake_at: int | None = None
         """The time of the current outage's next action, or None while the runtime is performing one."""
-        self._cut = False
+        self._is_shortened = False
         """Whether the test's time limit has shortened the current outage."""
-        self._in_vain = False
+        self._has_missed_failover = False
         """Whether an outage has ended without the expected failover."""
 
     def begin(self, now: int) -> None:
-        self._last, self._end = now, now + self._outline.time
+        self._last_request_at, self._end = now, now + self._outline.time
 
     def end(self) -> None:
         self.current = None
-        self._moments.clear()
+        self._triggers.clear()
 
     @property
-    def away(self) -> bool:
+    def is_server_away(self) -> bool:
         """Whether an outage has taken a server away."""
         return self.current is not None and self.current.stage.name == "away"
 
     def wake(self, now: int, latest: int) -> int:
-        latest = self._moments.wake(latest)
-        if self.current is not None and self._wake is not None and self._wake > now:
-            return min(latest, self._wake)
+        latest = self._triggers.wake(latest)
+        if self.current is not None and self._wake_at is not None and self._wake_at > now:
+            return min(latest, self._wake_at)
         return latest
 
     def deadline(self, now: int) -> int:
         """When the fault phase ends at the latest. The time of an open-ended test is never over during an outage."""
-        if self.current is not None and self.away and self._test.open_ended:
+        if self.current is not None and self.is_server_away and self._test.open_ended:
             return max(self.current.stage.end, now) + self._test.time
         return max(self._end, self._extended_end)
 
-    def is_due(self, fault: Fault, now: int) -> None:
+    def on_outage_due(self, fault: Fault, now: int) -> None:
         """Start an outage's calm stage. In real time, servers get time to recover from the previous outage."""
         self._reserve()
-        calm = Stage("calm", now, self._end, self._left - self._left // 4)
-        self.current = Outage(fault, self._test.clients, calm, self._haste(fault))
-        self._wake = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
+        calm = Stage("calm", now, self._end, self._operations_left - self._operations_left // 4)
+        self.current = Outage(fault, self._test.clients, calm, self._short_outage_for(fault))
+        self._wake_at = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
 
     def actions(self, now: int) -> list[Action]:
-        actions = self._moments.actions(now)
-        if self.current is not None and self._wake is not None and now >= self._wake:
-            actions += self._go_on(self.current, now)
+        actions = self._triggers.actions(now)
+        if self.current is not None and self._wake_at is not None and now >= self._wake_at:
+            actions += self._advance_stage(self.current, now)
         return actions
 
     def began(self, unit: Unit, now: int) -> bool:
         """Start the `away` stage if this fault is the current outage, and return whether it is."""
         fault = unit.fault
         if fault.outage and self.current is None:
-            self.is_due(fault, now)  # It had a trigger.
+            self.on_outage_due(fault, now)  # It had a trigger.
         if self.current is None or self.current.fault.unit != fault.unit:
             return False
         lasts = fault.lasts if unit.nodes or unit.grudge else 0
-        if self._in_vain:
+        if self._has_missed_failover:
             lasts = min(lasts, fault.linger)
         max_duration = lasts if self._test.open_ended else max(fault.linger, (self._end - now) // 2)
-        self._cut = max_duration < lasts
-        self.current.begin(unit, now, min(lasts, max_duration), self._left)
-        self._wake = self.current.stage.end
-        self._reach("outage", fault.unit, now)
+        self._is_shortened = max_duration < lasts
+        self.current.begin(unit, now, min(lasts, max_duration), self._operations_left)
+        self._wake_at = self.current.stage.end
+        self._fire_trigger("outage", fault.unit, now)
         return True
 
     def failed_over(self, unit: int, now: int) -> None:
         if self.current is not None and self.current.fault.unit == unit:
-            self.current.failed_over(now, self._left)
-            self._follow(self.current, now)
+            self.current.failed_over(now, self._operations_left)
+            self._track_failover(self.current, now)
 
     def ended(self, unit: int, now: int) -> None:
         """Start the recovery stage if this fault is the current outage."""
@@ -185,70 +185,72 @@ class Outages:
         if outage is None or outage.fault.unit != unit or outage.start is None:
             return
         downtime = now - outage.start
-        self.length += downtime
-        self.finished += 1
-        self._wake = now + (0 if self._real_time else recovery(downtime))
-        self._reach("return", unit, now)
+        self.total_duration += downtime
+        self.finished_count += 1
+        self._wake_at = now + (0 if self._real_time else recovery_time(downtime))
+        self._fire_trigger("return", unit, now)
         # If no client has noticed the outage, the remaining operations are better spent on the other faults.
-        outage.stage = Stage("recovery", None, self._wake, self._left // 3 if outage.noticed else self._left)
+        outage.stage = Stage(
+            "recovery", None, self._wake_at, self._operations_left // 3 if outage.was_noticed else self._operations_left
+        )
         if self._test.open_ended:
-            self._end += max(0, self._wake - outage.start - outage.fault.linger)
+            self._end += max(0, self._wake_at - outage.start - outage.fault.linger)
 
     def crashed(self, ignore_reason: str) -> None:
         """Do nothing: the schedule continues after a crash."""
 
-    def next_operation(self) -> int:
+    def next_operation_at(self) -> int:
         """The earliest time of the next operation, so that each stage of an outage gets some."""
         if self.current is None or self._test.requests:
             return 0
-        return self.current.stage.next_operation(self._last, self._left)
+        return self.current.stage.next_operation_at(self._last_request_at, self._operations_left)
 
     def observe(self, update: Update) -> None:
         """An operation was invoked or completed."""
         if update.completion is None:
-            self._last, self._unused = update.op.time, self._unused - 1
+            self._last_request_at, self._unused_operations = update.op.time, self._unused_operations - 1
         elif self._is_counted and update.completion.outcome == "ok":
             self._extended_end = update.completion.time + self._test.time
         if self.current is not None:
-            self.current.update(update, self._left)
-            self._follow(self.current, (update.completion or update.op).time)
+            self.current.update(update, self._operations_left)
+            self._track_failover(self.current, (update.completion or update.op).time)
 
     @property
-    def _left(self) -> int:
+    def _operations_left(self) -> int:
         """The number of operations that the present outage may still use."""
-        return max(0, self._unused - self._reserved)
+        return max(0, self._unused_operations - self._reserved_operations)
 
     def _reserve(self) -> None:
         """Give the next outage an equal share of the operations that the schedule does not need."""
         if self._outline.for_schedule is not None:
-            for_outages = max(0, self._unused - int(self._outline.for_schedule * self._test.operations))
-            self._reserved = self._unused - for_outages // max(1, self._to_come)
-            self._to_come -= 1
+            for_outages = max(0, self._unused_operations - int(self._outline.for_schedule * self._test.operations))
+            self._reserved_operations = self._unused_operations - for_outages // max(1, self._remaining_outages)
+            self._remaining_outages -= 1
 
-    def _haste(self, outage: Fault) -> Haste | None:
+    def _short_outage_for(self, outage: Fault) -> ShortOutage | None:
         """Keep each of several outages short, because each has few operations. Return None for a single outage."""
         if not self._is_one_of_many:
             return None
         random = stream(self._test.seed, "nemesis", "haste", str(outage.unit))
-        writes = random.choice(FIRST_WRITES) if random.random() < ENDS_AT_A_WRITE else None
-        return Haste(random.random(), writes)
+        writes = random.choice(FIRST_WRITES) if random.random() < END_AT_WRITE_PROBABILITY else None
+        return ShortOutage(random.random(), writes)
 
     @property
     def _is_one_of_many(self) -> bool:
         return (self._outline.outages or 0) > 1
 
-    def _go_on(self, outage: "Outage", now: int) -> list[Action]:
+    def _advance_stage(self, outage: "Outage", now: int) -> list[Action]:
         """End the outage's stage, if it is over."""
         if outage.stage.name == "away":
-            self._wake = None
-            self._warn(outage)
+            self._wake_at = None
+            self._warn_without_failover(outage)
             return [Undo(outage.fault.unit)]
         if outage.stage.name == "calm":
             can_wait = 2 * now <= (outage.stage.since or 0) + self._end  # Half of the remaining time is still left.
-            if can_wait and not outage.may_begin(self._left):
+            if can_wait and not outage.may_begin(self._operations_left):
                 return []
-            if delay := outage.hesitate():
-                self._wake = now + delay
+            if delay := outage.take_start_delay():
+                self._wake_at = now + delay
                 return []
             return self._inject(now)
         # The recovery is over.
@@ -256,40 +258,40 @@ class Outages:
         self.current = self._next_outage = None
         if following is None:
             return []
-        self.is_due(following, now)
+        self.on_outage_due(following, now)
         if self._is_one_of_many and not outage.is_served:
             return []  # No server is serving yet, so start with a calm.
         return self._inject(now)
 
     def _inject(self, now: int) -> list[Action]:
         assert self.current is not None
-        self._wake = None
+        self._wake_at = None
         if self._real_time:
-            self.current.stage = Stage("onset", now, self._end, self._left - self._left // 4)
+            self.current.stage = Stage("onset", now, self._end, self._operations_left - self._operations_left // 4)
         return [Inject(self.current.fault)]
 
-    def _reach(self, event: TriggerEvent, unit: int, now: int) -> None:
+    def _fire_trigger(self, event: TriggerEvent, unit: int, now: int) -> None:
         """Fire a trigger event. An outage that waits for this one's `return` cuts the recovery short."""
-        if following := self._moments.reach(event, unit, now):
-            self._next_outage, self._wake = following
+        if following := self._triggers.fire(event, unit, now):
+            self._next_outage, self._wake_at = following
 
-    def _follow(self, outage: "Outage", now: int) -> None:
+    def _track_failover(self, outage: "Outage", now: int) -> None:
         """Update the wake-up time, which a failover may have moved, and fire the `failover` trigger if one was seen."""
-        if outage.stage.name == "away" and self._wake is not None:
-            self._wake = outage.stage.end
-            if outage.seen:
-                self._reach("failover", outage.fault.unit, now)
+        if outage.stage.name == "away" and self._wake_at is not None:
+            self._wake_at = outage.stage.end
+            if outage.has_failed_over:
+                self._fire_trigger("failover", outage.fault.unit, now)
 
-    def _warn(self, outage: "Outage") -> None:
+    def _warn_without_failover(self, outage: "Outage") -> None:
         """Warn if an outage ends without the expected failover. Later outages then do not wait for one."""
         waited = outage.stage.end - (outage.start or 0)
         unit = outage.fault.unit
-        if outage.seen or self._in_vain or not waited or not outage.fault.linger:
+        if outage.has_failed_over or self._has_missed_failover or not waited or not outage.fault.linger:
             return
-        if outage.fault.in_outage or (self._is_one_of_many and (self.finished or waited <= self._outline.scale)):
+        if outage.fault.in_outage or (self._is_one_of_many and (self.finished_count or waited <= self._outline.scale)):
             return  # The servers that remained may have had no reason to take over, or been unable to.
-        self._in_vain = True
-        if self._cut and (self._real_time or outage.by_roles):
+        self._has_missed_failover = True
+        if self._is_shortened and (self._real_time or outage.by_roles):
             self.warnings.append(
                 f"--time was too short: fault {unit} had to end after {waited / SECOND:.3g} s, before a failover was "
                 "seen; omit --time to let the run wait for the failover"
@@ -301,10 +303,10 @@ class Outages:
             )
 
 
-class Rationed:
+class OutageRequests:
     """The requests of a generator, spread over the stages of the outages, until the fault phase is over."""
 
-    def __init__(self, outages: Outages, generator: Generator) -> None:
+    def __init__(self, outages: OutageController, generator: Generator) -> None:
         self._outages = outages
         self._generator = generator
 
@@ -312,7 +314,7 @@ class Rationed:
         end = self._outages.deadline(context.now)
         if context.now >= end:
             return DONE
-        if (due := self._outages.next_operation()) > context.now:
+        if (due := self._outages.next_operation_at()) > context.now:
             return Wait(min(due, end))
         step = self._generator.next(context)
         if isinstance(step, Wait) and (step.until is None or step.until > end):
@@ -334,15 +336,15 @@ class Outage:
         is_served: Whether the last completed operation succeeded.
     """
 
-    def __init__(self, fault: Fault, clients: int, calm: Stage, short_outage: Haste | None) -> None:
+    def __init__(self, fault: Fault, clients: int, calm: Stage, short_outage: ShortOutage | None) -> None:
         self.fault = fault
         self.stage = calm
         self.start: int | None = None
-        self.seen = False
+        self.has_failed_over = False
         self.by_roles = False
         self.is_served = False
         self._clients = clients
-        self._haste = short_outage
+        self._short_outage = short_outage
         self._successes = 0
         self._latency = 0
         self._writes = 0
@@ -351,20 +353,20 @@ class Outage:
         """For each thread, the time and the f of its first operation that no success has followed."""
 
     @property
-    def noticed(self) -> bool:
+    def was_noticed(self) -> bool:
         """Whether there was a failover, or a client is not served."""
-        return self.seen or bool(self._unserved)
+        return self.has_failed_over or bool(self._unserved)
 
     def may_begin(self, left: int) -> bool:
         """Whether clients were served, or have tried for long enough."""
-        return self._successes >= SERVED or left <= self.stage.keep
+        return self._successes >= MIN_SUCCESSES or left <= self.stage.reserve
 
-    def hesitate(self) -> int:
+    def take_start_delay(self) -> int:
         """Return the delay from the end of the calm to the fault. Later calls return 0."""
-        if self._haste is None:
+        if self._short_outage is None:
             return 0
-        delay = int(self._haste.part * min(self._latency, STALL))
-        self._haste = replace(self._haste, part=0)
+        delay = int(self._short_outage.start_fraction * min(self._latency, STALL_NS))
+        self._short_outage = replace(self._short_outage, start_fraction=0)
         return delay
 
     def begin(self, unit: Unit, now: int, lasts: int, left: int) -> None:
@@ -372,7 +374,7 @@ class Outage:
         self.fault = unit.fault
         self.start = now
         self.by_roles = unit.deposes
-        saves = self._haste is not None and unit.deposes
+        saves = self._short_outage is not None and unit.deposes
         self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves else left // 4)
 
     def failed_over(self, now: int, left: int) -> None:
@@ -382,10 +384,10 @@ class Outage:
         `ShortOutage`, it continues for exactly its `linger`.
         """
         linger = self.fault.linger
-        if self.stage.name != "away" or self.start is None or not linger or self.seen:
+        if self.stage.name != "away" or self.start is None or not linger or self.has_failed_over:
             return
-        self.seen = True
-        if self._haste is None:
+        self.has_failed_over = True
+        if self._short_outage is None:
             end = now + max(linger, (now - self.start) // 2)
             self.stage = Stage("away", None, min(end, self.stage.end), left // 3)
         else:
@@ -406,16 +408,16 @@ class Outage:
     def _succeeded(self, thread: int, f: str, now: int, left: int) -> None:
         self._successes += 1
         if self.stage.name == "calm":
-            self.stage = Stage("calm", now, self.stage.end, self.stage.keep)
-        if self.stage.name == "away" and self.seen and f not in READS:
+            self.stage = Stage("calm", now, self.stage.end, self.stage.reserve)
+        if self.stage.name == "away" and self.has_failed_over and f not in READS:
             self._writes += 1
-            if self._haste is not None and self._writes == self._haste.writes:
+            if self._short_outage is not None and self._writes == self._short_outage.writes:
                 self.stage = Stage("away", None, now, left)
         since, first = self._unserved.get(thread, (now, f))
         if f in READS and first not in READS:
             return  # A server may serve reads without a leader.
-        if not self.by_roles and now - since >= STALL:
-            stalled = sum(now - time >= STALL for time, _ in self._unserved.values())
+        if not self.by_roles and now - since >= STALL_NS:
+            stalled = sum(now - time >= STALL_NS for time, _ in self._unserved.values())
             if 2 * stalled > self._clients:
                 self.failed_over(now, left)
         self._unserved.pop(thread, None)

@@ -7,7 +7,7 @@ from typing import Final
 
 from splitbrain.nemesis.pacing import FaultPacer
 
-from .outage import Outages
+from .outage import OutageController
 
 NEVER: Final = 1 << 200
 """Later than any deadline (nanoseconds)."""
@@ -21,7 +21,7 @@ class PlanClock:
 
     __slots__ = ("_delay", "_now", "_outages", "_pacer", "waited")
 
-    def __init__(self, outages: Outages, pacer: FaultPacer | None) -> None:
+    def __init__(self, outages: OutageController, pacer: FaultPacer | None) -> None:
         self.waited = 0
         self._outages = outages
         self._pacer = pacer
@@ -32,9 +32,9 @@ class PlanClock:
         """Make `now` time 0 of the schedule."""
         self._now = self._delay = now
 
-    def pass_time(self, now: int) -> None:
+    def advance(self, now: int) -> None:
         """Advance to `now`. While the clock is paused, the elapsed time delays the schedule."""
-        if self.stands:
+        if self.is_paused:
             self._delay += now - self._now
             self.waited += 0 if self._outages.current else now - self._now
         self._now = now
@@ -48,12 +48,12 @@ class PlanClock:
         """The current schedule time."""
         return self._now - self._delay
 
-    def when(self, planned: int) -> int:
+    def to_runtime(self, planned: int) -> int:
         """Convert a schedule time to the runtime's clock, assuming no further pause."""
         return planned + self._delay
 
     @property
-    def stands(self) -> bool:
+    def is_paused(self) -> bool:
         """Whether the clock is paused, for an outage or until clients are served."""
         return self._outages.current is not None or self.waits_for_service
 
@@ -65,12 +65,12 @@ class PlanClock:
     @property
     def limit(self) -> int:
         """When the active faults have to end if no operation succeeds before, or NEVER."""
-        return NEVER if self._pacer is None or self.stands else self._pacer.until + self._outages.length
+        return NEVER if self._pacer is None or self.is_paused else self._pacer.deadline + self._outages.total_duration
 
-    def expect(self, recovery: int) -> None:
+    def expect_recovery(self, recovery: int) -> None:
         """Leave time for a system that may take this long to serve again."""
         if self._pacer is not None:
-            self._pacer.expect(recovery)
+            self._pacer.expect_recovery(recovery)
 
     def wait_for_service(self) -> None:
         """Pause until clients are served. Called when `limit` is reached and all faults are ended."""
@@ -79,14 +79,14 @@ class PlanClock:
 
     def succeeded(self, upcoming: int | None) -> None:
         """An operation has succeeded. If that ends a wait, the clock catches up as far as the `upcoming` fault."""
-        if self._pacer is None or self._outages.away:
+        if self._pacer is None or self._outages.is_server_away:
             return
         has_waited = self._pacer.waiting
-        self._pacer.success(self._time_without_outages)
+        self._pacer.record_success(self._time_without_outages)
         if has_waited and not self._pacer.waiting and upcoming is not None:
             self._delay -= max(0, min(self._delay, upcoming - self.time))
 
     @property
     def _time_without_outages(self) -> int:
         """The pacer's time. Clients need not be served while an outage waits for a failover."""
-        return self._now - self._outages.length
+        return self._now - self._outages.total_duration

@@ -15,7 +15,7 @@ from typing import Final
 
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.nemesis.plan import Plan, Traffic
-from splitbrain.nemesis.planning.scenarios import DENSE
+from splitbrain.nemesis.planning.scenarios import MAX_DENSE_NS
 from splitbrain.nemesis.sampling import log_uniform
 from splitbrain.systems.random_streams import stream
 
@@ -23,12 +23,12 @@ from ...definition.generators import DONE, Context, Step, Update
 from ...runtimes.actions import Action, Inject, Undo
 from ..requests.scenario import WITNESSES, Rounds
 from .interface import Until
-from .outage_triggers import Moments
+from .outage_triggers import OutageTriggers
 from .plan_clock import NEVER
 
-REST: Final = (1 / 200, 1 / 3)
+REST_FRACTIONS: Final = (1 / 200, 1 / 3)
 """The bounds of the quiet time after an outage, as fractions of the time scale."""
-LAST_ROUND: Final = 2 / 3
+LAST_ROUND_FRACTION: Final = 2 / 3
 """If no failover was seen after this fraction of an outage, clients run a round."""
 
 
@@ -41,21 +41,21 @@ class ScenarioController:
 
     warnings: Final = ()
 
-    def __init__(self, plan: Plan, rounds: Rounds, *, patience: int, writers: int, seed: int) -> None:
+    def __init__(self, plan: Plan, rounds: Rounds, *, max_wait: int, writers: int, seed: int) -> None:
         self._rounds = rounds
         self._scale = plan.outline.scale
-        self._patience = patience
+        self._max_wait = max_wait
         self._seed = seed
         self._writers = writers
-        self._moments = Moments(plan.faults)
+        self._triggers = OutageTriggers(plan.faults)
         self._traffic = dict(plan.traffic)
         self._outages: deque[Fault] = deque()
-        self._sequel: Fault | None = None
+        self._next_outage: Fault | None = None
         self._current: Unit | None = None
         self._has_failed_over = False
         self._now = 0
         self._outbox: list[Action] = []
-        self._steps = self._course()
+        self._steps = self._run_steps()
         self._until: Until | None = Until(0)
         """The time or condition that ends the current step, or None after the last step."""
 
@@ -66,9 +66,9 @@ class ScenarioController:
 
     def end(self) -> None:
         self._until = self._current = None
-        self._moments.clear()
+        self._triggers.clear()
 
-    def is_due(self, fault: Fault, now: int) -> None:
+    def on_outage_due(self, fault: Fault, now: int) -> None:
         """An outage may begin when the earlier ones are over."""
         self._outages.append(fault)
 
@@ -77,31 +77,31 @@ class ScenarioController:
         while self._until is not None and (now >= self._until.time or self._until.condition()):
             self._until = next(self._steps, None)
         actions, self._outbox = self._outbox, []
-        return self._moments.actions(now) + actions
+        return self._triggers.actions(now) + actions
 
     def wake(self, now: int, latest: int) -> int:
-        return self._moments.wake(latest if self._until is None else min(latest, self._until.time))
+        return self._triggers.wake(latest if self._until is None else min(latest, self._until.time))
 
     def deadline(self, now: int) -> int:
-        return now if self._until is None else now + self._patience
+        return now if self._until is None else now + self._max_wait
 
     def began(self, unit: Unit, now: int) -> bool:
         if unit.fault.outage:
             self._current = unit
             self._has_failed_over = False
-            self._moments.reach("outage", unit.fault.unit, now)
+            self._triggers.fire("outage", unit.fault.unit, now)
         return unit.fault.outage
 
     def failed_over(self, unit: int, now: int) -> None:
         if self._is_current(unit):
             self._has_failed_over = True
-            self._moments.reach("failover", unit, now)
+            self._triggers.fire("failover", unit, now)
 
     def ended(self, unit: int, now: int) -> None:
         if self._is_current(unit):
-            following = self._moments.reach("return", unit, now)
+            following = self._triggers.fire("return", unit, now)
             self._current = None
-            self._sequel = following and following[0]
+            self._next_outage = following and following[0]
 
     def crashed(self, ignore_reason: str) -> None:
         """Do nothing: the schedule continues after a crash."""
@@ -116,7 +116,7 @@ class ScenarioController:
 
     # The sequence of steps
 
-    def _course(self) -> Iterator[Until]:
+    def _run_steps(self) -> Iterator[Until]:
         stream_name = "start"
         while True:
             random = stream(self._seed, "nemesis", "calm", stream_name)
@@ -129,26 +129,26 @@ class ScenarioController:
             if outage is None:
                 return
             while outage is not None:
-                yield from self._outage(outage)
+                yield from self._run_outage(outage)
                 stream_name = str(outage.unit)
-                outage, self._sequel = self._sequel, None
+                outage, self._next_outage = self._next_outage, None
 
     def _calm(self, random: Random) -> Iterator[Until]:
         """Run a round, let the servers rest, and read all written keys. Stop early if clients are not served."""
         rounds = self._rounds
         rounds.round(self._now, witnesses=WITNESSES if self._has_failed_over else 1)
-        yield Until(self._now + self._patience, lambda: rounds.is_done)
+        yield Until(self._now + self._max_wait, lambda: rounds.is_done)
         if rounds.is_done:
-            yield Until(self._now + int(self._scale * log_uniform(random, *REST)))
+            yield Until(self._now + int(self._scale * log_uniform(random, *REST_FRACTIONS)))
             rounds.read_all(self._now)
-            yield Until(self._now + self._patience, lambda: rounds.is_done)
+            yield Until(self._now + self._max_wait, lambda: rounds.is_done)
 
-    def _outage(self, planned: Fault) -> Iterator[Until]:
+    def _run_outage(self, planned: Fault) -> Iterator[Until]:
         self._outbox.append(Inject(planned))
         yield Until(NEVER, lambda: self._current)
         assert self._current is not None
         if self._current.nodes or self._current.grudge:
-            yield from self._away(self._current.fault, self._traffic_during(planned, self._current.fault))
+            yield from self._drive_clients(self._current.fault, self._traffic_during(planned, self._current.fault))
         if not self._is_over():
             self._outbox.append(Undo(planned.unit))
             yield Until(NEVER, self._is_over)
@@ -156,9 +156,13 @@ class ScenarioController:
     def _traffic_during(self, planned: Fault, begun: Fault) -> Traffic:
         """As planned, unless the outage found no leader and was cut too short for rounds (injection/targets.py)."""
         has_missed_leader = planned.linger and not begun.linger
-        return "workload" if has_missed_leader and begun.lasts <= DENSE else self._traffic.get(planned.unit, "write")
+        return (
+            "workload"
+            if has_missed_leader and begun.lasts <= MAX_DENSE_NS
+            else self._traffic.get(planned.unit, "write")
+        )
 
-    def _away(self, outage: Fault, traffic: Traffic) -> Iterator[Until]:
+    def _drive_clients(self, outage: Fault, traffic: Traffic) -> Iterator[Until]:
         """Drive the clients during an outage. After a failover, wait for an acknowledged write and for its `linger`."""
         rounds, start = self._rounds, self._now
         end = start + outage.lasts
@@ -171,10 +175,10 @@ class ScenarioController:
             rounds.rest(start)
         else:
             rounds.write(start, witnesses=WITNESSES)
-        yield Until(start + int(LAST_ROUND * outage.lasts), self._has_changed)
-        if not self._has_changed():
+        yield Until(start + int(LAST_ROUND_FRACTION * outage.lasts), self._has_failed_over_or_ended)
+        if not self._has_failed_over_or_ended():
             rounds.round(self._now)
-            yield Until(end, self._has_changed)
+            yield Until(end, self._has_failed_over_or_ended)
         if self._has_failed_over and not self._is_over():
             failover = self._now
             rounds.round(failover)
@@ -187,5 +191,5 @@ class ScenarioController:
     def _is_over(self) -> bool:
         return self._current is None
 
-    def _has_changed(self) -> bool:
+    def _has_failed_over_or_ended(self) -> bool:
         return self._has_failed_over or self._is_over()

@@ -30,12 +30,12 @@ class SteppedController(ABC):
 
     def __init__(self, test: Test, generator: Generator, first_unit: int, max_wait: int) -> None:
         self._generator = generator
-        self._units = count(first_unit)
-        self._patience = max_wait
+        self._unit_ids = count(first_unit)
+        self._max_wait = max_wait
         self._length = NEVER if test.open_ended else test.time
         self._now = self._end = 0
         self._outbox: list[Action] = []
-        self._steps = self._course()
+        self._steps = self._run_steps()
         self._until: Until | None = Until(0)
         """The time or condition that ends the current step, or None after the last step."""
 
@@ -45,7 +45,7 @@ class SteppedController(ABC):
     def end(self) -> None:
         self._until = None
 
-    def is_due(self, fault: Fault, now: int) -> None:
+    def on_outage_due(self, fault: Fault, now: int) -> None:
         raise AssertionError("a plan that chooses its faults has no outages")
 
     def actions(self, now: int) -> list[Action]:
@@ -61,7 +61,7 @@ class SteppedController(ABC):
         return latest if self._until is None else min(latest, self._until.time, self._end)
 
     def deadline(self, now: int) -> int:
-        return now if self._until is None else now + self._patience
+        return now if self._until is None else now + self._max_wait
 
     @abstractmethod
     def began(self, unit: Unit, now: int) -> bool: ...
@@ -84,11 +84,11 @@ class SteppedController(ABC):
         self._generator.update(update)
 
     @abstractmethod
-    def _course(self) -> Steps: ...
+    def _run_steps(self) -> Steps: ...
 
     def _inject(self, **fields: Any) -> int:
         """Begin a fault, and return its number."""
-        fault = Fault(unit=next(self._units), at=self._now, **fields)
+        fault = Fault(unit=next(self._unit_ids), at=self._now, **fields)
         self._outbox.append(Inject(fault))
         return fault.unit
 

@@ -11,7 +11,7 @@ from splitbrain.support.units import SECOND
 
 from ...definition.generators import Context, Generator, Request, Step, Update, Wait, soonest
 
-LONGEST: Final = SECOND
+MAX_PAUSE_NS: Final = SECOND
 
 
 class Backoff:
@@ -20,11 +20,11 @@ class Backoff:
     def __init__(self, generator: Generator) -> None:
         self._generator = generator
         self._failing_since: dict[int, int] = {}
-        self._rests_until: dict[int, int] = {}
+        self._paused_until: dict[int, int] = {}
 
     def next(self, context: Context) -> Step:
-        ready = tuple(thread for thread in context.free if self._rests_until.get(thread, 0) <= context.now)
-        pauses = [Wait(self._rests_until[thread]) for thread in context.free if thread not in ready]
+        ready = tuple(thread for thread in context.free if self._paused_until.get(thread, 0) <= context.now)
+        pauses = [Wait(self._paused_until[thread]) for thread in context.free if thread not in ready]
         step = self._generator.next(Context(context.now, ready, context.threads)) if ready else Wait()
         if isinstance(step, Request) and step.thread is None:
             return replace(step, thread=ready[0])
@@ -39,4 +39,4 @@ class Backoff:
             self._failing_since.pop(thread, None)
         else:
             since = self._failing_since.setdefault(thread, completion.time)
-            self._rests_until[thread] = completion.time + min(LONGEST, completion.time - since)
+            self._paused_until[thread] = completion.time + min(MAX_PAUSE_NS, completion.time - since)

@@ -17,7 +17,7 @@ from splitbrain.support.units import MILLISECOND
 from ...definition.generators import Context, Generator, Request, Step, Update, Wait, soonest
 from .pending_reads import PendingReads
 
-RECENT: Final = 9
+LATENCY_SAMPLES: Final = 9
 """An operation type's latency is the median of this many recent samples."""
 
 
@@ -45,17 +45,17 @@ class ChurnRequests:
         writes: Sequence[Callable[[], Request]],
         reconfigure: Callable[[], Request] | None,
     ) -> None:
-        self.owed = pending_reads
+        self.pending_reads = pending_reads
         self.served_at: dict[str, int] = {}
         """For each server whose last operation has succeeded, when that operation began."""
         self._workload = workload
         self._reconfigure = reconfigure
         self._writes = cycle(writes) if writes and pending_reads.reads else None
         self._key: Value = next(iter(pending_reads.reads), None)
-        self._acknowledged = self._key
+        self._last_acknowledged_key = self._key
         self._waiting: list[TargetedRequest] = []
         self._open: dict[int, TargetedRequest] = {}
-        self._latencies: defaultdict[str, deque[int]] = defaultdict(lambda: deque(maxlen=RECENT))
+        self._latencies: defaultdict[str, deque[int]] = defaultdict(lambda: deque(maxlen=LATENCY_SAMPLES))
 
     @property
     def latency(self) -> int:
@@ -69,22 +69,22 @@ class ChurnRequests:
 
     def route_to(self, server: str) -> None:
         """For clients that choose a server themselves: attribute all further requests to this one."""
-        self.owed.contacts = [server] * len(self.owed.contacts)
+        self.pending_reads.contacts = [server] * len(self.pending_reads.contacts)
 
     def read(self, server: str, timeout: int | None) -> TargetedRequest:
         """Read the key of the write that was acknowledged last. A server that is behind lacks that write."""
-        return self.read_key(server, self._acknowledged, timeout)
+        return self.read_key(server, self._last_acknowledged_key, timeout)
 
     def read_key(self, server: str, key: Value, timeout: int | None) -> TargetedRequest:
-        return self._add(server, self.owed.reads.get(key), timeout)
+        return self._add(server, self.pending_reads.reads.get(key), timeout)
 
-    def read_owed(self, server: str, timeout: int | None) -> list[TargetedRequest]:
-        return [self.read_key(server, key, timeout) for key in self.owed.owed_by(server)]
+    def read_pending(self, server: str, timeout: int | None) -> list[TargetedRequest]:
+        return [self.read_key(server, key, timeout) for key in self.pending_reads.keys_for(server)]
 
     def write(self, server: str, timeout: int | None) -> TargetedRequest:
         return self._add(server, self._plain_write(), timeout)
 
-    def work(self, server: str, timeout: int | None) -> TargetedRequest:
+    def send_workload_request(self, server: str, timeout: int | None) -> TargetedRequest:
         """Any request of the workload, such as a compare-and-set."""
         return self._add(server, None, timeout)
 
@@ -95,16 +95,16 @@ class ChurnRequests:
 
     def change_key(self) -> None:
         """Direct later writes to the oldest key without pending reads, or else to the oldest of all."""
-        written = self.owed.written
-        by_age = [*(key for key in self.owed.reads if key not in written), *written]
-        self._key = min(by_age, key=self.owed.is_owed, default=None)
+        written = self.pending_reads.written
+        by_age = [*(key for key in self.pending_reads.reads if key not in written), *written]
+        self._key = min(by_age, key=self.pending_reads.is_pending, default=None)
 
     def skip_key(self) -> None:
         """Further writes take the next key in turn, so writes that start together have different keys."""
-        if keys := [*self.owed.reads]:
+        if keys := [*self.pending_reads.reads]:
             self._key = keys[(keys.index(self._key) + 1) % len(keys)]
 
-    def forget(self, server: str | None = None) -> None:
+    def drop_unsent(self, server: str | None = None) -> None:
         """Drop the unsent requests for one server, or for all servers."""
         for targeted in self._waiting:
             targeted.is_over = server in (None, targeted.server)
@@ -113,7 +113,9 @@ class ChurnRequests:
     def next(self, context: Context) -> Step:
         waits = [Wait()]
         for thread in context.free:
-            targeted = next((queued for queued in self._waiting if queued.server == self.owed.contacts[thread]), None)
+            targeted = next(
+                (queued for queued in self._waiting if queued.server == self.pending_reads.contacts[thread]), None
+            )
             if targeted is None:
                 continue
             step = targeted.request or self._workload.next(Context(context.now, (thread,), context.threads))
@@ -129,7 +131,7 @@ class ChurnRequests:
         op = update.op
         completion = update.completion
         targeted = self._open[update.thread]
-        self.owed.update(update)
+        self.pending_reads.update(update)
         if targeted.request is None:
             self._workload.update(update)
         if completion is None:
@@ -141,15 +143,15 @@ class ChurnRequests:
             return
         self.served_at[targeted.server] = op.time
         self._latencies[op.f].append(completion.time - op.time)
-        if targeted.request is not None and op.key in self.owed.reads and not self.owed.is_read(op):
-            self._acknowledged = op.key
+        if targeted.request is not None and op.key in self.pending_reads.reads and not self.pending_reads.is_read(op):
+            self._last_acknowledged_key = op.key
 
     def _plain_write(self) -> Request | None:
         """The workload makes the whole request, because a value may fit only its own key."""
         if self._writes is None:
             return None
         make_write = next(self._writes)
-        candidates = islice(iter(make_write, None), 4 * len(self.owed.reads))
+        candidates = islice(iter(make_write, None), 4 * len(self.pending_reads.reads))
         return next((write for write in candidates if write.key == self._key), None)
 
     def _add(self, server: str, request: Request | None, timeout: int | None) -> TargetedRequest:

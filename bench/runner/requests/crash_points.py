@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from random import Random
 
-from splitbrain.nemesis.search_tuning import FAST
+from splitbrain.nemesis.search_tuning import BURST_INTERVAL_NS
 
 from ...definition.generators import Context, Generator, Request, Stagger, Step, Update, Wait
 
@@ -19,7 +19,7 @@ class CrashPointRequests:
         self.successes = 0
         self._reads_first = _ReadsFirst(workload, reads)
         self._slow = Stagger(pace, random, self._reads_first)
-        self._fast = Stagger(min(pace, FAST), random, self._reads_first)
+        self._fast = Stagger(min(pace, BURST_INTERVAL_NS), random, self._reads_first)
         self._served: dict[int, int] = {}
         """For each client that was ever served, when its last successful operation began."""
 

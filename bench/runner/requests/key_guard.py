@@ -16,12 +16,12 @@ from typing import Final
 
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Unit
-from splitbrain.nemesis.search_tuning import READ_GAP, READ_TRIES
+from splitbrain.nemesis.search_tuning import READ_GAP_NS, READ_TRIES
 
 from ...definition.generators import Context, Generator, Request, Step, Update, Wait, soonest
 from .pending_reads import PendingReads
 
-DRAWS: Final = 50
+MAX_ATTEMPTS: Final = 50
 """The maximum number of workload requests to generate in search of one for a free key."""
 
 
@@ -29,15 +29,15 @@ class KeyGuard:
     """Decides which keys are held, and which reads are due. `FreeKeys` and `GuardReads` follow it."""
 
     def __init__(self, pending_reads: PendingReads) -> None:
-        self._owed = pending_reads
-        self._spare = next(iter(pending_reads.reads))
+        self._pending_reads = pending_reads
+        self._free_key = next(iter(pending_reads.reads))
         self._active: dict[int, Unit] = {}
         self._held: list[Value] = []
         self._to_read: list[Value] = []
         """The keys that are read now, because a fault has ended. They are held too."""
         self._failures: Counter[str] = Counter()
-        self._next_try: dict[str, int] = {}
-        self._asked: dict[int, str] = {}
+        self._retry_at: dict[str, int] = {}
+        self._server_by_reader: dict[int, str] = {}
         """The server of each thread that works on one of these reads."""
 
     def holds(self, key: Value) -> bool:
@@ -51,9 +51,9 @@ class KeyGuard:
     def ended(self, unit_id: int, now: int) -> None:
         """Schedule reads of the held keys. A stopped server may also have lost older writes, so read all keys there."""
         if unit := self._active.pop(unit_id, None):
-            self._owed.owe(self._owed.contacts, self._held, now)
-            self._owed.owe(unit.nodes, self._written, now)
-            self._to_read = [*filter(self._owed.is_owed, self._written)]
+            self._pending_reads.add(self._pending_reads.contacts, self._held, now)
+            self._pending_reads.add(unit.nodes, self._written, now)
+            self._to_read = [*filter(self._pending_reads.is_pending, self._written)]
             self._held = []
             self._failures.clear()
 
@@ -63,44 +63,49 @@ class KeyGuard:
             return Wait(None)
         waits = []
         for thread in context.free:
-            server = self._owed.contacts[thread]
-            keys = [key for key in self._owed.owed_by(server) if key in self._to_read]
-            if not keys or server in self._asked.values() or self._is_away(server):
+            server = self._pending_reads.contacts[thread]
+            keys = [key for key in self._pending_reads.keys_for(server) if key in self._to_read]
+            if not keys or server in self._server_by_reader.values() or self._is_away(server):
                 continue
-            if context.now >= self._next_try.get(server, 0):
-                self._asked[thread] = server
-                return replace(self._owed.reads[keys[0]], thread=thread)
-            waits.append(self._next_try[server])
+            if context.now >= self._retry_at.get(server, 0):
+                self._server_by_reader[thread] = server
+                return replace(self._pending_reads.reads[keys[0]], thread=thread)
+            waits.append(self._retry_at[server])
         return Wait(min(waits, default=None))
 
-    def has_asked(self, thread: int) -> bool:
-        return thread in self._asked
+    def is_reading(self, thread: int) -> bool:
+        return thread in self._server_by_reader
 
     def update(self, update: Update) -> None:
         op, completion = update.op, update.completion
-        self._owed.update(update)
+        self._pending_reads.update(update)
         if completion is None:
-            if self._active and op.key != self._spare and op.key in self._owed.reads and not self._owed.is_read(op):
+            if (
+                self._active
+                and op.key != self._free_key
+                and op.key in self._pending_reads.reads
+                and not self._pending_reads.is_read(op)
+            ):
                 self._held.append(op.key)
             return
-        server = self._asked.pop(update.thread, None)
+        server = self._server_by_reader.pop(update.thread, None)
         if server is not None and completion.outcome != "ok":
             self._try_later(server, completion.time)
-        self._to_read = [*filter(self._owed.is_owed, self._to_read)]
+        self._to_read = [*filter(self._pending_reads.is_pending, self._to_read)]
 
     @property
     def _written(self) -> list[Value]:
-        return [key for key in self._owed.written if key != self._spare]
+        return [key for key in self._pending_reads.written if key != self._free_key]
 
     def _is_away(self, server: str) -> bool:
         """Return whether a fault targets the server. A read there would block a client until its timeout."""
         return any(server in unit.chosen for unit in self._active.values())
 
     def _try_later(self, server: str, now: int) -> None:
-        self._next_try[server] = now + READ_GAP * 2 ** min(self._failures[server], READ_TRIES)
+        self._retry_at[server] = now + READ_GAP_NS * 2 ** min(self._failures[server], READ_TRIES)
         self._failures[server] += 1
         if self._failures[server] >= READ_TRIES:
-            self._owed.forgive(server)
+            self._pending_reads.clear(server)
 
 
 class FreeKeys:
@@ -111,7 +116,7 @@ class FreeKeys:
         self._workload = workload
 
     def next(self, context: Context) -> Step:
-        for _ in range(DRAWS):
+        for _ in range(MAX_ATTEMPTS):
             step = self._workload.next(context)
             if not isinstance(step, Request) or not self._guard.holds(step.key):
                 break
@@ -135,10 +140,10 @@ class GuardReads:
         step = self._generator.next(context)
         if isinstance(step, Wait):
             return soonest([step, read])
-        has_more = read.until is not None or any(map(self._guard.has_asked, context.threads))
+        has_more = read.until is not None or any(map(self._guard.is_reading, context.threads))
         return read if has_more and not isinstance(step, Request) else step
 
     def update(self, update: Update) -> None:
-        if not self._guard.has_asked(update.thread):
+        if not self._guard.is_reading(update.thread):
             self._generator.update(update)
         self._guard.update(update)

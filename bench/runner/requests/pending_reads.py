@@ -19,29 +19,29 @@ class PendingReads:
         self.contacts = contacts
         self.written: list[Value] = []
         """The keys that were written, the latest last."""
-        self._owed_since: dict[str, dict[Value, int]] = {server: {} for server in contacts}
+        self._pending_since: dict[str, dict[Value, int]] = {server: {} for server in contacts}
         self._seen: dict[Value, list[Value]] = {}
         """The values that each key was read with since its last acknowledged write."""
 
-    def owed_by(self, server: str) -> list[Value]:
-        return [*self._owed_since.get(server, ())]
+    def keys_for(self, server: str) -> list[Value]:
+        return [*self._pending_since.get(server, ())]
 
-    def latest_owed_by(self, server: str, count: int) -> list[Value]:
-        pending = self._owed_since[server]
+    def latest_keys_for(self, server: str, count: int) -> list[Value]:
+        pending = self._pending_since[server]
         return sorted(pending, key=pending.__getitem__)[-count:]
 
-    def is_owed(self, key: Value) -> bool:
-        return any(key in keys for keys in self._owed_since.values())
+    def is_pending(self, key: Value) -> bool:
+        return any(key in keys for keys in self._pending_since.values())
 
     def is_read(self, op: Invocation) -> bool:
         return op.key in self.reads and op.f == self.reads[op.key].f
 
-    def owe(self, servers: Iterable[str], keys: Sequence[Value], now: int) -> None:
-        for server in filter(self._owed_since.__contains__, servers):
-            self._owed_since[server] |= dict.fromkeys(keys, now)
+    def add(self, servers: Iterable[str], keys: Sequence[Value], now: int) -> None:
+        for server in filter(self._pending_since.__contains__, servers):
+            self._pending_since[server] |= dict.fromkeys(keys, now)
 
-    def forgive(self, server: str) -> None:
-        self._owed_since[server].clear()
+    def clear(self, server: str) -> None:
+        self._pending_since[server].clear()
 
     def update(self, update: Update) -> None:
         op, completion = update.op, update.completion
@@ -50,23 +50,23 @@ class PendingReads:
         is_ok = completion is not None and completion.outcome == "ok"
         if not self.is_read(op):
             self.written = [*(key for key in self.written if key != op.key), op.key]
-            self.owe(self._owed_since, [op.key], (completion or op).time)
+            self.add(self._pending_since, [op.key], (completion or op).time)
             if is_ok:
                 self._seen.pop(op.key, None)
         elif completion is not None and is_ok:
-            self._has_read(self.contacts[update.thread], op, completion.output, completion.time)
+            self._record_read(self.contacts[update.thread], op, completion.output, completion.time)
 
-    def _has_read(self, server: str, read: Invocation, value: Value, now: int) -> None:
+    def _record_read(self, server: str, read: Invocation, value: Value, now: int) -> None:
         """Record a successful read. If its value is new, the other servers must be read again.
 
         A new value may correctly come from a write with an unknown outcome, but then the others must have it too. A
         value seen before triggers no reads, or two servers that differ would be read forever.
         """
-        pending = self._owed_since[server]
+        pending = self._pending_since[server]
         if read.key in pending and pending[read.key] <= read.time:
             del pending[read.key]
         seen = self._seen.setdefault(read.key, [])
         if value not in seen:
             if seen:
-                self.owe((other for other in self._owed_since if other != server), [read.key], now)
+                self.add((other for other in self._pending_since if other != server), [read.key], now)
             seen.append(value)

@@ -25,7 +25,7 @@ Task = Literal["rest", "workload", "flood", "read all", "round", "write"]
 
 PLAIN_WRITES: Final = ("write", "put", "set", "append")
 WITNESSES: Final = 3
-GROWTH: Final = 4
+BACKOFF_FACTOR: Final = 4
 """Each further try of a request waits this many times longer."""
 
 
@@ -48,7 +48,7 @@ class Rounds:
         writes: Sequence[Callable[[], Request]],
         *,
         pace: int,
-        slowest: int,
+        max_gap: int,
         random: Random,
     ) -> None:
         self.latency = 0
@@ -57,13 +57,13 @@ class Rounds:
         self._reads = {read.key: read for read in reads} if writes else {}
         self._writes = writes if reads else ()
         self._pace = pace
-        self._slowest = slowest
+        self._max_gap = max_gap
         self._random = random
         self._written: dict[Value, Request] = {}
         """The reads of the keys that were written."""
         self._last_key: Value = None
         self._next_write: Request | None = None
-        self._of_workload: set[int] = set()
+        self._workload_threads: set[int] = set()
         """The threads whose open request came from the workload."""
         self._task: Task = "rest"
         self._since = 0
@@ -124,21 +124,21 @@ class Rounds:
                 return self._write(context)
             case "rest":
                 return self._witness(context)
-        step = self._try(context)
+        step = self._required_request(context)
         if isinstance(step, Request):
-            self._due, self._gap = context.now + self._gap, min(GROWTH * self._gap, self._slowest)
+            self._due, self._gap = context.now + self._gap, min(BACKOFF_FACTOR * self._gap, self._max_gap)
         return step
 
     def update(self, update: Update) -> None:
         op, completion = update.op, update.completion
-        if update.thread in self._of_workload:
+        if update.thread in self._workload_threads:
             self._workload.update(update)
         if completion is None:
             if op.key in self._reads and not self._is_read(op):
                 self._written[op.key] = self._reads[op.key]
                 self._last_key = op.key
             return
-        self._of_workload.discard(update.thread)
+        self._workload_threads.discard(update.thread)
         if completion.outcome == "ok" and op.time >= self._since and self._task in ("read all", "round"):
             self._succeeded(update.thread, op, completion)
 
@@ -150,7 +150,7 @@ class Rounds:
         self._writes_left = self._witnesses = 0
         self._reader = None
 
-    def _try(self, context: Context) -> Step:
+    def _required_request(self, context: Context) -> Step:
         """The request that has to succeed next."""
         if self._task == "read all":
             return next(iter(self._unread.values()))
@@ -196,5 +196,5 @@ class Rounds:
     def _from_workload(self, context: Context) -> Step:
         step = self._workload.next(context)
         if isinstance(step, Request):
-            self._of_workload.add(context.free[0] if step.thread is None else step.thread)
+            self._workload_threads.add(context.free[0] if step.thread is None else step.thread)
         return step

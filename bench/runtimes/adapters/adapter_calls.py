@@ -74,13 +74,13 @@ def set_up(database: Database, site: Site) -> str:
 
 def differences(database: Database, sites: Sequence[Site]) -> str:
     """Describe how the servers differ, or return "" if they agree. A failed `assert` counts as a difference."""
-    return _complaint(lambda: database.differences(sites))
+    return _failure_message(lambda: database.differences(sites))
 
 
 def check(database: Database, site: Site, name: str) -> str:
     """Run the named check. Return its failure message, or "" if it passes."""
     run = next(candidate.run for candidate in database.checks() if candidate.name == name)
-    return _complaint(lambda: _text(run(site)))
+    return _failure_message(lambda: _validate_check_result(run(site)))
 
 
 def remove_member(database: Database, site: Site, member: Site) -> None:
@@ -101,14 +101,14 @@ def _attempt(method: str, database: Database, site: Site) -> str:
     return ""
 
 
-def _complaint(run_check: Callable[[], str | None]) -> str:
+def _failure_message(run_check: Callable[[], str | None]) -> str:
     try:
         return str(run_check() or "")
     except AssertionError as error:
         return f"{str(error) or 'an assertion failed'} ({line_of(error)})"
 
 
-def _text(returned: object) -> str | None:
+def _validate_check_result(returned: object) -> str | None:
     """Validate a check's return value. Without this, a check that signals failure with False would pass."""
     if returned is None or isinstance(returned, str):
         return returned

@@ -23,7 +23,7 @@ from ..processes.workspace import Workspace
 from ..runtime import RuntimeRecord, StoppedProcess
 from . import adapter_calls
 from .programs import chosen_programs, find
-from .server import POLL_INTERVAL, Server
+from .server import POLL_INTERVAL_SECONDS, Server
 
 CLIENTS: Final = "clients"
 """The node name to which the assertions of all workers are attributed."""
@@ -42,14 +42,14 @@ class Backend(ABC):
     mailbox: Mailbox[Any]
     addresses: Mapping[str, str]
     """The address of each server."""
-    calm_look = POLL_INTERVAL
+    idle_poll_seconds = POLL_INTERVAL_SECONDS
     """Seconds between polls of a server's role while no fault is waiting for a role."""
-    recalls_workers = False
+    reuses_workers = False
     """Whether a client's worker may be reused after a timeout."""
 
     def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
         assert setting.system.database is not None
-        self.setting = setting
+        self.config = setting
         self.database = setting.system.database
         self.workspace = workspace
         self.directory = workspace.path
@@ -64,7 +64,7 @@ class Backend(ABC):
         """Create a server and its empty directory, without starting it. Its assertions go to `deliver`."""
 
     @abstractmethod
-    def place(self, node: str) -> WorkerLocation:
+    def worker_location(self, node: str) -> WorkerLocation:
         """Return where the workers of a server or client run."""
 
     @abstractmethod
@@ -75,30 +75,30 @@ class Backend(ABC):
     def launcher(self) -> Launcher:
         """The worker launcher. It starts on first use, so that it can load the driver while the first servers start."""
         if self._launcher is None:
-            test = self.setting.test
+            test = self.config.test
             by_name = partial(adapter_calls.named, test.system, test.workload)
-            variables = {} if self.assertions is None else self.assertions.new()
+            variables = {} if self.assertions is None else self.assertions.assign_file()
             self._launcher = self.new_launcher(adapter_calls.for_workers(self.database), by_name, variables)
         return self._launcher
 
     def caller(self, node: str) -> Caller:
         """Return a caller that runs adapter methods in the node's network."""
-        return Caller(self.launcher, self.place(node))
+        return Caller(self.launcher, self.worker_location(node))
 
     def collect_assertions(self, deliver: Deliver) -> None:
         """Give the workers a file for assertions. This must come before the first use of `launcher`."""
-        if self.setting.test.rules.has_assertion_files:
+        if self.config.test.rules.has_assertion_files:
             self.assertions = AssertionFiles(CLIENTS, self.workspace.path, deliver, self.directory)
 
     def read_assertions(self) -> None:
         """Deliver the new assertions of the workers."""
         if self.assertions is not None:
-            self.assertions.look()
+            self.assertions.poll()
 
     def programs(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
         """Return the paths of the database's programs, and the paths that replace them in an upgrade."""
         programs = programs_of(self.database)
-        test = self.setting.test
+        test = self.config.test
         chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
         return find(programs, chosen), newer
 
@@ -124,19 +124,19 @@ class Backend(ABC):
         """See `TracedRuntime`. Called only on a backend with a tracer."""
         raise NotImplementedError
 
-    def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
+    def describe_unsupported_features(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
         """Describe the unsupported features that the servers used, including any that `error` reveals."""
         return []
 
-    def partners(self, op: Invocation) -> list[str]:
+    def contacted_servers(self, op: Invocation) -> list[str]:
         """Return the servers that the client contacted since the operation began, most recent last, if known."""
         return []
 
-    def silent_servers(self) -> str:
+    def silent_servers_warning(self) -> str:
         """Return a warning about servers that had no traffic with other servers, or "" if none are known."""
         return ""
 
-    def completed(self, record: RuntimeRecord) -> RuntimeRecord:
+    def extend_record(self, record: RuntimeRecord) -> RuntimeRecord:
         """Return the runtime's record with the backend's observations added."""
         return record
 

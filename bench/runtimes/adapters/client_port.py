@@ -13,15 +13,15 @@ from splitbrain.systems.stores.adapter import StoreAdapter
 from .listening import port_of
 from .server import Server
 
-SETTLED: Final = 10 * SECOND
+SETTLE_TIME_NS: Final = 10 * SECOND
 """How long a server must show no change to count as started."""
-BUSY: Final = 0.25
+BUSY_CPU_SECONDS: Final = 0.25
 """Seconds of CPU time that count as a change."""
-LOOK: Final = SECOND // 2
+POLL_INTERVAL_NS: Final = SECOND // 2
 """The interval between polls of the server's ports."""
 
 
-class WrongPort:
+class WrongPortDetector:
     """Watches a server that is not ready, so that an adapter mistake is reported before `starts_within` expires.
 
     Many servers open their client port last, after a recovery or an election. So the wait ends early only if nothing
@@ -36,7 +36,7 @@ class WrongPort:
     def __init__(self, server: Server) -> None:
         self._server = server
         self._state: object = None
-        self._changed = self._next_look = 0
+        self._changed_at = self._next_poll_at = 0
 
     def explanation(self) -> str:
         server = self._server
@@ -52,18 +52,18 @@ class WrongPort:
         """Whether the server will not listen where its clients connect. `now` is in nanoseconds."""
         server, database = self._server, self._server.adapter
         has_custom_start = server.database.starts_within != Database.starts_within or defines(database, "ready")
-        if has_custom_start or now < self._next_look:
+        if has_custom_start or now < self._next_poll_at:
             return False
 
-        self._next_look = now + LOOK
+        self._next_poll_at = now + POLL_INTERVAL_NS
         endpoints = server.listens_at()
         log_size = server.log.stat().st_size if server.log.exists() else 0
         cpu_seconds = sum(_cpu_seconds(process.pid) for process in server.processes())
-        state = endpoints, log_size, cpu_seconds // BUSY
+        state = endpoints, log_size, cpu_seconds // BUSY_CPU_SECONDS
         if state != self._state:
             self._state = state
-            self._changed = now
-        if now - self._changed < SETTLED or not server.listens_elsewhere():
+            self._changed_at = now
+        if now - self._changed_at < SETTLE_TIME_NS or not server.listens_elsewhere():
             return False
 
         ports = {*map(port_of, endpoints)}

@@ -8,7 +8,7 @@ from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database, Site
 from splitbrain.systems.groups import adapter_of
 
-from ..assertions.files import VARIABLE
+from ..assertions.files import OUTPUT_VARIABLE
 from .adapter_errors import calling
 
 
@@ -21,7 +21,7 @@ def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
     with calling("commands", site.name):
         returned: object = database.commands(site)
         commands = [*returned] if _is_list(returned) else [returned]
-    argument_lists = [[_word(database, word) for word in command] for command in commands if _is_list(command)]
+    argument_lists = [[_as_argument(database, word) for word in command] for command in commands if _is_list(command)]
     if len(argument_lists) < len(commands):
         raise ContractError(
             f"{type(database).__name__}.commands returned {returned!r:.80}: return a list of commands, each a list of "
@@ -35,8 +35,8 @@ def environment_of(database: Database, site: Site) -> dict[str, str]:
     database, site = adapter_of(database, site)
     with calling("environment", site.name):
         variables = dict(database.environment(site))
-    if VARIABLE in variables and variables[VARIABLE] == os.environ.get(VARIABLE):
-        del variables[VARIABLE]  # An adapter that copies its own environment must not pass on the clients' file.
+    if OUTPUT_VARIABLE in variables and variables[OUTPUT_VARIABLE] == os.environ.get(OUTPUT_VARIABLE):
+        del variables[OUTPUT_VARIABLE]  # An adapter that copies its own environment must not pass on the clients' file.
     return variables
 
 
@@ -44,7 +44,7 @@ def _is_list(value: object) -> TypeGuard[Iterable[object]]:
     return isinstance(value, Iterable) and not isinstance(value, str | bytes)
 
 
-def _word(database: Database, word: object) -> str:
+def _as_argument(database: Database, word: object) -> str:
     if isinstance(word, str):
         return word
     if isinstance(word, os.PathLike):

@@ -6,8 +6,8 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-PAGE: Final = 4096
-MOST_BITS: Final = 8
+PAGE_BYTES: Final = 4096
+MAX_FLIPPED_BITS: Final = 8
 
 
 def stored_files(directory: Path) -> dict[Path, int]:
@@ -24,25 +24,25 @@ def corrupt(directory: Path, prepared: Mapping[Path, int], random: Random) -> st
     """
     paths = [path for path, time in stored_files(directory).items() if prepared.get(path) != time]
     for path in random.sample(paths, len(paths)):
-        if os.access(path, os.R_OK | os.W_OK) and (used := _used_parts(path)):
-            damage = random.choice((_flip_bits, _cut_end))
+        if os.access(path, os.R_OK | os.W_OK) and (used := _data_ranges(path)):
+            damage = random.choice((_flip_bits, _truncate))
             return f"{path.relative_to(directory)}: {damage(path, used, random)}"
     return ""
 
 
-def _used_parts(path: Path) -> list[range]:
+def _data_ranges(path: Path) -> list[range]:
     """Return each nonzero page's byte range, without trailing zeros. A preallocated log is mostly zeros."""
     parts = []
-    zeros = bytes(PAGE)
+    zeros = bytes(PAGE_BYTES)
     with path.open("rb") as file:
-        for number, page in enumerate(iter(lambda: file.read(PAGE), b"")):
+        for number, page in enumerate(iter(lambda: file.read(PAGE_BYTES), b"")):
             if page != zeros and (length := len(page.rstrip(b"\0"))):
-                parts.append(range(number * PAGE, number * PAGE + length))
+                parts.append(range(number * PAGE_BYTES, number * PAGE_BYTES + length))
     return parts
 
 
 def _flip_bits(path: Path, used: list[range], random: Random) -> str:
-    offsets = sorted({random.choice(random.choice(used)) for _ in range(random.randint(1, MOST_BITS))})
+    offsets = sorted({random.choice(random.choice(used)) for _ in range(random.randint(1, MAX_FLIPPED_BITS))})
     with path.open("r+b", buffering=0) as file:
         for offset in offsets:
             (byte,) = os.pread(file.fileno(), 1, offset)
@@ -51,7 +51,7 @@ def _flip_bits(path: Path, used: list[range], random: Random) -> str:
     return f"a bit flipped in {noun} {' '.join(map(str, offsets))}"
 
 
-def _cut_end(path: Path, used: list[range], random: Random) -> str:
+def _truncate(path: Path, used: list[range], random: Random) -> str:
     """Truncate the file. The number of lost data bytes is log-uniform, so small losses are as likely as large ones."""
     before, end = path.stat().st_size, used[-1].stop
     size = end - int(end ** random.random())

@@ -6,7 +6,7 @@ from splitbrain.errors import ContractError, UsageError
 from splitbrain.systems.database import Database
 from splitbrain.systems.groups import defines
 
-from ..crash import ending, error_in
+from ..crash import describe_exit_code, error_in
 from .backend import Backend
 from .log_summary import log_summary
 from .server import Server
@@ -21,15 +21,15 @@ class ServerDiagnostics:
         self._database = database
         self._backend = backend
         self._servers = servers
-        self._keeps_logs = bool(backend.setting.logs)
+        self._keeps_logs = bool(backend.config.logs)
 
     def describe_exit(self, server: Server, code: int) -> str:
-        return f"{server.name} exited unexpectedly, {ending(code)}: {self.quote_log(server)}{self.job_advice(code)}"
+        return f"{server.name} exited unexpectedly, {describe_exit_code(code)}: {self.quote_log(server)}{self.job_advice(code)}"
 
     def describe_not_ready(self, server: Server) -> str:
         endpoints = (*server.listens_at(), *(f"{endpoint} (UDP)" for endpoint in server.udp_ports()))
         listening = " and ".join(endpoints) or "no port"
-        waits = server.waits or "it did not respond"
+        waits = server.not_ready_reason or "it did not respond"
         location = f"It listens at {listening}; its address is {server.site.address}"
         return f"{waits}. {location}. {self.quote_log(server)}{self.readiness_advice}"
 
@@ -41,7 +41,9 @@ class ServerDiagnostics:
 
     def note_simulator_limits(self, error: BaseException | None) -> None:
         """If the servers fail to start or serve, add a note on the unsupported features that they used."""
-        if isinstance(error, ContractError) and (limits := self._backend.limits(self._servers, str(error))):
+        if isinstance(error, ContractError) and (
+            limits := self._backend.describe_unsupported_features(self._servers, str(error))
+        ):
             unnamed = "".join(f"{limit}; " for limit in limits if limit not in str(error))
             error.add_note(f"{unnamed}this simulator limitation may be the cause, so try --mode real")
 

@@ -27,26 +27,26 @@ def without_drivers(load: Callable[[], T]) -> T:
         sys.meta_path.remove(_FINDER)
 
 
-class _StandIn(type):
+class _Stub(type):
     """A stub for a name in a missing package. Usable as a base class, annotation or exception, but cannot be called."""
 
-    def __getattr__(cls, name: str) -> "_StandIn":
-        return _stand_in(cls.__module__, name)
+    def __getattr__(cls, name: str) -> "_Stub":
+        return _new_stub(cls.__module__, name)
 
-    def __getitem__(cls, _: object) -> "_StandIn":
+    def __getitem__(cls, _: object) -> "_Stub":
         return cls
 
     def __call__(cls, *_: object, **__: object) -> NoReturn:
         raise UsageError(f"the adapter calls {cls.__module__}.{cls.__name__} on this host: install it there")
 
 
-def _stand_in(module: str, name: str) -> _StandIn:
+def _new_stub(module: str, name: str) -> _Stub:
     if name.startswith("__"):
         raise AttributeError(name)
-    return _StandIn(name, (Exception,), {"__module__": module})
+    return _Stub(name, (Exception,), {"__module__": module})
 
 
-class _Finder:
+class _StubFinder:
     def __init__(self) -> None:
         self.packages: set[str] = set()
 
@@ -59,9 +59,9 @@ class _Finder:
         """Use the default module creation."""
 
     def exec_module(self, module: ModuleType) -> None:
-        vars(module)["__getattr__"] = lambda name: _stand_in(module.__name__, name)
+        vars(module)["__getattr__"] = lambda name: _new_stub(module.__name__, name)
 
 
-_FINDER: Final = _Finder()
+_FINDER: Final = _StubFinder()
 """Shared by the whole process, because a stub package stays loaded, and a later adapter may import a submodule of it.
 """

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from random import Random
 
-from splitbrain.nemesis.family import DISKS, Family
+from splitbrain.nemesis.family import FILE_ERRORS, Family
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.nemesis.loss import Loss
 
@@ -16,7 +16,7 @@ from ..processes.recorder import Recorder
 from ..processes.supervisor import Supervisor
 from ..tracer.disk import TracedDisk
 from .corruption import corrupt, stored_files
-from .members import Members
+from .members import MembershipChanges
 from .server import Server
 
 
@@ -27,16 +27,16 @@ class DatabaseSupervisor(Supervisor[Server]):
         self, servers: Mapping[str, Server], recorder: Recorder, caller: Callable[[str], Caller], clock: RunClock
     ) -> None:
         super().__init__(servers)
-        self.members = Members(servers, caller, self.start, clock)
+        self.members = MembershipChanges(servers, caller, self.start, clock)
         self._recorder = recorder
-        self._failing: dict[tuple[str, int], tuple[Effect, int]] = {}
+        self._disk_faults: dict[tuple[str, int], tuple[Effect, int]] = {}
         """By (server, fault id): the disk fault's effect, and the disk's count of failed calls when the fault began."""
-        self._prepared: dict[str, Mapping[Path, int]] = {}
+        self._initial_files: dict[str, Mapping[Path, int]] = {}
         """The files that each server had before its first start."""
 
     def start(self, name: str) -> None:
-        if name not in self._prepared:
-            self._prepared[name] = stored_files(self._directory(name))
+        if name not in self._initial_files:
+            self._initial_files[name] = stored_files(self._directory(name))
         super().start(name)
 
     def kill(self, name: str, family: Family) -> None:
@@ -55,47 +55,47 @@ class DatabaseSupervisor(Supervisor[Server]):
         self._recorder.role(name, "")
 
     def resume(self, name: str) -> None:
-        self._recorder.role(name, self.seen[name].role)
+        self._recorder.role(name, self.states[name].role)
         super().resume(name)
 
-    def hamper(self, name: str, fault: Fault, effect: Effect) -> None:
-        disk = self.seen[name].disk
-        if disk is None or fault.family not in DISKS:
-            super().hamper(name, fault, effect)
+    def restrict(self, name: str, fault: Fault, effect: Effect) -> None:
+        disk = self.states[name].disk
+        if disk is None or fault.family not in FILE_ERRORS:
+            super().restrict(name, fault, effect)
             return
-        self._failing[name, fault.unit] = effect, disk.count
+        self._disk_faults[name, fault.unit] = effect, disk.count
         if fault.family == "files.errors":
             disk.set(syncs="fail", rate=fault.rate)
         else:
             disk.set(writes="full", rate=fault.rate)
 
-    def relieve(self, name: str, unit: int) -> None:
-        disk = self.seen[name].disk
-        if disk is None or (name, unit) not in self._failing:
-            super().relieve(name, unit)
+    def lift_restriction(self, name: str, unit: int) -> None:
+        disk = self.states[name].disk
+        if disk is None or (name, unit) not in self._disk_faults:
+            super().lift_restriction(name, unit)
             return
-        effect, before = self._failing.pop((name, unit))
+        effect, before = self._disk_faults.pop((name, unit))
         effect.count += disk.count - before
         disk.set()
 
     def drift(self, name: str, gain: int) -> None:
-        self.seen[name].drift(gain)
+        self.states[name].drift(gain)
 
     def jump(self, name: str, step: int) -> None:
-        self.seen[name].jump(step)
+        self.states[name].jump(step)
 
     def track_writes(self, name: str) -> str:
-        return self.seen[name].track_writes()
+        return self.states[name].track_writes()
 
     def drop_writes(self, name: str) -> list[Loss]:
-        return self.seen[name].drop_writes()
+        return self.states[name].drop_writes()
 
     def corrupt(self, name: str, random: Random) -> str:
-        return corrupt(self._directory(name), self._prepared[name], random)
+        return corrupt(self._directory(name), self._initial_files[name], random)
 
     def _directory(self, name: str) -> Path:
         """Return the server's directory as Splitbrain sees it. Traced programs see it under a different path."""
-        server = self.seen[name]
+        server = self.states[name]
         return server.disk.directory if isinstance(server.disk, TracedDisk) else server.site.directory
 
 
@@ -117,6 +117,6 @@ class PacketLinks:
         self._network.disturb(src, dst, fault)
         self._trips.begin(src, dst, fault.unit, self._clock.now, fault)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         self._trips.end(src, dst, unit, self._clock.now)
-        self._network.mend(src, dst, unit)
+        self._network.restore(src, dst, unit)

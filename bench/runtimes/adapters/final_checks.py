@@ -8,11 +8,11 @@ from splitbrain.reports.model.record import Finding, Grade
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Check, Site
 
-from ..crash import named_sentence_of
+from ..crash import describe_exception
 from . import adapter_calls
 from .backend import Backend
-from .checks import Checked, run_checks
-from .server import POLL_INTERVAL, Server
+from .checks import CheckResults, run_checks
+from .server import POLL_INTERVAL_SECONDS, Server
 
 MIN_CONVERGENCE_SECONDS = 30.0
 """The least time that the servers get to converge."""
@@ -20,14 +20,14 @@ MIN_CONVERGENCE_SECONDS = 30.0
 
 class FinalChecks:
     def __init__(self, backend: Backend, servers: Mapping[str, Server]) -> None:
-        self.result = Checked()
-        self.objection: tuple[Grade, str] | None = None
+        self.result = CheckResults()
+        self.inconclusive_reason: tuple[Grade, str] | None = None
         """The verdict and its reason if a check could not finish, which keeps the run from passing."""
         self._backend = backend
         self._servers = servers
         self._clock = backend.clock
-        self._on_progress = backend.setting.say
-        liveness_seconds = (backend.setting.system.fault_model.liveness or 0) / SECOND
+        self._on_progress = backend.config.on_progress
+        liveness_seconds = (backend.config.system.fault_model.liveness or 0) / SECOND
         self._convergence_seconds = max(MIN_CONVERGENCE_SECONDS, liveness_seconds)
 
     def run(
@@ -39,17 +39,17 @@ class FinalChecks:
             with closing(self._backend.caller(self._backend.clients[0])) as call:
                 self.result = run_checks(checks, call, site, self._clock, should_continue)
 
-        self.result = Checked(problem="the checks did not finish")
+        self.result = CheckResults(problem="the checks did not finish")
         is_checking = self._clock.spawn(check)
         while is_checking():
             self._on_progress(", ".join(each.name for each in checks))
-            self._clock.sleep(POLL_INTERVAL)
+            self._clock.sleep(POLL_INTERVAL_SECONDS)
             poll_servers()
 
     def conclude(self) -> tuple[Finding, ...]:
         """Return the violation that `run` found, if any. Set `inconclusive_reason` if a check could not finish."""
         if self.result.problem:
-            self.objection = "unknown", self.result.problem
+            self.inconclusive_reason = "unknown", self.result.problem
         return (self.result.finding,) if self.result.finding else ()
 
     def check_convergence(self, keys: Sequence[str]) -> tuple[Finding, ...]:
@@ -65,7 +65,7 @@ class FinalChecks:
             with closing(self._backend.caller(sites[0].name)) as call:
                 sentence = call(adapter_calls.differences, sites)
         except Exception as error:  # The history is complete, and must still be checked.
-            self.objection = "unknown", f"the check `differences` did not finish: {named_sentence_of(error)}"
+            self.inconclusive_reason = "unknown", f"the check `differences` did not finish: {describe_exception(error)}"
             return ()
         finding = Finding(monitor="convergence", sentence=sentence, node=sites[0].name, time=self._clock.now)
         return (finding,) if sentence else ()

@@ -15,7 +15,7 @@ from .application_contract import JOB_FILE
 from .traced_server import TracedServer
 
 
-class FirstStart:
+class FirstStartKiller:
     """Injects the kills, and logs them in `kills`.
 
     `servers` are the candidates, and `restart` kills and restarts one. `is_job` tells whether a request came from a
@@ -30,8 +30,10 @@ class FirstStart:
         workspace: Path,
         restart: Callable[[str], object],
     ) -> None:
-        self.units: list[Unit] = []
-        self._faults = {fault.at.n: fault for fault in faults if isinstance(fault.at, Trigger) and fault.in_first_start}
+        self.kills: list[Unit] = []
+        self._fault_by_write_number = {
+            fault.at.n: fault for fault in faults if isinstance(fault.at, Trigger) and fault.in_first_start
+        }
         self._servers = servers
         self._is_job = is_job
         self._restart = restart
@@ -40,17 +42,17 @@ class FirstStart:
         """The kinds of write seen so far. Each counts once, so that the next kill skips steps that every start repeats.
         """
 
-    def interrupts(self, call: Call, answer: InFlightMessage) -> bool:
+    def interrupts(self, call: Call, response: InFlightMessage) -> bool:
         """Kill the caller if a fault is planned for the write that this response confirms. Return whether it was
         killed.
         """
-        is_new_write = answer.commits and answer.kind not in self._writes
+        is_new_write = response.commits and response.kind not in self._writes
         if not is_new_write or not (victim := self._victim(call)):
             return False
-        self._writes.add(answer.kind)
-        if (fault := self._faults.get(len(self._writes))) is None:
+        self._writes.add(response.kind)
+        if (fault := self._fault_by_write_number.get(len(self._writes))) is None:
             return False
-        self.units.append(Unit(fault=fault, nodes=(victim,), writes=f"in its first start, after {answer.kind}"))
+        self.kills.append(Unit(fault=fault, nodes=(victim,), writes=f"in its first start, after {response.kind}"))
         if self._is_job(call):
             self._job_file.unlink()
         else:

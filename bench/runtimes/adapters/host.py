@@ -22,8 +22,8 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.database import Site, dial, ports_of, programs_of
 
 from ...definition import catalogue
-from ..assertions.files import AT_ONCE, Chunk, Deliver
-from ..processes.launch import dying_with_us
+from ..assertions.files import READ_BYTES, Chunk, Deliver
+from ..processes.launch import die_with_parent_prefix
 from ..processes.networks.network import Loopback, Network, Proxies
 from ..processes.shims.interceptor import Interceptor
 from .driver_stubs import without_drivers
@@ -31,7 +31,7 @@ from .local_server import LocalServer
 from .programs import find, versions
 from .server import Server
 
-LOG_AT_ONCE: Final = 1 << 18
+MAX_LOG_CHUNK_BYTES: Final = 1 << 18
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
@@ -46,7 +46,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     """The working directory in the unpacked bundle, from which relative paths start."""
     workload: str = ""
     groups: dict[str, str] = {}
-    proxies: int | None = None
+    proxy_seed: int | None = None
     """The seed of the proxies, if the server's connections go through proxies."""
 
 
@@ -67,8 +67,8 @@ class HostResponse(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     problems: list[str] = []
-    words: list[str] = []
-    ended: int | None = None
+    results: list[str] = []
+    exit_code: int | None = None
     log: bytes = b""
     counts: dict[int, int] = {}
     assertions: list[Chunk] = []
@@ -85,8 +85,8 @@ def main() -> None:
         chunks = deque[Chunk]()
         try:
             setup = msgspec.json.decode(requests.readline(), type=Setup)
-            server, setup_response = _server(setup, chunks.append)
-            network = _network(setup, server)
+            server, setup_response = _create_server(setup, chunks.append)
+            network = _create_network(setup, server)
         except UsageError as error:
             respond(HostResponse(problems=[str(error)]))
             return
@@ -94,8 +94,10 @@ def main() -> None:
             respond(setup_response)
             with server.log.open("a+b", buffering=0) as log:
                 for request in requests:
-                    response = _obey(server, network, msgspec.json.decode(request, type=LinkRequest | str))
-                    response = msgspec.structs.replace(response, ended=server.ended, log=log.read(LOG_AT_ONCE))
+                    response = _handle_request(server, network, msgspec.json.decode(request, type=LinkRequest | str))
+                    response = msgspec.structs.replace(
+                        response, exit_code=server.crash_exit_code, log=log.read(MAX_LOG_CHUNK_BYTES)
+                    )
                     server.read_assertions()
                     respond(_with_assertions(response, chunks))
         finally:
@@ -106,14 +108,14 @@ def main() -> None:
 def _with_assertions(response: HostResponse, waiting: deque[Chunk]) -> HostResponse:
     """Move as many queued chunks into the response as fit in one message."""
     taken = []
-    room = AT_ONCE
+    room = READ_BYTES
     while waiting and len(waiting[0].data) <= room:
         taken.append(waiting.popleft())
         room -= len(taken[-1].data)
     return msgspec.structs.replace(response, assertions=taken, has_more=bool(waiting))
 
 
-def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostResponse]:
+def _create_server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostResponse]:
     """Return the server, and a response with its program versions and any problems that keep it from running here."""
     directory = Path(setup.name).absolute()
     os.chdir(setup.project)
@@ -136,23 +138,23 @@ def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostResponse]:
     site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, timeout=1.0)
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))
     ports = {*database.ports, site.group_ports.get(site.group, 0)} - {0}
-    if busy_ports := ", ".join(_taken(site.address, ports)):
+    if busy_ports := ", ".join(_ports_in_use(site.address, ports)):
         problems.append(f"port {busy_ports} is in use: stop that server, or test it as a running cluster")
 
-    server = LocalServer(database, site, Path(f"{directory}.log"), dying_with_us(), lambda _: None, deliver)
-    return server, HostResponse(problems=problems, words=version_lines)
+    server = LocalServer(database, site, Path(f"{directory}.log"), die_with_parent_prefix(), lambda _: None, deliver)
+    return server, HostResponse(problems=problems, results=version_lines)
 
 
-def _network(setup: Setup, server: LocalServer) -> Network:
-    if setup.proxies is None:
+def _create_network(setup: Setup, server: LocalServer) -> Network:
+    if setup.proxy_seed is None:
         return Loopback()
-    proxies = Proxies(tuple(setup.addresses), lambda _: None, setup.proxies)
+    proxies = Proxies(tuple(setup.addresses), lambda _: None, setup.proxy_seed)
     route = partial(proxies.relay, setup.name, setup.addresses)
     server.interceptor = Interceptor(Path(f"{server.site.directory}.calls"), route=route)
     return proxies
 
 
-def _obey(server: Server, network: Network, request: LinkRequest | str) -> HostResponse:
+def _handle_request(server: Server, network: Network, request: LinkRequest | str) -> HostResponse:
     try:
         if isinstance(request, LinkRequest):
             _change_link(network, request)
@@ -160,7 +162,7 @@ def _obey(server: Server, network: Network, request: LinkRequest | str) -> HostR
         results = None if request == "poll" else getattr(server, request)()
     except Exception as error:  # The adapter may be the user's code.
         return HostResponse(problems=[str(error) or type(error).__name__])
-    return HostResponse(words=[str(result) for result in results or ()])
+    return HostResponse(results=[str(result) for result in results or ()])
 
 
 def _change_link(network: Network, request: LinkRequest) -> None:
@@ -169,10 +171,10 @@ def _change_link(network: Network, request: LinkRequest) -> None:
     elif request.verb == "cut":
         network.cut(request.src, request.dst, request.fault)
     else:
-        network.mend(request.src, request.dst, request.fault)
+        network.restore(request.src, request.dst, request.fault)
 
 
-def _taken(address: str, ports: set[int]) -> Iterator[str]:
+def _ports_in_use(address: str, ports: set[int]) -> Iterator[str]:
     """Yield the ports in use. Clients would mistake a server there for the run's own, and overwrite its data."""
     for port in sorted(ports):
         try:

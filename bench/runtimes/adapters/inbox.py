@@ -43,16 +43,16 @@ class Inbox:
         self._trips = trips
         self._by_quorum = by_quorum
         self._mailbox = mailbox
-        self._open: dict[int, tuple[Client, Invocation]] = {}
+        self._pending_operations: dict[int, tuple[Client, Invocation]] = {}
 
-    def invoked(self, client: Client, op: Invocation) -> None:
+    def record_invocation(self, client: Client, op: Invocation) -> None:
         """Record that a client has started an operation."""
-        self._open[op.operation] = client, op
+        self._pending_operations[op.operation] = client, op
         if op.key is not None:
             self.keys.add(str(op.key))
         self._injector.fire("invoke", op.f, client)
 
-    def tell(self, event: Completed | Server | BaseException) -> None:
+    def post(self, event: Completed | Server | BaseException) -> None:
         """Queue a completion, a server whose state has changed, or an error. Thread-safe."""
         if isinstance(event, Server):
             self._recorder.role(event.name, event.role)
@@ -64,11 +64,11 @@ class Inbox:
             if self._timers.run_next():
                 continue
             if (event := self._mailbox.get(self._timers.seconds_left(until))) is not None:
-                self._take_in(event)
+                self._handle(event)
             elif until is not None and self._timers.now >= until:
                 return
 
-    def _take_in(self, event: Completed | Server | BaseException) -> None:
+    def _handle(self, event: Completed | Server | BaseException) -> None:
         if isinstance(event, Completed):
             self._handle_completion(event)
         elif isinstance(event, BaseException):
@@ -79,22 +79,22 @@ class Inbox:
     def _handle_server_change(self, server: Server) -> None:
         self.last_change = self._timers.now
         if server.ready:
-            self._injector.serves(server.name)
+            self._injector.mark_serving(server.name)
         self._injector.fire("role", server.role, server)
 
     def _handle_completion(self, event: Completed) -> None:
         self._reports.append(event)
-        if event.operation not in self._open:
+        if event.operation not in self._pending_operations:
             return
 
-        client, op = self._open.pop(event.operation)
+        client, op = self._pending_operations.pop(event.operation)
         is_ok = event.outcome == "ok"
         if not is_ok and event.error:
             self.last_change = self._timers.now
         if self._served is not None:
-            self._served.completed(op, is_ok=is_ok)
+            self._served.record_completion(op, is_ok=is_ok)
         if self._by_quorum:
             server = self._recorder.server_of(op.operation)
             if server and op.f in READS and is_ok:
-                self._trips.read(op.operation, server, op.time, self._timers.now)
+                self._trips.check_read(op.operation, server, op.time, self._timers.now)
         self._injector.fire("complete", op.f, client)

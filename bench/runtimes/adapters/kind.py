@@ -8,37 +8,38 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import CLOCKS, DISKS, FAMILIES, PROCESSES, STORAGE
+from splitbrain.nemesis.family import CLOCKS, FAMILIES, FILE_ERRORS, RESOURCE_FAULTS, STORAGE
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.planning.schedule import SHAPE_WEIGHTS
-from splitbrain.nemesis.schedule_file import is_plan
+from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE, SWARM, is_swarm, parse
-from splitbrain.systems.database import changes_members, programs_of
+from splitbrain.systems.database import programs_of, supports_membership_changes
 from splitbrain.systems.system import FaultModel, System
 
-from ...definition.network_names import CARRIED, NETWORKS
+from ...definition.network_names import FAULTS_BY_NETWORK, NETWORKS
 from ...definition.test import Test
-from ..capabilities import Capabilities, networks_with, of_processes
+from ..capabilities import Capabilities, networks_with, process_capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..network_advice import network_advice
 from ..provenance import Provenance, provenance
 from ..runtime import Runtime
 from ..tracer.host import properties
 from ..tracer.isolation import namespaces_required
-from ..tracer.self_test import best_isolation, isolation_note, obstacle
+from ..tracer.self_test import best_isolation, isolation_note, tracer_unavailable_reason
 from ..tracer.tracer import VERSION, is_supported
 from .programs import chosen_programs, find, versions
 
-NEED_CUTS: Final = ("partition", "moving")
-OF_MESSAGES: Final = (*(family for family in FAMILIES if family.startswith("messages.")), "replies", "late", "kinds")
-LACKS: Final[dict[str, str]] = {
+PARTITION_FAULTS: Final = ("partition", "moving")
+MESSAGE_FAULTS: Final = (*(family for family in FAMILIES if family.startswith("messages.")), "replies", "late", "kinds")
+UNSUPPORTED_FAULTS: Final[dict[str, str]] = {
     **dict.fromkeys(
-        OF_MESSAGES, "Splitbrain cannot see the messages of an external server; use packets.* or links.hold"
+        MESSAGE_FAULTS, "Splitbrain cannot see the messages of an external server; use packets.* or links.hold"
     ),
     **dict.fromkeys(STORAGE, "not supported for external servers in this mode; use power or corruption"),
 }
 NOT_SIMULATED: Final[dict[str, str]] = dict.fromkeys(
-    (family for family in PROCESSES if family not in DISKS), "not supported in simulated mode; use --mode real"
+    (family for family in RESOURCE_FAULTS if family not in FILE_ERRORS),
+    "not supported in simulated mode; use --mode real",
 )
 ONLY_SIMULATED: Final = ("disk.reorder", "disk.torn")
 
@@ -48,18 +49,18 @@ def _with_adapter(system: System, test: Test) -> System:
     if test.workload not in system.adapters:
         return system
     adapter, model = system.adapters[test.workload], system.fault_model
-    if not changes_members(adapter):
+    if not supports_membership_changes(adapter):
         model = replace(model, groups={name: replace(tolerance, members=0) for name, tolerance in model.groups.items()})
     return replace(system, database=adapter, fault_model=model)
 
 
-def _fit(system: System, test: Test) -> System:
+def _adapt_to_real_time(system: System, test: Test) -> System:
     """Select the workload's adapter, and remove the faults that the network does not support from the fault model."""
     system = _with_adapter(system, test)
     if system.database is not None and system.database.localhost_ports:
         raise UsageError(f"{system.name} has localhost_ports, which only the simulator supports: use --mode simulated")
     if test.world == "remote" and system.database is not None:
-        return replace(system, fault_model=_on_hosts(system.fault_model, test))
+        return replace(system, fault_model=_remote_fault_model(system.fault_model, test))
 
     system = system.processes or system
     if test.world != "local":
@@ -71,10 +72,10 @@ def _fit(system: System, test: Test) -> System:
             f"{system.name} shares memory with Splitbrain, so its clients cannot enter the network {test.network}: "
             "use --network proxies or loopback"
         )
-    return replace(system, fault_model=_here(system.fault_model, test))
+    return replace(system, fault_model=_local_fault_model(system.fault_model, test))
 
 
-def _fit_simulated(system: System, test: Test) -> System:
+def _adapt_to_simulator(system: System, test: Test) -> System:
     """Adapt the system to simulated mode. A seed produces the same faults as in real mode with network namespaces."""
     system = _with_adapter(system, test)
     if system.database is not None and system.database.shares_memory:
@@ -82,7 +83,7 @@ def _fit_simulated(system: System, test: Test) -> System:
     if not test.rules.runs_as_docker and (legacy_adapter := getattr(system.database, "as_in_0_6", None)):
         system = replace(system, database=legacy_adapter())
     model = replace(system.fault_model, holds=True, traced=True)
-    return replace(system, fault_model=_with_swarm(model, test, LACKS))
+    return replace(system, fault_model=_with_swarm(model, test, UNSUPPORTED_FAULTS))
 
 
 def _with_swarm(model: FaultModel, test: Test, lacks: Collection[str]) -> FaultModel:
@@ -93,31 +94,33 @@ def _with_swarm(model: FaultModel, test: Test, lacks: Collection[str]) -> FaultM
     return replace(model, swarm=tuple(name for name in families if name not in (*lacks, *CLOCKS)))
 
 
-def _here(model: FaultModel, test: Test) -> FaultModel:
+def _local_fault_model(model: FaultModel, test: Test) -> FaultModel:
     """The fault model on this machine."""
-    model = replace(model, holds="links.hold" in CARRIED[test.network])
-    model = _with_swarm(model, test, _abilities(test).lacks)
-    if "partition" in CARRIED[test.network]:
+    model = replace(model, holds="links.hold" in FAULTS_BY_NETWORK[test.network])
+    model = _with_swarm(model, test, _capabilities(test).unsupported_faults)
+    if "partition" in FAULTS_BY_NETWORK[test.network]:
         return model
-    if _is_named(test) and any(name in NEED_CUTS for name in parse(test.faults, model, beyond_tolerance=True)):
-        raise UsageError(f"faults: partition {_cannot_cut()}")
+    if _names_fault_types(test) and any(
+        name in PARTITION_FAULTS for name in parse(test.faults, model, beyond_tolerance=True)
+    ):
+        raise UsageError(f"faults: partition {_partition_advice()}")
     return replace(model, groups={group: replace(tolerance, cut=False) for group, tolerance in model.groups.items()})
 
 
-def _on_hosts(model: FaultModel, test: Test) -> FaultModel:
+def _remote_fault_model(model: FaultModel, test: Test) -> FaultModel:
     """The fault model on remote hosts: kills and pauses, and the faults between servers that the network has."""
     has_proxies = test.network == "proxies"
     swarm = ["kill", "pause"]
     only_by_name = []
     if test.network in ("nftables", "proxies"):
-        swarm += NEED_CUTS
+        swarm += PARTITION_FAULTS
     if has_proxies:
         swarm.append("late-answers")
         only_by_name = ["links.hold", "clients.timeout", "packets.delay"]
     supported = swarm + only_by_name
 
     requested: set[str] = {fault.family for fault in test.schedule}
-    if _is_named(test):
+    if _names_fault_types(test):
         requested = set(parse(test.faults, model, beyond_tolerance=True))
     if unsupported := ", ".join(sorted(requested.difference(supported))):
         hint = "" if has_proxies else "; partitions need --network nftables or proxies, and holds need proxies"
@@ -129,36 +132,39 @@ def _on_hosts(model: FaultModel, test: Test) -> FaultModel:
     return replace(model, swarm=tuple(swarm), shapes=shapes, holds=has_proxies)
 
 
-def _cannot_cut() -> str:
+def _partition_advice() -> str:
     advice = network_advice(networks_with(["partition"]), external=True)
     return f"needs a network that supports partitions: {advice}"
 
 
-def _is_named(test: Test) -> bool:
-    return test.faults != NONE and not is_swarm(test.faults) and not test.schedule and not is_plan(test.faults)
+def _names_fault_types(test: Test) -> bool:
+    return test.faults != NONE and not is_swarm(test.faults) and not test.schedule and not is_schedule_file(test.faults)
 
 
-def _abilities(test: Test) -> Capabilities:
-    capabilities = msgspec.structs.replace(of_processes(test), database=True, directories=True, lacks=LACKS)
+def _capabilities(test: Test) -> Capabilities:
+    capabilities = msgspec.structs.replace(
+        process_capabilities(test), has_adapter=True, has_directories=True, unsupported_faults=UNSUPPORTED_FAULTS
+    )
     if test.world == "remote" and test.network == "proxies":
-        return msgspec.structs.replace(capabilities, networks=("proxies",), carried=CARRIED["proxies"])
+        return msgspec.structs.replace(capabilities, networks=("proxies",), packet_faults=FAULTS_BY_NETWORK["proxies"])
     # Within tolerance, the fault model already excludes partitions.
     if test.network == "loopback" and test.beyond_tolerance:
-        cuts = dict.fromkeys((*NEED_CUTS, "leaders"), f"this {_cannot_cut()}")
-        return msgspec.structs.replace(capabilities, lacks=LACKS | cuts)
+        cuts = dict.fromkeys((*PARTITION_FAULTS, "leaders"), f"this {_partition_advice()}")
+        return msgspec.structs.replace(capabilities, unsupported_faults=UNSUPPORTED_FAULTS | cuts)
     return capabilities
 
 
-def _simulated_abilities(test: Test) -> Capabilities:
+def _simulated_capabilities(test: Test) -> Capabilities:
     return Capabilities(
         name="simulated mode",
-        carried=CARRIED["proxies"],
+        packet_faults=FAULTS_BY_NETWORK["proxies"],
         needs_linux=True,
-        local=True,
-        database=True,
-        directories=True,
-        traced=True,
-        lacks={name: why for name, why in LACKS.items() if name not in ONLY_SIMULATED} | NOT_SIMULATED,
+        is_local=True,
+        has_adapter=True,
+        has_directories=True,
+        is_traced=True,
+        unsupported_faults={name: why for name, why in UNSUPPORTED_FAULTS.items() if name not in ONLY_SIMULATED}
+        | NOT_SIMULATED,
     )
 
 
@@ -182,37 +188,41 @@ def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
     from .runtime import AdapterRuntime  # It needs Linux.
 
     if setting.test.remote is not None:
-        from .remote_backend import OnHosts  # paramiko is an extra
+        from .remote_backend import RemoteBackend  # paramiko is an extra
 
-        return AdapterRuntime(setting, OnHosts)
-    from .local_backend import RealTime
+        return AdapterRuntime(setting, RemoteBackend)
+    from .local_backend import LocalBackend
 
-    return AdapterRuntime(setting, RealTime)
+    return AdapterRuntime(setting, LocalBackend)
 
 
 def _open_simulated(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
     has_containers = getattr(setting.system.database, "has_containers", False)
-    if has_containers and best_isolation() != "namespaces" and not obstacle():
+    if has_containers and best_isolation() != "namespaces" and not tracer_unavailable_reason():
         raise UsageError(namespaces_required("a Compose application"))
     if setting.system.fault_model.application and setting.test.rules.runs_as_docker:
-        from .application_world import ApplicationWorld  # It needs Linux, and loads the decoders.
+        from .application_runtime import ApplicationRuntime  # It needs Linux, and loads the decoders.
 
-        return ApplicationWorld(setting)
+        return ApplicationRuntime(setting)
     from .runtime import AdapterRuntime
-    from .simulated_backend import VirtualTime  # It needs Linux.
+    from .simulated_backend import SimulatedBackend  # It needs Linux.
 
-    return AdapterRuntime(setting, VirtualTime)
+    return AdapterRuntime(setting, SimulatedBackend)
 
 
 KIND: Final = RuntimeKind(
-    fit=_fit, abilities=_abilities, provenance=_provenance, open=_open, can_be_simulated=is_supported()
+    adapt_system=_adapt_to_real_time,
+    capabilities=_capabilities,
+    provenance=_provenance,
+    open=_open,
+    can_be_simulated=is_supported(),
 )
 SIMULATED_KIND: Final = RuntimeKind(
-    fit=_fit_simulated,
-    abilities=_simulated_abilities,
+    adapt_system=_adapt_to_simulator,
+    capabilities=_simulated_capabilities,
     provenance=_simulated_provenance,
     open=_open_simulated,
-    repeatable=True,
+    is_deterministic=True,
     machine_note=isolation_note,
-    costly=True,
+    is_expensive=True,
 )

@@ -8,27 +8,27 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Final
 
-LISTENS: Final = "0A"
+TCP_LISTEN_STATE: Final = "0A"
 """The state of a listening socket in the kernel's tables."""
-ACCEPTS: Final = "00010000"
+UNIX_LISTEN_FLAGS: Final = "00010000"
 """The flags of a listening socket in the Unix socket table."""
-UNCONNECTED: Final = "07"
+UDP_UNCONNECTED_STATE: Final = "07"
 """The state of a UDP socket that receives from any sender."""
 
 
-def listening(pids: Iterable[int]) -> list[str]:
+def listening_endpoints(pids: Iterable[int]) -> list[str]:
     """Return the TCP endpoints, such as `127.0.0.1:7000`, and the Unix sockets on which these processes listen."""
-    return sorted({address for pid in pids for address in _of(pid)})
+    return sorted({address for pid in pids for address in _listening_sockets(pid)})
 
 
 def udp_ports(pids: Iterable[int]) -> list[str]:
     """Where these processes receive datagrams, as in `0.0.0.0:7000`."""
-    return sorted({address for pid in pids for address in _in_tables(pid, "udp", UNCONNECTED)})
+    return sorted({address for pid in pids for address in _ip_sockets(pid, "udp", UDP_UNCONNECTED_STATE)})
 
 
-def reaches(address: str, found: str) -> bool:
+def reaches(address: str, endpoint: str) -> bool:
     """Return whether the endpoint serves `address`: it is that address, a wildcard, or a Unix socket."""
-    host = _HOST.match(found)
+    host = _IP_ENDPOINT.match(endpoint)
     if host is None:
         return True
     bound = ip_address(host[1])
@@ -36,12 +36,12 @@ def reaches(address: str, found: str) -> bool:
     return bound.is_unspecified or ip_address(address) in (bound, getattr(bound, "ipv4_mapped", None))
 
 
-def port_of(found: str) -> int | None:
+def port_of(endpoint: str) -> int | None:
     """Return an endpoint's port, or None for a Unix socket."""
-    return int(found.rpartition(":")[2]) if _HOST.match(found) else None
+    return int(endpoint.rpartition(":")[2]) if _IP_ENDPOINT.match(endpoint) else None
 
 
-def instead_of(address: str, port: int, found: Iterable[str]) -> str:
+def describe_wrong_endpoint(address: str, port: int, found: Iterable[str]) -> str:
     """Describe where a server listens instead of the expected endpoint, as in `9001, not at 8001`.
 
     Return "" if it listens on that endpoint, or on no TCP port. Addresses are included only if one is wrong.
@@ -54,33 +54,33 @@ def instead_of(address: str, port: int, found: Iterable[str]) -> str:
     return f"{' and '.join(endpoints)}, not at {address}:{port}"
 
 
-_HOST: Final = re.compile(r"\[?([\d.]+|[\da-f:.]+)\]?:\d+$")
+_IP_ENDPOINT: Final = re.compile(r"\[?([\d.]+|[\da-f:.]+)\]?:\d+$")
 
 
-def _in_tables(pid: int, protocol: str, state: str) -> Iterator[str]:
+def _ip_sockets(pid: int, protocol: str, state: str) -> Iterator[str]:
     with suppress(OSError):  # it has ended, or is not ours
-        own = set(_files(pid))
+        own = set(_open_files(pid))
         for table in (protocol, f"{protocol}6"):
             for line in Path(f"/proc/{pid}/net/{table}").read_text(encoding="ascii").splitlines()[1:]:
                 fields = line.split()
                 endpoint, socket_state, inode = fields[1], fields[3], fields[9]
                 if socket_state == state and f"socket:[{inode}]" in own:
-                    yield _readable(endpoint)
+                    yield _decode_endpoint(endpoint)
 
 
-def _of(pid: int) -> Iterator[str]:
-    yield from _in_tables(pid, "tcp", LISTENS)
+def _listening_sockets(pid: int) -> Iterator[str]:
+    yield from _ip_sockets(pid, "tcp", TCP_LISTEN_STATE)
     with suppress(OSError):
-        own = set(_files(pid))
+        own = set(_open_files(pid))
         for line in Path(f"/proc/{pid}/net/unix").read_text(encoding="utf-8", errors="replace").splitlines()[1:]:
             fields = line.split(maxsplit=7)
             flags, inode = fields[3], fields[6]
-            if flags == ACCEPTS and f"socket:[{inode}]" in own:
+            if flags == UNIX_LISTEN_FLAGS and f"socket:[{inode}]" in own:
                 path = fields[7] if len(fields) > 7 else "a local socket without a name"
-                yield f"./{path}" if _HOST.match(path) else path  # so that it is not mistaken for a TCP port
+                yield f"./{path}" if _IP_ENDPOINT.match(path) else path  # so that it is not mistaken for a TCP port
 
 
-def _files(pid: int) -> Iterator[str]:
+def _open_files(pid: int) -> Iterator[str]:
     """Yield the link targets of a process's file descriptors, such as `socket:[12345]`."""
     folder = Path(f"/proc/{pid}/fd")
     for name in os.listdir(folder):
@@ -88,7 +88,7 @@ def _files(pid: int) -> Iterator[str]:
             yield os.readlink(folder / name)
 
 
-def _readable(local: str) -> str:
+def _decode_endpoint(local: str) -> str:
     """Convert an endpoint from the kernel's little-endian 32-bit words: `0100007F:1B58` becomes `127.0.0.1:7000`."""
     address, _, port = local.partition(":")
     words = (address[start : start + 8] for start in range(0, len(address), 8))

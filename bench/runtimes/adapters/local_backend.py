@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import CLOCKS, DISKS
+from splitbrain.nemesis.family import CLOCKS, FILE_ERRORS
 from splitbrain.systems.database import Site
 from splitbrain.systems.random_streams import derive
 
@@ -20,7 +20,7 @@ from ..nodes.clock import MonotonicClock
 from ..processes.clients.launcher import Launcher, launcher_of
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import Adapter, WorkerLocation
-from ..processes.launch import dying_with_us
+from ..processes.launch import die_with_parent_prefix
 from ..processes.networks.network import (
     Loopback,
     Namespaces,
@@ -37,12 +37,12 @@ from ..processes.workspace import Workspace
 from .backend import Backend
 from .commands import commands_of
 from .local_server import LocalServer
-from .named_faults import named
+from .named_faults import requested_families
 from .routes import Routes
 from .server import Server
 
 
-class RealTime(Backend):
+class LocalBackend(Backend):
     """Raises UsageError if this machine cannot make the test's network."""
 
     network: Network
@@ -52,7 +52,9 @@ class RealTime(Backend):
         super().__init__(setting, workspace)
         test, servers = setting.test, setting.deployment.servers
         seed = derive(test.seed, "network")
-        self.network = network_of(test.network, (*servers, *self.clients), workspace.own, seed, setting.capture)
+        self.network = network_of(
+            test.network, (*servers, *self.clients), workspace.register_process, seed, setting.capture
+        )
         self.clock = MonotonicClock(time.monotonic_ns())
         self.mailbox = Mailbox()
         self.addresses = {name: self._address(number, name) for number, name in enumerate(servers, 1)}
@@ -60,32 +62,32 @@ class RealTime(Backend):
 
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
         """Create a server. Raises UsageError if the test has clock or file faults and the program bypasses libc."""
-        name, test = site.name, self.setting.test
+        name, test = site.name, self.config.test
         site = replace(site, dial=partial(self._dial, name))
         site.directory.mkdir()
-        shim_faults = named(test, (*CLOCKS, *DISKS))
+        shim_faults = requested_families(test, (*CLOCKS, *FILE_ERRORS))
         if shim_faults:
             first_program = commands_of(self.database, site)[0][0]
             if reason := objection(first_program):
                 raise UsageError(f"faults: {', '.join(sorted(shim_faults))}: {reason}")
 
-        prefix = (*self.network.prefix(name), *dying_with_us())
-        server = LocalServer(self.database, site, log, prefix, self.workspace.own, deliver)
-        syncs = bool(named(test, ["power"]))
+        prefix = (*self.network.prefix(name), *die_with_parent_prefix())
+        server = LocalServer(self.database, site, log, prefix, self.workspace.register_process, deliver)
+        syncs = bool(requested_families(test, ["power"]))
         route = partial(self._route, name) if isinstance(self.network, Proxies) else None
         if syncs or route:
             server.interceptor = Interceptor(self.directory / f"{name}.calls", syncs=syncs, route=route)
         if shim_faults.intersection(CLOCKS):
             server.clock = ClockShim(self.directory / f"{name}.clock")
-        if shim_faults.intersection(DISKS):
+        if shim_faults.intersection(FILE_ERRORS):
             server.disk = DiskShim(self.directory / f"{name}.disk", site.directory, test.seed)
         return server
 
-    def place(self, node: str) -> WorkerLocation:
+    def worker_location(self, node: str) -> WorkerLocation:
         if isinstance(self.network, Namespaces):
             return WorkerLocation(namespaces=self.network.files(node))
         if isinstance(self.network, Proxies):
-            return self._routes.place(node, partial(self._route, node))
+            return self._routes.worker_location(node, partial(self._route, node))
         return WorkerLocation()
 
     def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:

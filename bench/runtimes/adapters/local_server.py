@@ -11,17 +11,17 @@ from splitbrain.nemesis.loss import Loss
 from splitbrain.systems.database import Database, Site
 
 from ..assertions.files import AssertionFiles, Deliver
-from ..processes.server_processes import Processes
+from ..processes.server_processes import ServerProcesses
 from ..processes.shims.clock import ClockShim
 from ..processes.shims.disk import DiskShim
 from ..processes.shims.interceptor import Interceptor
-from ..processes.shims.power import Outage, written_through
+from ..processes.shims.power import Outage, synchronously_written_file
 from ..processes.shims.preload import together
 from ..processes.workspace import Process
 from . import adapter_calls
 from .commands import commands_of, environment_of
-from .listening import listening, udp_ports
-from .programs import misplaced
+from .listening import listening_endpoints, udp_ports
+from .programs import relative_path_hint
 from .server import Server
 
 
@@ -39,15 +39,15 @@ class LocalServer(Server):
         site: Site,
         log: Path,
         prefix: Sequence[str],
-        own: Callable[[int], None],
+        register_pid: Callable[[int], None],
         deliver: Deliver,
     ) -> None:
         super().__init__(database, site, log)
         self.clock: ClockShim | None = None
         self.interceptor: Interceptor | None = None
         self._prefix = prefix
-        self._own = own
-        self._processes = Processes(f"{site.directory}/", log)
+        self._register_pid = register_pid
+        self._processes = ServerProcesses(f"{site.directory}/", log)
         self._assertions = AssertionFiles(site.name, site.directory.parent, deliver)
         self._pids: list[int] = []
         """The processes that its commands have started."""
@@ -68,10 +68,10 @@ class LocalServer(Server):
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(environment_of(self.database, self.site), *shims)
         for command in self.commands:
-            variables = self._assertions.new() | environment
+            variables = self._assertions.assign_file() | environment
             self._pids = self._processes.start([[*prefix, *command]], variables, self.site.directory)
         for pid in self._pids:
-            self._own(pid)
+            self._register_pid(pid)
 
     def shut_down_processes(self) -> None:
         running = {process.pid for process in self.processes()}
@@ -85,7 +85,7 @@ class LocalServer(Server):
         self._assertions.end()
 
     def read_assertions(self) -> None:
-        self._assertions.look()
+        self._assertions.poll()
 
     def pause_processes(self) -> None:
         self._processes.pause()
@@ -98,16 +98,16 @@ class LocalServer(Server):
 
     @property
     def exit_code(self) -> int | None:
-        return self._processes.ended
+        return self._processes.exit_code
 
     def listens_at(self) -> list[str]:
-        return listening(process.pid for process in self.processes())
+        return listening_endpoints(process.pid for process in self.processes())
 
     def udp_ports(self) -> list[str]:
         return udp_ports(process.pid for process in self.processes())
 
     def hints(self) -> list[str]:
-        hint = misplaced(commands_of(self.database, self.site), self.site.directory)
+        hint = relative_path_hint(commands_of(self.database, self.site), self.site.directory)
         return [hint] if hint else []
 
     def drift(self, gain: int) -> None:
@@ -120,7 +120,7 @@ class LocalServer(Server):
 
     def track_writes(self) -> str:
         assert self.interceptor is not None
-        if durable := written_through(self.site.directory, (process.pid for process in self.processes())):
+        if durable := synchronously_written_file(self.site.directory, (process.pid for process in self.processes())):
             return f"it writes {durable.name} with O_DSYNC"
         self._outage = Outage(self.site.directory, self.interceptor)
         return ""

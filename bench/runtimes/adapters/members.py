@@ -10,20 +10,20 @@ from typing import Final
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Database, Refused, Site, Unknown
 
-from ..crash import ending
+from ..crash import describe_exit_code
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller
 from . import adapter_calls
 from .adapter_errors import calling
 from .server import Server
 
-ANSWER: Final = 5.0
+REQUEST_TIMEOUT_SECONDS: Final = 5.0
 """The timeout of one membership request, in seconds."""
-AGAIN: Final = 0.25
+RETRY_DELAY_SECONDS: Final = 0.25
 """Seconds between two attempts."""
 
 
-class Members:
+class MembershipChanges:
     """Runs membership changes concurrently with clients and other faults. The runtime must call `advance` often.
 
     `caller` calls the adapter from a server's network. `start` starts a server's processes.
@@ -47,7 +47,7 @@ class Members:
     def remove(self, name: str) -> None:
         """Begin to remove a server. It counts as down from now on, and is added again once it counts as up."""
         server = self._servers[name]
-        if server.outside:
+        if server.is_removed:
             server.up = False
         else:
             server.withdraw()
@@ -80,7 +80,7 @@ class Members:
         while not server.up or server.blocked:
             yield
 
-        server.outside = False
+        server.is_removed = False
         server.joining = True
         yield from self._start_until_ready(server)
         server.joining = False
@@ -90,7 +90,7 @@ class Members:
         self._start(server.name)
         while not server.ready:
             if server.up and (code := server.exit_code) is not None:
-                note = f"{server.name} exited {ending(code)} while joining the cluster, and was restarted; see its log"
+                note = f"{server.name} exited {describe_exit_code(code)} while joining the cluster, and was restarted; see its log"
                 if note not in self.notes:
                     self.notes.append(note)
                 retry_at = self._clock.now + SECOND
@@ -111,18 +111,18 @@ class Members:
                 try:
                     if peer.ready and not peer.blocked:
                         with closing(self._caller(peer.name)) as caller:
-                            caller(call, replace(peer.site, timeout=ANSWER), server.site)
+                            caller(call, replace(peer.site, timeout=REQUEST_TIMEOUT_SECONDS), server.site)
                         return
                 except (OSError, Refused, Unknown) as error:
-                    server.waits = f"it cannot be {action} by {peer.name}: {error}"
+                    server.not_ready_reason = f"it cannot be {action} by {peer.name}: {error}"
                 except Exception as error:
                     errors.append(error)
                     return
-                self._clock.sleep(AGAIN)
+                self._clock.sleep(RETRY_DELAY_SECONDS)
                 if self._closed.is_set():
                     return
 
-        server.waits = f"no other server is ready, so it cannot be {action}"
+        server.not_ready_reason = f"no other server is ready, so it cannot be {action}"
         is_asking = self._clock.spawn(ask)
         while is_asking():
             yield

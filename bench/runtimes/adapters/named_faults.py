@@ -7,7 +7,7 @@ from splitbrain.nemesis.family import Family
 from ...definition.test import Test
 
 
-def named(test: Test, families: Collection[Family]) -> set[Family]:
+def requested_families(test: Test, families: Collection[Family]) -> set[Family]:
     """Return the subset of `families` that the test requests, by full name or by prefix."""
     faults = (*test.schedule, *(test.plan.faults if test.plan else ()))
     names: set[str] = {fault.family for fault in faults}

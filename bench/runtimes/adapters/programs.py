@@ -13,7 +13,7 @@ from pathlib import Path
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import Program
 
-PATIENCE = 10.0
+VERSION_TIMEOUT_SECONDS = 10.0
 """The timeout of a program's version command, in seconds."""
 
 
@@ -30,7 +30,7 @@ def find(programs: Mapping[str, Program], chosen: Mapping[str, str]) -> dict[str
     unknown = sorted(set(chosen) - set(programs))
     if unknown:
         raise UsageError(f"--binary: unknown program {unknown[0]!r}: choose from {', '.join(programs)}")
-    return {name: _found(name, program, chosen.get(name)) for name, program in programs.items()}
+    return {name: _find_program(name, program, chosen.get(name)) for name, program in programs.items()}
 
 
 def chosen_programs(
@@ -50,8 +50,8 @@ def chosen_programs(
         raise UsageError(f"--upgrade already selects {name}: remove --binary {name}={chosen[name]}")
     for colon in re.finditer(":", both):  # OLD and NEW may contain colons too.
         with suppress(UsageError, ImportError, ValueError):
-            old = _found(name, programs[name], both[: colon.start()])
-            new = _found(name, programs[name], both[colon.end() :])
+            old = _find_program(name, programs[name], both[: colon.start()])
+            new = _find_program(name, programs[name], both[colon.end() :])
             return {**chosen, name: old}, {name: new}
     raise UsageError(f"--upgrade {upgrade}: pass two executables, as in /opt/old/{name}:/opt/new/{name}")
 
@@ -61,7 +61,7 @@ def versions(programs: Mapping[str, Program], paths: Mapping[str, str]) -> dict[
     return {name: _version(paths[name], program) for name, program in programs.items() if program.version}
 
 
-def misplaced(commands: Sequence[Sequence[str]], directory: Path) -> str:
+def relative_path_hint(commands: Sequence[Sequence[str]], directory: Path) -> str:
     """Return advice if an argument names a file in our working directory but not in the server's; otherwise ""."""
     in_directory = [command for command in commands if not any(word.startswith("--wd=") for word in command)]
     for word in (word for command in in_directory for word in command[1:]):
@@ -70,7 +70,7 @@ def misplaced(commands: Sequence[Sequence[str]], directory: Path) -> str:
     return ""
 
 
-def _found(name: str, program: Program, chosen: str | None) -> str:
+def _find_program(name: str, program: Program, chosen: str | None) -> str:
     if chosen is not None:
         return _resolve_choice(name, program, chosen)
     locations = (name, *program.places, f"scripts:{name}") if program.on_path else program.places
@@ -81,7 +81,7 @@ def _found(name: str, program: Program, chosen: str | None) -> str:
 
 
 def _resolve_choice(name: str, program: Program, chosen: str) -> str:
-    path = _inside(chosen) if ":" in chosen else shutil.which(chosen)
+    path = _find_in_package(chosen) if ":" in chosen else shutil.which(chosen)
     # Some programs are not executables, such as .jar files.
     file_suffixes = {Path(location).suffix for location in (name, *program.places)} - {""}
     if path is None and Path(chosen).suffix in file_suffixes and Path(chosen).is_file():
@@ -93,7 +93,7 @@ def _resolve_choice(name: str, program: Program, chosen: str) -> str:
 
 def _resolve_location(location: str) -> str | None:
     if ":" in location:
-        return _inside(location)
+        return _find_in_package(location)
     if executable := _on_path(location):
         return executable
     return location if Path(location).is_file() else None
@@ -108,11 +108,11 @@ def _on_path(name: str) -> str | None:
     return None
 
 
-def _inside(location: str) -> str | None:
+def _find_in_package(location: str) -> str | None:
     """Resolve `package:path` or `scripts:name` to a program that a Python package provides."""
     module, _, path = location.partition(":")
     if module == "scripts":
-        return shutil.which(path, path=sysconfig.get_path("scripts")) or _installed(path)
+        return shutil.which(path, path=sysconfig.get_path("scripts")) or _find_installed_script(path)
     spec = importlib.util.find_spec(module)
     if spec is None:
         return None
@@ -122,7 +122,7 @@ def _inside(location: str) -> str | None:
     return None
 
 
-def _installed(name: str) -> str | None:
+def _find_installed_script(name: str) -> str | None:
     """Find a script of a package that was installed under another prefix: the system's, or by `pip install --user`."""
     pattern = re.compile(rf"^([^,\n]*/bin/{re.escape(name)}),", re.MULTILINE)
     from importlib.metadata import distributions  # It is slow to load.
@@ -137,7 +137,7 @@ def _installed(name: str) -> str | None:
 
 def _version(path: str, program: Program) -> str:
     try:
-        done = subprocess.run([path, *program.version], capture_output=True, text=True, timeout=PATIENCE)
+        done = subprocess.run([path, *program.version], capture_output=True, text=True, timeout=VERSION_TIMEOUT_SECONDS)
     except (OSError, subprocess.SubprocessError):
         return str(Path(path).resolve())
     lines = (done.stdout + done.stderr).strip().splitlines()

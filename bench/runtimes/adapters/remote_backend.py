@@ -26,19 +26,19 @@ from ..processes.networks.network import Network
 from ..processes.workspace import Workspace
 from ..runtime import RuntimeRecord
 from ..ssh.firewalls import Firewalls, HostNetwork, firewall_problems
-from ..ssh.ssh import CONNECT
-from ..ssh.start_agents import reach, require_none
-from ..ssh.tunnel import entrance
+from ..ssh.ssh import CONNECT_TIMEOUT_SECONDS
+from ..ssh.start_agents import raise_host_problems, start_agents
+from ..ssh.tunnel import forward_local_port
 from ..ssh.upload import upload_for
 from .backend import Backend
 from .host import HostResponse, LinkRequest, Setup
 from .host_proxies import HostProxies
-from .remote_server import HostLine, RemoteServer
+from .remote_server import HostConnection, RemoteServer
 from .routes import Routes
 from .server import Server
 
 
-class OnHosts(Backend):
+class RemoteBackend(Backend):
     """Clients run on this machine. Raises UsageError with the problems of all hosts before any server starts."""
 
     def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
@@ -58,40 +58,42 @@ class OnHosts(Backend):
         upload = upload_for(test, system)
         self._relocations = upload.bundle.manifest.relocations
         with ExitStack() as stack:
-            agents, problems = reach(hosts[: len(names)], test.remote, upload)
+            agents, problems = start_agents(hosts[: len(names)], test.remote, upload)
             self._agents = dict(zip(names, agents, strict=False))
-            self._lines = {name: HostLine(agent, name) for name, agent in self._agents.items()}
-            for connection in self._lines.values():
+            self._connections = {name: HostConnection(agent, name) for name, agent in self._agents.items()}
+            for connection in self._connections.values():
                 stack.callback(connection.close)
                 stack.callback(connection.agent.close)
             self._versions: dict[str, str] = {}
             with ThreadPoolExecutor() as pool:
                 for host_problems in pool.map(
-                    lambda name: list(self._inspect(name, test, deployment, system)), self._agents
+                    lambda name: list(self._set_up_host(name, test, deployment, system)), self._agents
                 ):
                     problems += host_problems
             if test.network == "nftables":
                 problems += firewall_problems(agents, "use --network loopback to test without partitions")
-            require_none(problems)
-            self.network = network = self._connect(test)
+            raise_host_problems(problems)
+            self.network = network = self._create_network(test)
             self._stack = stack.pop_all()
 
         self.clock = MonotonicClock(time.monotonic_ns())
         self.mailbox = Mailbox()
         self.addresses = {name: network.address(name) for name in names}
         self._routes = Routes(workspace.path)
-        self._hidden = {agent.listens: agent for agent in self._agents.values() if agent.address != agent.listens}
+        self._tunneled_agents = {
+            agent.listen_address: agent for agent in self._agents.values() if agent.address != agent.listen_address
+        }
         """The hosts behind a jump host or a translated address. Workers reach them through SSH, with any driver."""
         self._servers: dict[str, RemoteServer] = {}
-        self._units: set[int] = set()
+        self._fault_ids: set[int] = set()
         """The ids of the faults that were sent to hosts. A host's counts for other ids are ignored."""
 
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
-        self._servers[site.name] = RemoteServer(self.database, site, log, self._lines[site.name], deliver)
+        self._servers[site.name] = RemoteServer(self.database, site, log, self._connections[site.name], deliver)
         return self._servers[site.name]
 
-    def place(self, node: str) -> WorkerLocation:
-        return self._routes.place(node, self._route) if self._hidden else WorkerLocation()
+    def worker_location(self, node: str) -> WorkerLocation:
+        return self._routes.worker_location(node, self._route) if self._tunneled_agents else WorkerLocation()
 
     def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
         return launcher_of(adapter, by_name, variables=variables)
@@ -99,7 +101,7 @@ class OnHosts(Backend):
     def programs(self) -> tuple[dict[str, str], dict[str, str]]:
         return {}, {}  # each host finds its own
 
-    def completed(self, record: RuntimeRecord) -> RuntimeRecord:
+    def extend_record(self, record: RuntimeRecord) -> RuntimeRecord:
         host_facts = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
         return replace(record, facts=(*host_facts, *record.facts))
 
@@ -108,13 +110,13 @@ class OnHosts(Backend):
             super().close()
             self._routes.close()
 
-    def _inspect(self, name: str, test: Test, deployment: Deployment, system: System) -> Iterator[str]:
+    def _set_up_host(self, name: str, test: Test, deployment: Deployment, system: System) -> Iterator[str]:
         """Tell a host which server it runs. Yields the reasons why it cannot."""
         assert system.database is not None
-        agent, connection = self._agents[name], self._lines[name]
-        addresses = {server: peer.listens for server, peer in self._agents.items()}
+        agent, connection = self._agents[name], self._connections[name]
+        addresses = {server: peer.listen_address for server, peer in self._agents.items()}
         options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
-        response = connection.ask(
+        response = connection.request(
             Setup(
                 system=self._relocations.get(test.system, test.system),
                 project=agent.project,
@@ -124,41 +126,45 @@ class OnHosts(Backend):
                 binaries=dict(test.binaries),
                 workload=test.workload,
                 groups=dict(deployment.groups),
-                proxies=test.seed if test.network == "proxies" else None,
+                proxy_seed=test.seed if test.network == "proxies" else None,
             )
         )
-        self._versions[name] = ", ".join(response.words)
+        self._versions[name] = ", ".join(response.results)
         if connection.lost:
             yield connection.lost
         else:
             yield from (f"{agent.host}: {problem}" for problem in response.problems)
 
-        is_shared = list(addresses.values()).count(agent.listens) > 1
-        is_ipv6 = ":" in agent.listens
+        is_shared = list(addresses.values()).count(agent.listen_address) > 1
+        is_ipv6 = ":" in agent.listen_address
         if is_shared or is_ipv6:
-            yield f"{agent.host}: its address is {agent.listens}: each host needs its own IPv4 address"
+            yield f"{agent.host}: its address is {agent.listen_address}: each host needs its own IPv4 address"
         if port := ports_of(system.database).get(deployment.groups[name]):
             try:
-                agent.dial(port, CONNECT).close()
+                agent.dial(port, CONNECT_TIMEOUT_SECONDS).close()
             except ConnectionRefusedError:
                 pass  # the host is reached, and no server runs yet
             except OSError as error:
                 yield f"{agent.host}: clients cannot reach port {port}: {error.strerror or error}"
 
-    def _connect(self, test: Test) -> Network:
+    def _create_network(self, test: Test) -> Network:
         if test.network == "proxies":
-            return HostProxies(self._agents, self._ask)
+            return HostProxies(self._agents, self._send_link_request)
         network_class = Firewalls if test.network == "nftables" else HostNetwork
         return network_class(self._agents, "", inner=True)
 
-    def _ask(self, name: str, request: LinkRequest) -> HostResponse:
-        self._units.add(request.fault.unit if isinstance(request.fault, Fault) else request.fault)
-        response = self._servers[name].ask(request)
-        return HostResponse(counts={unit: count for unit, count in response.counts.items() if unit in self._units})
+    def _send_link_request(self, name: str, request: LinkRequest) -> HostResponse:
+        self._fault_ids.add(request.fault.unit if isinstance(request.fault, Fault) else request.fault)
+        response = self._servers[name].request(request)
+        return HostResponse(counts={unit: count for unit, count in response.counts.items() if unit in self._fault_ids})
 
     def _route(self, endpoint: tuple[str, int]) -> tuple[str, int]:
         address, port = endpoint
         try:
-            return entrance(self._hidden[address].dial(port, CONNECT)) if address in self._hidden else endpoint
+            return (
+                forward_local_port(self._tunneled_agents[address].dial(port, CONNECT_TIMEOUT_SECONDS))
+                if address in self._tunneled_agents
+                else endpoint
+            )
         except OSError as error:
             raise OSError(error.errno or errno.ECONNREFUSED, str(error)) from None

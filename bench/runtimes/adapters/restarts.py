@@ -10,15 +10,15 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from ..crash import ending
+from ..crash import describe_exit_code
 from ..nodes.clock import RunClock
 from .server import Server
 
-FIRST_DELAY: Final = 100 * MILLISECOND
-LONGEST_DELAY: Final = 60 * SECOND
-STABLE: Final = 10 * SECOND
+INITIAL_DELAY_NS: Final = 100 * MILLISECOND
+MAX_DELAY_NS: Final = 60 * SECOND
+STABLE_UPTIME_NS: Final = 10 * SECOND
 """A life of this length resets the backoff to its initial delay."""
-STARTED: Final = 3 * SECOND
+MIN_UPTIME_NS: Final = 3 * SECOND
 """A server that fails sooner has not started."""
 
 
@@ -30,7 +30,7 @@ class _Life:
     began: int = 0
     delay: int = 0
     """How long the server has waited before this life, or waits after it once `restart_at` is set."""
-    due: int | None = None
+    restart_at: int | None = None
     false_starts: int = 0
     """The number of consecutive false starts."""
 
@@ -40,7 +40,7 @@ class Restarts:
 
     def __init__(self, servers: Iterable[Server], start: Callable[[str], None], clock: RunClock) -> None:
         self._lives = {server: _Life() for server in servers if server.group.restart != "no"}
-        self._codes: dict[str, list[int]] = {}
+        self._exit_codes: dict[str, list[int]] = {}
         """The exit codes of each server that was to be restarted."""
         self._start = start
         self._clock = clock
@@ -55,15 +55,15 @@ class Restarts:
             return
         now = self._clock.origin + self._clock.now
         for server, life in self._lives.items():
-            if life.number != server.lives:
-                life.number = server.lives
+            if life.number != server.start_count:
+                life.number = server.start_count
                 life.began = now
-                life.due = None
-            if not server.up or server.blocked or server.outside or server.joining or server.is_finished:
+                life.restart_at = None
+            if not server.up or server.blocked or server.is_removed or server.joining or server.is_finished:
                 continue
-            if life.due is None:
-                self._notice_end(server, life, now)
-            elif now >= life.due:
+            if life.restart_at is None:
+                self._schedule_restart_if_exited(server, life, now)
+            elif now >= life.restart_at:
                 self._start(server.name)
 
     def false_starts(self) -> dict[Server, int]:
@@ -72,13 +72,13 @@ class Restarts:
 
     def warnings(self) -> Iterator[str]:
         """A sentence for each server that was restarted."""
-        for name, codes in self._codes.items():
+        for name, codes in self._exit_codes.items():
             total = f" ({len(codes):,} exits in total)" if len(codes) > 1 else ""
-            yield f"{name} exited {ending(codes[-1])} and was restarted{total}"
+            yield f"{name} exited {describe_exit_code(codes[-1])} and was restarted{total}"
 
-    def _notice_end(self, server: Server, life: _Life, now: int) -> None:
+    def _schedule_restart_if_exited(self, server: Server, life: _Life, now: int) -> None:
         code = server.exit_code
-        if code == 0 or now - life.began >= STARTED:
+        if code == 0 or now - life.began >= MIN_UPTIME_NS:
             life.false_starts = 0
         elif code is not None:
             life.false_starts += 1
@@ -86,12 +86,12 @@ class Restarts:
             return
 
         server.end_processes()
-        server.doubt()
+        server.reset_readiness()
         if code == 0 and server.group.restart == "on-failure":
             server.is_finished = True
             return
 
-        self._codes.setdefault(server.name, []).append(code)
-        resets_backoff = life.delay == 0 or now - life.began >= STABLE
-        life.delay = FIRST_DELAY if resets_backoff else min(2 * life.delay, LONGEST_DELAY)
-        life.due = now + life.delay
+        self._exit_codes.setdefault(server.name, []).append(code)
+        resets_backoff = life.delay == 0 or now - life.began >= STABLE_UPTIME_NS
+        life.delay = INITIAL_DELAY_NS if resets_backoff else min(2 * life.delay, MAX_DELAY_NS)
+        life.restart_at = now + life.delay

@@ -14,7 +14,7 @@ class Routes:
         self._workspace = workspace
         self._interceptors: dict[str, Interceptor] = {}
 
-    def place(self, node: str, route: Callable[[tuple[str, int]], tuple[str, int]]) -> WorkerLocation:
+    def worker_location(self, node: str, route: Callable[[tuple[str, int]], tuple[str, int]]) -> WorkerLocation:
         """Return the location of the node's workers. `route` maps a requested (address, port) to the actual one."""
         if node not in self._interceptors:
             self._interceptors[node] = Interceptor(self._workspace / f"{node}.connects", route=route)

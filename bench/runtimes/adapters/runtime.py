@@ -12,7 +12,7 @@ from itertools import cycle
 from types import TracebackType
 from urllib.parse import quote
 
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
@@ -23,7 +23,7 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
-from splitbrain.systems.database import READS, Check, Site, changes_members
+from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
 from splitbrain.systems.groups import defines
 from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server
 
@@ -41,14 +41,14 @@ from ..actions import (
 )
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError, ending, error_and_tail_of
+from ..crash import CrashError, describe_exit_code, error_and_tail_of
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client
 from ..processes.facts import settings_and_limits
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.timers import Timers
-from ..processes.workspace import Workspace, clean, start_of
+from ..processes.workspace import Workspace, clean, start_time_of
 from ..runtime import RuntimeRecord, StoppedProcess
 from .adapter_errors import calling
 from .backend import CLIENTS, Backend
@@ -57,10 +57,10 @@ from .fault_primitives import DatabaseSupervisor, PacketLinks
 from .final_checks import FinalChecks
 from .inbox import Inbox
 from .log_summary import last_log_lines
-from .named_faults import named
+from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
-from .server import POLL_INTERVAL, Server
+from .server import POLL_INTERVAL_SECONDS, Server
 from .sites import sites_of
 from .startup import ClusterStartup
 
@@ -90,9 +90,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         test, system, deployment = setting.test, setting.system, setting.deployment
         database = system.database
         assert database is not None
-        if start_of(os.getpid()) is None:
+        if start_time_of(os.getpid()) is None:
             raise UsageError("running external servers requires Linux with /proc")
-        if named(test, ["members"]) and not changes_members(database):
+        if requested_families(test, ["members"]) and not supports_membership_changes(database):
             raise UsageError(
                 f"faults: members needs the methods add_member and remove_member, which {system.name} lacks"
             )
@@ -110,7 +110,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
             binaries, newer = backend.programs()
             sites = sites_of(setting, database, backend, binaries)
-            self._servers = {site.name: stack.enter_context(closing(self._server(site, newer))) for site in sites}
+            self._servers = {site.name: stack.enter_context(closing(self._new_server(site, newer))) for site in sites}
             with calling("reads_by_quorum", sites[0].name):
                 by_quorum = database.reads_by_quorum(sites[0])
             self._stack = stack.pop_all()
@@ -126,12 +126,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """The server assigned to each client."""
         self._clients: Sequence[Client] = ()
         self._recorder = Recorder(clock, ignores_servers=may_contact_any_server(self._database))
-        self._reports = RuntimeEventQueue()
-        self._trips = RoundTrips(self._names)
+        self._events = RuntimeEventQueue()
+        self._round_trips = RoundTrips(self._names)
         self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock)
         self._restarts = Restarts(self._servers.values(), supervisor.start, clock)
         self._timers = timers = Timers(clock)
-        links = PacketLinks(backend.network, self._trips, clock)
+        links = PacketLinks(backend.network, self._round_trips, clock)
         primitives = FaultPrimitives(
             timers,
             supervisor,
@@ -144,22 +144,29 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         )
         self._injector = injector(
             primitives,
-            self._reports,
+            self._events,
             groups=deployment.groups,
             clients=backend.clients,
             model=system.fault_model,
             seed=test.seed,
             beyond_tolerance=test.beyond_tolerance,
-            by_hand=bool(test.schedule),
+            is_handwritten=bool(test.schedule),
         )
-        self._served = ServedRequests(self._sites, backend.partners)
+        self._served = ServedRequests(self._sites, backend.contacted_servers)
         self._reads_own_server = test.workload == STALE_READS
         self._readers: set[int] = set()
         """The threads that have only read since their last new connection."""
-        self._last_fault = 0
+        self._last_fault_time = 0
         self._coverage_warnings: tuple[str, ...] = ()
         self._inbox = Inbox(
-            timers, self._injector, self._reports, self._recorder, self._trips, by_quorum, backend.mailbox, self._served
+            timers,
+            self._injector,
+            self._events,
+            self._recorder,
+            self._round_trips,
+            by_quorum,
+            backend.mailbox,
+            self._served,
         )
         self._beyond_tolerance = test.beyond_tolerance
         self._is_healed = False
@@ -180,7 +187,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             on_failed_start=self._handle_failed_start,
         )
         self._notes: list[str] = []
-        self._ended = 0
+        self._end_time = 0
 
     def __enter__(self) -> "AdapterRuntime":
         try:
@@ -188,7 +195,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         except BaseException as error:
             self._diagnostics.note_simulator_limits(error)
             self.close()
-            self._explain(error)
+            self._note_failed_assertion(error)
             raise
         return self
 
@@ -198,12 +205,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._diagnostics.note_simulator_limits(error)
         if isinstance(error, UsageError):
             self._explain_warm_up(error)
-        with closing(self), suppress(WorldError):  # A run may have ended because its network has failed.
+        with closing(self), suppress(BenchError):  # A run may have ended because its network has failed.
             if error is None:
                 self._count_packets()
             if isinstance(error, Exception | None):
                 self._coverage_warnings = self._untested_servers()  # The back end must still be open.
-        self._explain(error)
+        self._note_failed_assertion(error)
 
     @property
     def now(self) -> int:
@@ -214,7 +221,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._return_to_own_server(action)
         super().perform(action)
         if isinstance(action, Invoke):
-            self._inbox.invoked(self._clients[action.thread], action.op)
+            self._inbox.record_invocation(self._clients[action.thread], action.op)
 
     def _return_to_own_server(self, action: Invoke) -> None:
         """Reconnect a client to its own server before a read, because it may have followed the leader for a write."""
@@ -224,13 +231,13 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._readers.add(action.thread)
             self._clients[action.thread].reconnect()
 
-    def _follow_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
-        super()._follow_points(selector, suspender)
-        self._served.aimer = selector
+    def _track_crash_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
+        super()._track_crash_points(selector, suspender)
+        self._served.crash_point_selector = selector
 
     def _listen(self, count: PacketCount) -> None:
         count.servers = self._servers
-        self._backend.listen(count, lambda: self._reports.append(PacketArrived()))
+        self._backend.listen(count, lambda: self._events.append(PacketArrived()))
 
     def _heal(self) -> None:
         """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
@@ -240,7 +247,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         if self._reads_own_server:
             self._served.forget_reads()
         for server in self._servers.values():
-            server.doubt()
+            server.reset_readiness()
         if not self._beyond_tolerance:
             self._move_stranded_clients()
 
@@ -252,16 +259,16 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Run until there are events to report, and return them. Return [] at the time `until` (nanoseconds)."""
         self._poll_servers()
-        if self._healing and not self._reports:
+        if self._healing and not self._events:
             self._backend.await_network()
             self._startup.wait_until_ready(is_healing=True)
             self._healing = False
             self._count_packets()
-            self._reports.append(Healed())
+            self._events.append(Healed())
         self._inbox.wait(until)
-        events = self._reports.take()
+        events = self._events.take()
         if not all(isinstance(event, Completed) for event in events):
-            self._last_fault = self.now
+            self._last_fault_time = self.now
         return events
 
     def release(self) -> dict[str, list[StoppedProcess]]:
@@ -274,19 +281,21 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         record = RuntimeRecord(
             effects=self.effects,
             facts=self._facts,
-            objection=self._final_checks.objection,
+            inconclusive_reason=self._final_checks.inconclusive_reason,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
             spans=self._recorder.spans,
-            moments=self._injector.points.moments,
+            moments=self._injector.points.observed_triggers,
             file_operations=self._injector.points.operations,
-            servers=self._recorder.record(logs, self._ended or self.now, self._trips.early),
+            servers=self._recorder.record(logs, self._end_time or self.now, self._round_trips.early),
         )
-        return self._assertions.added_to(self._backend.completed(record), self._ended or self.now, self._clock.origin)
+        return self._assertions.added_to(
+            self._backend.extend_record(record), self._end_time or self.now, self._clock.origin
+        )
 
     def _warnings(self) -> tuple[str, ...]:
         optional = [*self._coverage_warnings, self._workspace.problem]
-        if outdated := " ".join(name for name, server in self._servers.items() if server.newer):
+        if outdated := " ".join(name for name, server in self._servers.items() if server.upgrade_binaries):
             optional.append(f"the run ended before the upgrade of {outdated}: increase --time, or inject fewer faults")
         optional.append(self._final_checks.result.warning)
         return (
@@ -299,10 +308,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _untested_servers(self) -> tuple[str, ...]:
         """Return coverage warnings for a user's store. Explicit requests and application tests may skip servers."""
-        test = self._backend.setting.test
+        test = self._backend.config.test
         if test.requests or self._has_crashed or bundled(test.system) or defines(self._database, "checks"):
             return ()
-        return self._backend.silent_servers(), "" if has_process_client(self._database) else self._served.warning
+        return self._backend.silent_servers_warning(), "" if has_process_client(
+            self._database
+        ) else self._served.warning
 
     def _explain_warm_up(self, error: UsageError) -> None:
         self._diagnostics.note_logged_errors(error)
@@ -311,10 +322,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def findings(self) -> tuple[Finding, ...]:
         """Check the servers after the workload. If a check cannot finish, the run does not pass."""
-        failed = self._failed_check(self._database.checks())
+        failed = self._run_checks(self._database.checks())
         return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)))
 
-    def _failed_check(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
+    def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Raises ContractError if a server crashes during the checks."""
         if not checks or self._has_crashed:
             return ()
@@ -325,59 +336,61 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             return not (self._has_crashed or self.has_broken_assertion)
 
         self._final_checks.run(checks, site, should_continue, self._poll_servers)
-        for crash in self._reports.take():
-            if isinstance(crash, Crashed) and not crash.excuse:
+        for crash in self._events.take():
+            if isinstance(crash, Crashed) and not crash.ignore_reason:
                 raise CrashError(f"during the checks, {crash.sentence}{crash.details}", crash.origin, log=crash.log)
         return self._final_checks.conclude()
 
-    @INTERRUPTS.held()
+    @INTERRUPTS.deferred()
     def close(self) -> None:
         """End all processes and remove their files. A second call has no effect."""
-        self._ended = self._ended or self.now
+        self._end_time = self._end_time or self.now
         with self._stack:
             for client in self._clients:
                 client.close()
             self._supervisor.close()
 
-    def _server(self, site: Site, newer: Mapping[str, str]) -> Server:
+    def _new_server(self, site: Site, newer: Mapping[str, str]) -> Server:
         log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
-        server.newer = newer
+        server.upgrade_binaries = newer
         return server
 
-    def _client(self, name: str) -> Client:
+    def _new_client(self, name: str) -> Client:
         def contact() -> Site:
             return self._sites[self._contacts[name]]
 
         backend = self._backend
-        timers = self._timers if backend.recalls_workers else None
-        return Client(name, backend.launcher, backend.place(name), contact, backend.mailbox, self._recorder, timers)
+        timers = self._timers if backend.reuses_workers else None
+        return Client(
+            name, backend.launcher, backend.worker_location(name), contact, backend.mailbox, self._recorder, timers
+        )
 
     def _start(self) -> None:
         """Start the cluster and the clients, then reset the run's clock to 0."""
         self._startup.start(setup_server=next(iter(self._sites)))
-        self._clients = [self._client(name) for name in self._contacts]
+        self._clients = [self._new_client(name) for name in self._contacts]
         self._backend.begin(self._injector)
         self._clock.origin += self._clock.now
         if self._restarts:
             self._keep_restarting()
 
     def _watch(self, name: str) -> None:
-        self._servers[name].watch(self._backend.caller(name), self._inbox.tell, self._clock, self._role_poll_seconds)
+        self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)
 
     def _keep_restarting(self) -> None:
         self._restarts.advance()
-        self._timers.call(round(POLL_INTERVAL * SECOND), self._keep_restarting)
+        self._timers.call(round(POLL_INTERVAL_SECONDS * SECOND), self._keep_restarting)
 
     def _role_poll_seconds(self) -> float:
         """In the simulator, the interval grows to a quarter of the time since the last fault or change."""
         backend = self._backend
-        if "role" in self._injector.moments:
-            return POLL_INTERVAL
-        if backend.simulator is None or not backend.setting.test.rules.polls_back_off or not self._clients:
-            return backend.calm_look
-        quiet = (self.now - max(self._last_fault, self._inbox.last_change)) / SECOND
-        return min(max(backend.calm_look, quiet / 4), MAX_ROLE_POLL_SECONDS)
+        if "role" in self._injector.armed_events:
+            return POLL_INTERVAL_SECONDS
+        if backend.simulator is None or not backend.config.test.rules.polls_back_off or not self._clients:
+            return backend.idle_poll_seconds
+        quiet = (self.now - max(self._last_fault_time, self._inbox.last_change)) / SECOND
+        return min(max(backend.idle_poll_seconds, quiet / 4), MAX_ROLE_POLL_SECONDS)
 
     def _count_packets(self) -> None:
         for unit, count in self._backend.network.take_counts().items():
@@ -391,33 +404,33 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         for name, server in self._servers.items():
             server.read_assertions()
             if server.unreachable and not server.lost:
-                self._lose(server, server.unreachable)
-            if (code := server.ended) is not None:
-                tail = error_and_tail_of(server.log, server.logged_before)
-                written = "; ".join((tail, *self._backend.limits({name: server})))
-                details = f", {ending(code)}: {written}{self._diagnostics.job_advice(code)}"
-                self._exited(name, f"{name} exited unexpectedly", server.crash_origin(), details)
+                self._report_lost_server(server, server.unreachable)
+            if (code := server.crash_exit_code) is not None:
+                tail = error_and_tail_of(server.log, server.log_start_offset)
+                written = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
+                details = f", {describe_exit_code(code)}: {written}{self._diagnostics.job_advice(code)}"
+                self._report_crash(name, f"{name} exited unexpectedly", server.crash_origin(), details)
 
-    def _exited(self, name: str, sentence: str, origin: Origin, details: str = "") -> None:
+    def _report_crash(self, name: str, sentence: str, origin: Origin, details: str = "") -> None:
         """Report a crash. A damaged server stays down, so reassign its clients if `_heal` has already run."""
         ignore_reason = self._injector.exited(name)
         self._has_crashed |= not ignore_reason
         log = last_log_lines(self._servers[name])
-        self._reports.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
+        self._events.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
         if self._is_healed and self._injector.is_damaged(name):
             self._move_stranded_clients()
 
-    def _lose(self, server: Server, reason: str) -> None:
+    def _report_lost_server(self, server: Server, reason: str) -> None:
         server.lost = True
         self._supervisor.kill(server.name, "kill")
-        self._reports.append(HostLost(server.name, reason))
+        self._events.append(HostLost(server.name, reason))
 
     def _handle_failed_start(self, server: Server, message: str) -> None:
         """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host."""
-        is_expected = self._healing and (server.unreachable or self._injector.excuse(server.name))
+        is_expected = self._healing and (server.unreachable or self._injector.exit_ignore_reason(server.name))
         if not is_expected:
             raise CrashError(message, server.crash_origin(), server.name, last_log_lines(server))
         if self._injector.is_damaged(server.name):
-            self._exited(server.name, message, server.crash_origin())
+            self._report_crash(server.name, message, server.crash_origin())
         else:
-            self._lose(server, message)
+            self._report_lost_server(server, message)

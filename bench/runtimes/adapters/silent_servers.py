@@ -7,7 +7,7 @@ from typing import Final
 from ..tracer.contacts import Contacts, Route
 from ..tracer.other_sockets import OtherSockets
 
-NAMED: Final = 3
+MAX_LISTED_ADDRESSES: Final = 3
 """The number of failed addresses that are named for one server."""
 CHECK_PEERS: Final = "check the peer addresses and the join step"
 DECLARE_PORTS: Final = "each server has its own loopback, so declare peers at localhost with `localhost_ports`"
@@ -48,7 +48,7 @@ def silence_warning(
         return ""
 
     when = " after startup" if any(last_traffic[name] >= 0 for name in silent) else ""
-    attempts = [_attempts(server, routes) for server, routes in failed.items()]
+    attempts = [_describe_attempts(server, routes) for server, routes in failed.items()]
     tried_own_loopback = any(
         route.target == server and route.address.startswith("127.") for server in failed for route in failed[server]
     )
@@ -74,7 +74,7 @@ def _peer_traffic(contacts: Contacts, machines: Mapping[str, int]) -> tuple[dict
     return last_traffic, failed
 
 
-def _attempts(server: str, routes: list[Route]) -> str:
+def _describe_attempts(server: str, routes: list[Route]) -> str:
     addresses = sorted(route.endpoint for route in routes)
-    more = f" and {len(addresses) - NAMED} more" if len(addresses) > NAMED else ""
-    return f"{server} tried {', '.join(addresses[:NAMED])}{more}, but got no response"
+    more = f" and {len(addresses) - MAX_LISTED_ADDRESSES} more" if len(addresses) > MAX_LISTED_ADDRESSES else ""
+    return f"{server} tried {', '.join(addresses[:MAX_LISTED_ADDRESSES])}{more}, but got no response"

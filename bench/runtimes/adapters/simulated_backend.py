@@ -25,14 +25,14 @@ from splitbrain.systems.stores.adapter import is_sans_io
 from ..actions import Completed
 from ..assertions.files import Deliver
 from ..kind import RuntimeConfig
-from ..processes.clients.launcher import Launcher, Processes
+from ..processes.clients.launcher import Launcher, ProcessLauncher
 from ..processes.clients.worker import Adapter, WorkerLocation
-from ..processes.recorder import LONGEST_LINE, MOST_LINES
+from ..processes.recorder import MAX_LINE_CHARS, MAX_LINES
 from ..processes.workspace import Workspace
 from ..runtime import RuntimeLog, RuntimeRecord, StoppedProcess
 from ..tracer.assertion_files import traced_files
 from ..tracer.capture import PacketCapture
-from ..tracer.changes import Naming
+from ..tracer.changes import SyncScope
 from ..tracer.file_calls import FileCalls
 from ..tracer.inline_workers import InlineLauncher
 from ..tracer.limits import limits_in
@@ -49,28 +49,28 @@ from .server import Server
 from .silent_servers import bypass_warning, silence_warning
 from .traced_server import TracedServer
 
-FIRST: Final = IPv4Address("198.18.0.1")
+FIRST_ADDRESS: Final = IPv4Address("198.18.0.1")
 """The address of the first server. The other servers follow, and then the clients."""
-OF_WORKERS: Final = (adapter_calls.__name__, "encodings.idna")
+WORKER_MODULES: Final = (adapter_calls.__name__, "encodings.idna")
 """The modules that nearly every worker needs. Python loads the second one at its first connection."""
-BACKOFF: Final = 3
+TCP_BACKOFF_ONE_IN: Final = 3
 """In about one of this many runs, TCP retransmits with Linux's backoff after a long partition."""
 
 
-class VirtualTime(Backend):
+class SimulatedBackend(Backend):
     """Time jumps from one event to the next, and the seed decides everything. Raises UsageError without a tracer."""
 
     clock: SimulatedClock
     network: Relay
     mailbox: SimulatedMailbox[Completed | Server | BaseException]
-    calm_look = 0.4  # Under the tracer, a poll costs as much as an operation.
+    idle_poll_seconds = 0.4  # Under the tracer, a poll costs as much as an operation.
 
     def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
         require_tracer()
         super().__init__(setting, workspace)
-        self.recalls_workers = not is_sans_io(self.database)  # A new inline worker costs less than a recall.
+        self.reuses_workers = not is_sans_io(self.database)  # A new inline worker costs less than a recall.
         servers = setting.deployment.servers
-        self._addresses = {name: str(FIRST + number) for number, name in enumerate((*servers, *self.clients))}
+        self._addresses = {name: str(FIRST_ADDRESS + number) for number, name in enumerate((*servers, *self.clients))}
         self.addresses = {name: self._addresses[name] for name in servers}
         self.directory = WORKSPACE
         self._simulation = Simulation(workspace.path, setting.test.seed, setting.test.date, setting.test.rules)
@@ -79,8 +79,10 @@ class VirtualTime(Backend):
         self._machines: dict[str, Machine] = {}
         """The machine that runs the programs of each node. All clients are workers."""
         self.network = Relay(self._simulation, self._addresses, self._machines, setting.trace, self._capture)
-        self.network.backs_off = not self._simulation.is_former and derive(setting.test.seed, "backoff") % BACKOFF == 0
-        self._name_hosts()
+        self.network.backs_off = (
+            not self._simulation.is_legacy and derive(setting.test.seed, "backoff") % TCP_BACKOFF_ONE_IN == 0
+        )
+        self._register_host_names()
         self.mailbox = SimulatedMailbox(self.clock)
         self._file_calls: list[FileCalls] = []
         self._log_times: dict[str, LogTimes] = {}
@@ -91,32 +93,32 @@ class VirtualTime(Backend):
         directory = self.workspace.path / site.name
         caller = partial(self.caller, site.name)
         directory.mkdir()
-        assertions = traced_files(site.name, self._simulation, self.setting.test.rules, deliver)
+        assertions = traced_files(site.name, self._simulation, self.config.test.rules, deliver)
         server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, assertions)
-        server.counts_udp_ports = self.setting.test.rules.counts_udp_ports
-        tolerance = self.setting.system.fault_model.tolerance(site.group)
+        server.counts_udp_ports = self.config.test.rules.counts_udp_ports
+        tolerance = self.config.system.fault_model.tolerance(site.group)
         server.disk.leaves_zeros &= tolerance.zeros
         if tolerance.reorder:
-            server.disk.naming = Naming.FILE
+            server.disk.naming = SyncScope.FILE
 
         self._machines[site.name] = server.machine
         for port in site.localhost_ports.get(site.name, ()):
             self.network.route_localhost(port, site.name)
-        if self.setting.trace:
+        if self.config.trace:
             server.machine.file_calls = FileCalls(self._simulation, site.name)
             self._file_calls.append(server.machine.file_calls)
-        if new_recorder := self.setting.line_recorder:
+        if new_recorder := self.config.line_recorder:
             server.machine.lines = new_recorder(site.name, self._simulation.locate, self.network.connection_of)
-            self._simulation.ask_at("lines")
+            self._simulation.report_points("lines")
         if self._keeps_logs:
             server.log_times = self._log_times[site.name] = LogTimes(log)
         return server
 
     def read_assertions(self) -> None:
         if self.assertions is not None:
-            self.assertions.look(0)
+            self.assertions.poll(0)
 
-    def place(self, node: str) -> WorkerLocation:
+    def worker_location(self, node: str) -> WorkerLocation:
         return WorkerLocation(address=self._addresses[node])
 
     def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
@@ -124,9 +126,9 @@ class VirtualTime(Backend):
         if is_sans_io(self.database):
             return InlineLauncher(adapter, simulation, self.clock, self.network)
         address = self._addresses[self.clients[0]]
-        process = TracedLauncher(simulation, self.clock, address, self._log, variables, OF_WORKERS)
+        process = TracedLauncher(simulation, self.clock, address, self._log, variables, WORKER_MODULES)
         self._machines |= dict.fromkeys(self.clients, process.machine)
-        launcher = Processes(process, adapter, by_name)
+        launcher = ProcessLauncher(process, adapter, by_name)
         # The time that Python takes to load modules depends on where it finds them, and must not shift the run.
         until_next_second = -simulation.now % SECOND
         self.clock.sleep(until_next_second / SECOND)
@@ -144,7 +146,7 @@ class VirtualTime(Backend):
 
         def fire(event: TriggerEvent, type_: str, node: Named) -> None:
             if injector.fire_at_disk(event, type_, node):
-                self.mailbox.ring()  # The main loop is in a wait whose end was computed without the fault.
+                self.mailbox.wake()  # The main loop is in a wait whose end was computed without the fault.
 
         self._simulation.fire = fire
         self._simulation.at_point = injector.at_point
@@ -155,17 +157,17 @@ class VirtualTime(Backend):
         def on_packet(observe: Callable[[str, str, int], bool], src: str, dst: str, sent: int) -> None:
             if observe(src, dst, sent - origin):
                 complete()
-                self._simulation.timers.call(0, self.mailbox.ring)
+                self._simulation.timers.call(0, self.mailbox.wake)
 
         for src, dst in permutations(self.addresses, 2):
-            self.network.listen(src, dst, partial(on_packet, count.hear, src, dst))
+            self.network.listen(src, dst, partial(on_packet, count.record_delivery, src, dst))
         if count.needs_sends:
             for src, dst in permutations(self._addresses, 2):
-                self.network.listen_to_sends(src, dst, partial(on_packet, count.hear_send, src, dst))
+                self.network.listen_to_sends(src, dst, partial(on_packet, count.record_send, src, dst))
 
     def await_network(self) -> None:
         self.network.backs_off = False
-        if (left := self.network.resent - self._simulation.now) > 0:
+        if (left := self.network.backoff_end - self._simulation.now) > 0:
             self.clock.sleep(left / SECOND)
 
     def block_writes(self, name: str, time: int) -> None:
@@ -174,7 +176,7 @@ class VirtualTime(Backend):
     def release(self, name: str) -> list[StoppedProcess]:
         return self._machines[name].release()
 
-    def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
+    def describe_unsupported_features(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
         servers_by_limit: defaultdict[str, list[str]] = defaultdict(list)
         for name, server in servers.items():
             for limit in limits_in(server.log, self._simulation.date, error):
@@ -186,18 +188,18 @@ class VirtualTime(Backend):
                 servers_by_limit[limit].append(name)
         return [*self._simulation.remarks, *with_subjects(servers_by_limit)]
 
-    def partners(self, op: Invocation) -> list[str]:
+    def contacted_servers(self, op: Invocation) -> list[str]:
         origin = self._simulation.now - self.clock.now
-        return self.network.contacts.partners(op.node or "", origin + op.time)
+        return self.network.contacts.recent_peers(op.node or "", origin + op.time)
 
-    def silent_servers(self) -> str:
+    def silent_servers_warning(self) -> str:
         machines = {name: self._machines[name].number for name in self.addresses}
         origin = self._simulation.now - self.clock.now
         sockets = {name: self._simulation.tracer.other_sockets(number) for name, number in machines.items()}
-        groups = self.setting.deployment.groups
+        groups = self.config.deployment.groups
         return bypass_warning(sockets) or silence_warning(self.network.contacts, machines, groups, origin, sockets)
 
-    def completed(self, record: RuntimeRecord) -> RuntimeRecord:
+    def extend_record(self, record: RuntimeRecord) -> RuntimeRecord:
         """Add the trace, whose hash covers all packets and their times, and warnings about unsimulated features."""
         relay, simulation = self.network, self._simulation
         origin = simulation.now - self.clock.now  # The history begins when the servers are ready.
@@ -206,10 +208,10 @@ class VirtualTime(Backend):
             count=packets,
             hash=digest,
             forced=simulation.forced,
-            transfers=_since(origin, relay.transfers),
-            undelivered=_since(origin, relay.undelivered),
+            transfers=_relative_to(origin, relay.transfers),
+            undelivered=_relative_to(origin, relay.undelivered),
             file_calls=[replace(call, time=call.time - origin) for log in self._file_calls for call in log.calls],
-            calls=partial(simulation.calls, origin),
+            calls=partial(simulation.call_log, origin),
             files_read=simulation.files_read,
             server_files=simulation.server_files,
             origin=origin,
@@ -219,7 +221,7 @@ class VirtualTime(Backend):
         warnings = (*record.warnings, *simulation.warnings, *problems)
         addresses = ", ".join(map(" ".join, self._addresses.items()))
         facts = (*record.facts, ("addresses", addresses)) if self._capture else record.facts
-        if relay.resent:
+        if relay.backoff_end:
             facts = (*facts, ("TCP", "retransmits with backoff after a long partition"))
         return replace(record, trace=trace, servers=servers, warnings=warnings, facts=facts)
 
@@ -232,7 +234,7 @@ class VirtualTime(Backend):
         if self._log.exists() and not self._log.stat().st_size:
             self._log.unlink()
 
-    def _name_hosts(self) -> None:
+    def _register_host_names(self) -> None:
         """Register host names. A group's host names resolve to all its servers.
 
         Container names such as `shop-api-2` depend on the project's folder, so only the name server knows them.
@@ -241,27 +243,27 @@ class VirtualTime(Backend):
         own_names = []
         containers = []
         for name, group in self.database.groups.items():
-            servers = [server for server, group_name in self.setting.deployment.groups.items() if group_name == name]
+            servers = [server for server, group_name in self.config.deployment.groups.items() if group_name == name]
             for number, server in enumerate(servers, 1):
                 address = self.addresses[server]
                 hosts = name, *group.hosts
-                containers += [(f"{self.setting.system.name}-{host}-{number}", address) for host in hosts]
+                containers += [(f"{self.config.system.name}-{host}-{number}", address) for host in hosts]
                 aliases += [(host, address) for host in dict.fromkeys(hosts) if host != group.hostname]
                 if group.hostname:
                     own_names.append((group.hostname, address))
-        self._simulation.tracer.name_hosts(self._addresses, self.clients, aliases, own_names)
-        if not self._simulation.is_former:
+        self._simulation.tracer.set_host_names(self._addresses, self.clients, aliases, own_names)
+        if not self._simulation.is_legacy:
             known = (("localhost", "127.0.0.1"), *self._addresses.items(), *aliases, *own_names, *containers)
-            self.network.name_server = NameServer(known, stream(self.setting.test.seed, "names"))
+            self.network.name_server = NameServer(known, stream(self.config.test.seed, "names"))
 
     def _log_lines(self, origin: int) -> tuple[LogLine, ...]:
         """Return the log lines since `origin`, stamped with simulation time, because server clocks may be skewed."""
         lines: list[LogLine] = []
         for server, log in self._log_times.items():
-            own = (LogLine(server, time - origin, text[:LONGEST_LINE]) for time, text in log.lines(origin))
-            lines += islice(own, MOST_LINES)
+            own = (LogLine(server, time - origin, text[:MAX_LINE_CHARS]) for time, text in log.lines(origin))
+            lines += islice(own, MAX_LINES)
         return tuple(sorted(lines, key=lambda line: line.time))
 
 
-def _since(origin: int, transfers: Iterable[Transfer]) -> list[Transfer]:
+def _relative_to(origin: int, transfers: Iterable[Transfer]) -> list[Transfer]:
     return [replace(transfer, sent=transfer.sent - origin, arrived=transfer.arrived - origin) for transfer in transfers]

@@ -9,18 +9,18 @@ from splitbrain.errors import ContractError
 from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import Database, Site
-from splitbrain.systems.groups import defines, tells_roles
+from splitbrain.systems.groups import defines, reports_roles
 
 from ..crash import CrashError
 from . import adapter_calls
 from .adapter_errors import calling
 from .backend import Backend
-from .client_port import WrongPort
+from .client_port import WrongPortDetector
 from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor
 from .log_summary import last_log_lines
-from .restarts import STARTED, Restarts
-from .server import POLL_INTERVAL, Server
+from .restarts import MIN_UPTIME_NS, Restarts
+from .server import POLL_INTERVAL_SECONDS, Server
 
 SETUP_TIMEOUT_SECONDS = 120.0
 JOIN_TIMEOUT_SECONDS = 30.0
@@ -55,7 +55,7 @@ class ClusterStartup:
         self._watch = watch
         self._on_failed_start = on_failed_start
         self._clock = backend.clock
-        self._on_progress = backend.setting.say
+        self._on_progress = backend.config.on_progress
 
     def start(self, setup_server: str) -> None:
         """Start the servers in the order of their groups, and set up the cluster through `setup_server`."""
@@ -83,13 +83,13 @@ class ClusterStartup:
         self._retry(adapter_calls.set_up, replace(setup_site, timeout=SETUP_TIMEOUT_SECONDS), "set up")
         if self._restarts or defines(self._database, "checks"):
             self._wait_until_started()
-        if self._backend.setting.test.rules.looks_for_roles_after_set_up:
+        if self._backend.config.test.rules.looks_for_roles_after_set_up:
             self._refresh_roles()
 
     def wait_until_ready(self, *, is_healing: bool = False) -> None:
         limit = seconds_of("starts_within", self._database.starts_within)
         deadline = self._clock.now + limit * SECOND
-        wrong_ports = {name: WrongPort(server) for name, server in self._servers.items()}
+        wrong_ports = {name: WrongPortDetector(server) for name, server in self._servers.items()}
         while waiting := [server for server in self._servers.values() if server.is_awaited]:
             self._supervisor.members.advance()
             self._restarts.advance()
@@ -98,8 +98,8 @@ class ClusterStartup:
                     raise server.error
                 if server.unreachable:
                     self._on_failed_start(server, server.unreachable)
-                elif server.ended is not None:
-                    self._on_failed_start(server, self._diagnostics.describe_exit(server, server.ended))
+                elif server.crash_exit_code is not None:
+                    self._on_failed_start(server, self._diagnostics.describe_exit(server, server.crash_exit_code))
                 elif not is_healing and wrong_ports[server.name].is_certain(self._clock.now):
                     raise ContractError(
                         f"{wrong_ports[server.name].explanation()}. {self._diagnostics.quote_log(server)}"
@@ -107,8 +107,10 @@ class ClusterStartup:
                 elif self._clock.now > deadline:
                     reason = self._diagnostics.describe_not_ready(server)
                     self._on_failed_start(server, f"{server.name} was not ready within {limit:g} s: {reason}")
-            self._on_progress("; ".join(f"{server.name}: {server.waits}" for server in waiting if server.waits))
-            self._clock.sleep(POLL_INTERVAL / 4)
+            self._on_progress(
+                "; ".join(f"{server.name}: {server.not_ready_reason}" for server in waiting if server.not_ready_reason)
+            )
+            self._clock.sleep(POLL_INTERVAL_SECONDS / 4)
 
     def _batches(self) -> list[list[str]]:
         """Return the server names in start order, grouped into batches that start together."""
@@ -136,7 +138,7 @@ class ClusterStartup:
         A worker without a port is ready at once. If it cannot start, its unfinished work must not count as a bug.
         """
         earlier = self._restarts.false_starts()
-        deadline = self._clock.now + STARTED
+        deadline = self._clock.now + MIN_UPTIME_NS
         while (failing := self._restarts.false_starts()) or self._clock.now < deadline:
             for server in self._servers.values():
                 if failing.get(server, 0) >= earlier.get(server, 0) + MAX_FALSE_STARTS:
@@ -146,9 +148,9 @@ class ClusterStartup:
                         server.name,
                         last_log_lines(server),
                     )
-                if server.ended is not None:
-                    self._on_failed_start(server, self._diagnostics.describe_exit(server, server.ended))
-            self._clock.sleep(POLL_INTERVAL)
+                if server.crash_exit_code is not None:
+                    self._on_failed_start(server, self._diagnostics.describe_exit(server, server.crash_exit_code))
+            self._clock.sleep(POLL_INTERVAL_SECONDS)
             self._restarts.advance()
 
     def _refresh_roles(self) -> None:
@@ -157,9 +159,9 @@ class ClusterStartup:
         Otherwise an early fault would miss the leader, and wait in vain for a failover.
         """
         servers = self._servers.values()
-        if tells_roles(self._database) and not any(server.role for server in servers):
+        if reports_roles(self._database) and not any(server.role for server in servers):
             for server in servers:
-                server.doubt()
+                server.reset_readiness()
             self.wait_until_ready()
 
     def _retry(self, step: Callable[[Database, Site], str], site: Site, goal: str) -> None:
@@ -175,7 +177,7 @@ class ClusterStartup:
                     if self._clock.now > deadline:
                         both = "; later ".join(dict.fromkeys((reasons[0], reason)))
                         raise ContractError(f"{site.name} could not be {goal} within {limit:g} s: {both}")
-                    self._clock.sleep(2 * POLL_INTERVAL)
+                    self._clock.sleep(2 * POLL_INTERVAL_SECONDS)
                     self._restarts.advance()
         except OSError as error:
             raise ContractError(f"{site.name} could not be {goal}: {error}") from None

@@ -16,7 +16,7 @@ from splitbrain.systems.stores.adapter import is_sans_io
 
 from ..assertions.files import AssertionFiles
 from ..processes.clients.launcher import Caller
-from ..tracer.changes import Naming
+from ..tracer.changes import SyncScope
 from ..tracer.disk import TracedDisk
 from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
@@ -26,16 +26,18 @@ from ..tracer.simulation import Simulation
 from ..tracer.tracer import Slice
 from . import adapter_calls
 from .listening import port_of
-from .programs import misplaced
+from .programs import relative_path_hint
 from .server import Server
 from .silent_servers import USE_ENDPOINT
 
 T = TypeVar("T")
 
-PATIENCE: Final = 120.0
+ADAPTER_TIMEOUT_SECONDS: Final = 120.0
 """The timeout for the adapter's `prepare` and `commands`, in virtual seconds."""
-ONLY_IPV6: Final = "Clients connect over IPv4, but a socket bound to `::` with IPV6_V6ONLY is reachable only at ::1"
-AFTER_ZEROS: Final = (
+IPV6_ONLY_HINT: Final = (
+    "Clients connect over IPv4, but a socket bound to `::` with IPV6_V6ONLY is reachable only at ::1"
+)
+TRAILING_ZEROS_ADVICE: Final = (
     "did not start after a power failure had left zeros at the end of a file, as ext4 does; if it need not survive "
     "that, set `Tolerance(zeros=False)`, or in a compose file `x-splitbrain: {zeros: false}`"
 )
@@ -62,14 +64,14 @@ class TracedServer(Server):
         assertions: AssertionFiles,
     ) -> None:
         super().__init__(database, site, log)
-        self.machine = Machine(simulation, site.name, self._ran, site.address)
-        self.disk = TracedDisk(simulation, self.machine.number, site.name, Naming.JOURNAL)
+        self.machine = Machine(simulation, site.name, self._after_time_slice, site.address)
+        self.disk = TracedDisk(simulation, self.machine.number, site.name, SyncScope.JOURNAL)
         self.log_times: LogTimes | None = None
         """Is set if the log is kept."""
         self.counts_udp_ports = True
         self._has_zeros = False
         """Whether the last power failure left zeros at the end of a file."""
-        self._grace_ends = 0
+        self._grace_deadline = 0
         self._directory = directory
         self._simulation = simulation
         self._relay = relay
@@ -98,7 +100,9 @@ class TracedServer(Server):
     @property
     def is_shutting_down(self) -> bool:
         """Whether a deployment has signaled the server to stop, and it is still running in its grace period."""
-        return not self.up and self.machine.up and self.exit_code is None and self._simulation.now < self._grace_ends
+        return (
+            not self.up and self.machine.up and self.exit_code is None and self._simulation.now < self._grace_deadline
+        )
 
     def start_processes(self) -> None:
         self._relay.restore_power(self.name)
@@ -106,7 +110,9 @@ class TracedServer(Server):
         self.commands, environment = self._call(adapter_calls.commands)
         self.disk.mount()
         for command in self.commands:
-            self.machine.start([command], str(self.site.directory), self.log, {**self._assertions.new(), **environment})
+            self.machine.start(
+                [command], str(self.site.directory), self.log, {**self._assertions.assign_file(), **environment}
+            )
         self.machine.wake()
 
     def shut_down_processes(self) -> None:
@@ -125,12 +131,12 @@ class TracedServer(Server):
 
     @property
     def exit_code(self) -> int | None:
-        return self.machine.code
+        return self.machine.exit_code
 
     def listens_at(self) -> list[str]:
         """Return its endpoints. `localhost_ports` are reachable at its address even if bound to loopback."""
         routed = self.site.localhost_ports.get(self.name, ())
-        endpoints = self.machine.listens_at()
+        endpoints = self.machine.listening_endpoints()
         return [f"{self.site.address}:{port_of(bound)}" if port_of(bound) in routed else bound for bound in endpoints]
 
     def udp_ports(self) -> list[str]:
@@ -138,8 +144,8 @@ class TracedServer(Server):
 
     def hints(self) -> list[str]:
         endpoints = self.listens_at()
-        ipv6_hint = ONLY_IPV6 if endpoints and all(endpoint.startswith("[::1]") for endpoint in endpoints) else ""
-        hints = [misplaced(self.commands, self._directory), ipv6_hint, *self._simulation.remarks]
+        ipv6_hint = IPV6_ONLY_HINT if endpoints and all(endpoint.startswith("[::1]") for endpoint in endpoints) else ""
+        hints = [relative_path_hint(self.commands, self._directory), ipv6_hint, *self._simulation.remarks]
         if not endpoints and self.exit_code is None and (paths := self._other_sockets().unix_paths):
             hints.append(f"Its Unix socket {paths[0]} is not on the simulated network: {USE_ENDPOINT}")
         return [*filter(None, hints)]
@@ -168,32 +174,32 @@ class TracedServer(Server):
 
     def _shut_down(self) -> None:
         """Act like `docker stop`: resume the server, send its stop signal, and kill it after the grace period."""
-        life = self.lives
+        life = self.start_count
         grace = length_of("grace", self.group.grace)
 
         def end() -> None:
-            if self.lives == life:
+            if self.start_count == life:
                 self.end_processes()
 
         if self.blocked:
             self.resume()
         self.up = self.ready = False
         self.role = ""
-        self._grace_ends = self._simulation.now + grace
+        self._grace_deadline = self._simulation.now + grace
         self.machine.terminate(self.group.stop_signal)
         self._simulation.timers.call(grace, end)
 
     def _call(self, function: Callable[[Database, Site], T]) -> T:
         with closing(self._caller()) as call:
             try:
-                return call(function, replace(self.site, timeout=PATIENCE))
+                return call(function, replace(self.site, timeout=ADAPTER_TIMEOUT_SECONDS))
             except OSError as error:
                 raise ContractError(f"{function.__name__} for {self.name}: {error}") from error
 
-    def _ran(self, time_slice: Slice, duration: int) -> None:
+    def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
         if time_slice.code and self._has_zeros and not self.ready:
-            self._simulation.advice[AFTER_ZEROS].add(self.name)
+            self._simulation.advice[TRAILING_ZEROS_ADVICE].add(self.name)
         if time_slice.has_written:
-            self._assertions.look(duration)
+            self._assertions.poll(duration)
             if self.log_times is not None:
-                self.log_times.look(self._simulation.now + duration)
+                self.log_times.poll(self._simulation.now + duration)

@@ -17,17 +17,17 @@ from splitbrain.reports.model.server_record import LogLine
 
 from ..runtime import RuntimeRecord
 from .files import Chunk, Deliver
-from .lines import Evaluation, Event, entries_in, shown
+from .lines import Evaluation, Event, entries_in, format_details
 from .python_catalogue import declared_in
 
-MOST_FINDINGS: Final = 20
-MOST_ASSERTIONS: Final = 5000
+MAX_FINDINGS: Final = 20
+MAX_ASSERTIONS: Final = 5000
 """Further assertions are not listed, but they are still checked."""
-MOST_EVENTS: Final = 2000
+MAX_EVENTS: Final = 2000
 """Per server. Beyond this limit, events are dropped from the middle of the run."""
-BUFFER: Final = 4096
+STDIO_BUFFER_BYTES: Final = 4096
 """The C library flushes a full file buffer in multiples of this many bytes."""
-FLUSH: Final = "flush after each line (with the SDK for C++, call fflush(NULL))"
+FLUSH_HINT: Final = "flush after each line (with the SDK for C++, call fflush(NULL))"
 
 
 @dataclass
@@ -61,7 +61,7 @@ class Collector:
         """Keyed by subject, so that each warning appears once."""
 
     @property
-    def is_broken(self) -> bool:
+    def has_violation(self) -> bool:
         """Whether an assertion has been broken by now."""
         return bool(self._findings)
 
@@ -72,7 +72,7 @@ class Collector:
 
     def deliver_from(self, server: str) -> Deliver:
         """Return the callback that receives this server's chunks."""
-        return partial(self._take, server)
+        return partial(self._on_chunk, server)
 
     def added_to(self, record: RuntimeRecord, end: int, origin: int = 0) -> RuntimeRecord:
         """Return the record with the collected results. Times become relative to `origin`, clamped to [0, `end`]."""
@@ -82,12 +82,12 @@ class Collector:
 
         for source in sorted(self._sources):
             for entry in declared_in(source):
-                self._list(entry)
+                self._record_assertion(entry)
         assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
         findings = sorted(self._findings.values(), key=lambda each: each.time)
         events = sorted((event for own in self._events.values() for event in own), key=lambda each: each.time)
         if problem := self._problem or self._unflushed():
-            record = replace(record, objection=("unknown", problem), doubts=("lost-assertions",))
+            record = replace(record, inconclusive_reason=("unknown", problem), doubts=("lost-assertions",))
         return replace(
             record,
             assertions=assertions,
@@ -103,7 +103,7 @@ class Collector:
             return ""
         return (
             f"{MAY_BE_LOST}, because the servers opened their assertion files but left them empty; write a first line "
-            f'such as {{"started": true}}, and {FLUSH}'
+            f'such as {{"started": true}}, and {FLUSH_HINT}'
         )
 
     def _all_warnings(self) -> Iterator[str]:
@@ -111,7 +111,7 @@ class Collector:
         for server, count in self._dropped.items():
             yield f"{server} wrote too many events, so {count:,} from the middle of the run are not shown"
 
-    def _take(self, server: str, chunk: Chunk) -> None:
+    def _on_chunk(self, server: str, chunk: Chunk) -> None:
         with self._lock:
             time = self._now() + chunk.offset
             stream = self._streams.setdefault((server, chunk.file), _Stream())
@@ -121,57 +121,59 @@ class Collector:
             whole, newline, rest = chunk.data.replace(b"\0", b"").rpartition(b"\n")
             if newline:
                 for line in bytes(stream.rest + whole).split(b"\n"):
-                    self._take_line(server, line, time)
+                    self._on_line(server, line, time)
                 stream.rest.clear()
             stream.rest += rest
             if chunk.problem:
-                self._doubt(server, chunk.problem)
+                self._record_possible_loss(server, chunk.problem)
             if chunk.is_last:
-                self._end(server, self._streams.pop((server, chunk.file)), time)
+                self._on_stream_end(server, self._streams.pop((server, chunk.file)), time)
 
-    def _take_line(self, server: str, line: bytes, time: int) -> None:
-        if reason := self._read(server, line, time):
+    def _on_line(self, server: str, line: bytes, time: int) -> None:
+        if reason := self._parse_line(server, line, time):
             text = truncate_text(line.decode(errors="replace"), 200)
-            self._doubt(server, f"wrote a line that cannot be read; {reason}: {text}")
+            self._record_possible_loss(server, f"wrote a line that cannot be read; {reason}: {text}")
 
-    def _end(self, server: str, stream: _Stream, time: int) -> None:
+    def _on_stream_end(self, server: str, stream: _Stream, time: int) -> None:
         """Parse the unterminated last line. A kill may truncate it, which matters only if a buffer was lost."""
-        is_cut = bool(self._read(server, bytes(stream.rest), time))
-        if is_cut and stream.size % BUFFER == 0:
-            self._doubt(server, f"buffers its assertion file, so a kill lost its last lines; {FLUSH}")
+        is_cut = bool(self._parse_line(server, bytes(stream.rest), time))
+        if is_cut and stream.size % STDIO_BUFFER_BYTES == 0:
+            self._record_possible_loss(
+                server, f"buffers its assertion file, so a kill lost its last lines; {FLUSH_HINT}"
+            )
 
-    def _read(self, server: str, line: bytes, time: int) -> str:
+    def _parse_line(self, server: str, line: bytes, time: int) -> str:
         """Record the entries of a line. Return the parse error, or ""."""
         try:
             for entry in entries_in(line.decode(errors="replace")):
                 if isinstance(entry, Event):
-                    self._note_event(server, entry, time)
+                    self._record_event(server, entry, time)
                 else:
-                    self._list(entry)
-                    if entry.is_broken:
-                        self._note_broken(server, entry, time)
+                    self._record_assertion(entry)
+                    if entry.is_violated:
+                        self._record_violation(server, entry, time)
         except ValueError as error:
             return truncate_text(str(error), 200)
         return ""
 
-    def _doubt(self, server: str, problem: str) -> None:
+    def _record_possible_loss(self, server: str, problem: str) -> None:
         summary, _, details = problem.partition("; ")
         self._problem = self._problem or f"{MAY_BE_LOST}, because a server {summary}; {server}: {details}"
 
-    def _note_event(self, server: str, event: Event, time: int) -> None:
+    def _record_event(self, server: str, event: Event, time: int) -> None:
         events = self._events.setdefault(server, [])
         events.append(LogLine(server, time, event.text))
-        if len(events) > MOST_EVENTS:
-            del events[MOST_EVENTS // 2]
+        if len(events) > MAX_EVENTS:
+            del events[MAX_EVENTS // 2]
             self._dropped[server] += 1
 
-    def _list(self, evaluation: Evaluation) -> None:
+    def _record_assertion(self, evaluation: Evaluation) -> None:
         kind, name = evaluation.kind, evaluation.name
         known = self._assertions.get((kind, name))
-        if known is None and len(self._assertions) >= MOST_ASSERTIONS:
+        if known is None and len(self._assertions) >= MAX_ASSERTIONS:
             self._warnings.setdefault(
                 "assertions",
-                f"only the first {MOST_ASSERTIONS:,} assertions are listed: put values into the details of an "
+                f"only the first {MAX_ASSERTIONS:,} assertions are listed: put values into the details of an "
                 "assertion, not into its message",
             )
         elif known is None or (evaluation.is_met and not known.met):
@@ -180,21 +182,21 @@ class Collector:
             if evaluation.location is not None and evaluation.location.file:
                 self._sources.add(evaluation.location.file)
 
-    def _note_broken(self, server: str, evaluation: Evaluation, time: int) -> None:
+    def _record_violation(self, server: str, evaluation: Evaluation, time: int) -> None:
         """Keep the earliest finding of each assertion. The files of different servers are not read in order."""
         known = self._findings.get(evaluation.name)
-        if known is None and len(self._findings) >= MOST_FINDINGS:
+        if known is None and len(self._findings) >= MAX_FINDINGS:
             return
         if known is None or time < known.time:
             self._findings[evaluation.name] = _finding(server, evaluation, self._location(evaluation), time)
 
     def _location(self, evaluation: Evaluation) -> str:
-        return evaluation.place.removeprefix(self._project)
+        return evaluation.source_location.removeprefix(self._project)
 
 
 def _finding(server: str, evaluation: Evaluation, location: str, time: int) -> Finding:
     function = evaluation.function
-    details = shown(evaluation.details)
+    details = format_details(evaluation.details)
     sentence = "unreachable code was reached" if evaluation.kind == "unreachable" else "the assertion is false"
     sentence += f" at {location}" if location else ""
     sentence += f" in {function}" if function else ""

@@ -21,14 +21,14 @@ import msgspec
 with suppress(ImportError):  # Windows lacks it, and runs no programs that write assertion files.
     from os import pread
 
-VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
+OUTPUT_VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
 
-LARGEST: Final = 64 << 20
+MAX_FILE_BYTES: Final = 64 << 20
 """The maximum bytes of assertions and events to read from one file."""
-MOST_GUIDANCE: Final = 4 << 30
+MAX_GUIDANCE_BYTES: Final = 4 << 30
 """The byte limit for fuzzer guidance. Some SDK comparisons, such as `always_some`, write guidance on every call."""
-AT_ONCE: Final = 1 << 18
-OVERLAP: Final = 256
+READ_BYTES: Final = 1 << 18
+OVERLAP_BYTES: Final = 256
 """The number of bytes before the read position that are reread to detect an overwrite."""
 _GUIDANCE: Final = re.compile(rb'\{\s*"antithesis_guidance"[^\n]*\n?')
 
@@ -57,10 +57,10 @@ class GrowingFile:
         self._name = name
         self._descriptor = descriptor
         self._deliver = deliver
-        self._position = self._checksum = self._delivered = self._guidance = 0
+        self._position = self._checksum = self._delivered_bytes = self._guidance_bytes = 0
         self._overlap = b""
 
-    def look(self, offset: int | None) -> None:
+    def poll(self, offset: int | None) -> None:
         """Deliver new data. `offset` is as in `Chunk`; None derives it from the file's modification time."""
         status = fstat(self._descriptor)
         if status.st_size == self._position:
@@ -68,56 +68,58 @@ class GrowingFile:
         if offset is None:
             offset = min(0, status.st_mtime_ns - time.time_ns())
         if pread(self._descriptor, len(self._overlap), self._position - len(self._overlap)) != self._overlap:
-            self._begin_again()
+            self._handle_overwrite()
         while self._position < status.st_size and not self._is_too_large:
-            if not self._read_on(offset):
+            if not self._read_chunk(offset):
                 break
         if self._is_too_large:
-            self._cut()
+            self._truncate()
 
     def close(self, offset: int | None) -> None:
         """Deliver the remaining data and close the file. Its writers must have exited."""
         checksum = 0
-        for start in range(0, self._position, AT_ONCE):
-            checksum = crc32(pread(self._descriptor, min(AT_ONCE, self._position - start), start), checksum)
+        for start in range(0, self._position, READ_BYTES):
+            checksum = crc32(pread(self._descriptor, min(READ_BYTES, self._position - start), start), checksum)
         if checksum != self._checksum:
-            self._begin_again()
-        self.look(offset)
+            self._handle_overwrite()
+        self.poll(offset)
         self._deliver(Chunk(self._name, is_last=True))
         close(self._descriptor)
 
     @property
     def _is_too_large(self) -> bool:
-        return self._delivered - self._guidance > LARGEST or self._guidance > MOST_GUIDANCE
+        return (
+            self._delivered_bytes - self._guidance_bytes > MAX_FILE_BYTES or self._guidance_bytes > MAX_GUIDANCE_BYTES
+        )
 
-    def _read_on(self, offset: int) -> bool:
-        data = pread(self._descriptor, AT_ONCE, self._position)
+    def _read_chunk(self, offset: int) -> bool:
+        data = pread(self._descriptor, READ_BYTES, self._position)
         self._position += len(data)
-        self._delivered += len(data)
-        self._guidance += sum(map(len, _GUIDANCE.findall(data)))
+        self._delivered_bytes += len(data)
+        self._guidance_bytes += sum(map(len, _GUIDANCE.findall(data)))
         self._checksum = crc32(data, self._checksum)
-        self._overlap = (self._overlap + data)[-OVERLAP:]
+        self._overlap = (self._overlap + data)[-OVERLAP_BYTES:]
         self._deliver(Chunk(self._name, data, offset))
         return bool(data)
 
-    def _begin_again(self) -> None:
-        self._forget(
+    def _handle_overwrite(self) -> None:
+        self._rewind(
             "overwrote lines in its file; open the file in append mode, and if a child process has an SDK too, start "
-            f"it with {VARIABLE}=${VARIABLE}.2"
+            f"it with {OUTPUT_VARIABLE}=${OUTPUT_VARIABLE}.2"
         )
 
-    def _cut(self) -> None:
+    def _truncate(self) -> None:
         """Empty the file, so that it does not fill the disk."""
         ftruncate(self._descriptor, 0)
-        if self._guidance > MOST_GUIDANCE:
-            limit = f"{MOST_GUIDANCE >> 30} GiB of fuzzer guidance"
+        if self._guidance_bytes > MAX_GUIDANCE_BYTES:
+            limit = f"{MAX_GUIDANCE_BYTES >> 30} GiB of fuzzer guidance"
             advice = "in hot loops, use `always` instead of comparisons such as `always_some`"
         else:
-            limit = f"{LARGEST >> 20} MiB of assertions and events"
+            limit = f"{MAX_FILE_BYTES >> 20} MiB of assertions and events"
             advice = "write only the first true and the first false result of each assertion, and fewer events"
-        self._forget(f"wrote more than {limit}, and the rest was not read; {advice}")
+        self._rewind(f"wrote more than {limit}, and the rest was not read; {advice}")
 
-    def _forget(self, problem: str) -> None:
+    def _rewind(self, problem: str) -> None:
         self._deliver(Chunk(self._name, is_last=True, problem=problem))
         self._position = 0
         self._checksum = 0
@@ -142,20 +144,20 @@ class AssertionFiles:
         """The paths assigned since the server last started. Most programs never create the files."""
         self._open: dict[str, GrowingFile] = {}
 
-    def new(self) -> dict[str, str]:
+    def assign_file(self) -> dict[str, str]:
         """Assign a new file to a command that is about to start, and return the environment that names it."""
         self._count += 1
         name = f"{self._server}.{self._count}.jsonl"
         with suppress(OSError):  # A workspace that cannot be written ends the run with an error of its own.
             self._folder.mkdir(exist_ok=True)
         self._paths.append(str(self._folder / name))
-        return {VARIABLE: str(self._known_as / name)}
+        return {OUTPUT_VARIABLE: str(self._known_as / name)}
 
-    def look(self, offset: int | None = None) -> None:
+    def poll(self, offset: int | None = None) -> None:
         """Deliver new data. `offset` is as for `GrowingFile.poll`."""
         for path in self._paths:
             if path in self._open or (access(path, F_OK) and self._follow(path)):
-                self._open[path].look(offset)
+                self._open[path].poll(offset)
 
     def end(self, offset: int | None = None) -> None:
         """After the server exits, deliver the rest of every file in its folder, and remove the folder."""

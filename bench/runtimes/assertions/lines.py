@@ -14,17 +14,17 @@ import msgspec
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.assertions import AssertionKind
 
-ASSERTION: Final = "antithesis_assert"
-SETUP: Final = "antithesis_setup"
-IGNORED: Final = ("antithesis_sdk", "antithesis_guidance")
+ASSERTION_KEY: Final = "antithesis_assert"
+SETUP_KEY: Final = "antithesis_setup"
+IGNORED_KEYS: Final = ("antithesis_sdk", "antithesis_guidance")
 """The SDK's version, and fuzzer guidance. An assertion with guidance also writes a separate assertion line."""
 
-LONGEST_NAME, LONGEST_DETAILS = 300, 600
+MAX_NAME_LENGTH, MAX_DETAILS_LENGTH = 300, 600
 """The maximum characters of a message or path, and of details."""
 
 _DECODER: Final = json.JSONDecoder(strict=False)  # the SDK for C++ does not escape control characters
-_TEXT_OR_NO_NUMBER: Final = re.compile(r'"(?:\\.|[^"\\])*"|-?nan\b|\binf\b')
-_IN_JSON: Final = {"nan": "NaN", "-nan": "NaN", "inf": "Infinity"}
+_STRING_OR_NON_FINITE: Final = re.compile(r'"(?:\\.|[^"\\])*"|-?nan\b|\binf\b')
+_JSON_NON_FINITE: Final = {"nan": "NaN", "-nan": "NaN", "inf": "Infinity"}
 
 
 class Location(msgspec.Struct, frozen=True):
@@ -33,7 +33,7 @@ class Location(msgspec.Struct, frozen=True):
     begin_line: int | None = None
 
 
-_NOWHERE: Final = Location("file", "function", 0)
+_PLACEHOLDER_LOCATION: Final = Location("file", "function", 0)
 """The placeholders that the SDK for Java writes in a program that was built without its instrumentor."""
 
 
@@ -69,26 +69,26 @@ class Evaluation(msgspec.Struct, frozen=True):
         return self.hit and (self.assert_type != "sometimes" or bool(self.condition))
 
     @property
-    def is_broken(self) -> bool:
+    def is_violated(self) -> bool:
         return self.hit and (self.kind == "unreachable" or (self.assert_type == "always" and not self.condition))
 
     @property
     def name(self) -> str:
         """The message, safe to print."""
-        return truncate_text(self.message, LONGEST_NAME) or self.place or self.kind
+        return truncate_text(self.message, MAX_NAME_LENGTH) or self.source_location or self.kind
 
     @property
-    def place(self) -> str:
+    def source_location(self) -> str:
         """The source location, such as `store.py:25`, or "" if the file is unknown."""
         if self.location is None or not self.location.file:
             return ""
-        file = truncate_text(self.location.file, LONGEST_NAME)
+        file = truncate_text(self.location.file, MAX_NAME_LENGTH)
         line = self.location.begin_line
         return f"{file}:{line}" if line else file
 
     @property
     def function(self) -> str:
-        return truncate_text(self.location.function or "", LONGEST_NAME) if self.location else ""
+        return truncate_text(self.location.function or "", MAX_NAME_LENGTH) if self.location else ""
 
 
 class Event(msgspec.Struct, frozen=True):
@@ -99,7 +99,7 @@ class Event(msgspec.Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        return f"{truncate_text(self.name, LONGEST_NAME)} {shown(self.details)}".rstrip()
+        return f"{truncate_text(self.name, MAX_NAME_LENGTH)} {format_details(self.details)}".rstrip()
 
 
 def entries_in(line: str) -> Iterator[Evaluation | Event]:
@@ -108,7 +108,7 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
     The Rust SDK writes the newline separately, so two threads can put their objects on one line.
     """
     if "nan" in line or "inf" in line:  # as the SDK for C++ writes such numbers
-        line = _TEXT_OR_NO_NUMBER.sub(lambda match: _IN_JSON.get(match[0], match[0]), line)
+        line = _STRING_OR_NON_FINITE.sub(lambda match: _JSON_NON_FINITE.get(match[0], match[0]), line)
     while line := line.strip():
         try:
             entry, end = _DECODER.raw_decode(line)
@@ -120,20 +120,22 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
             raise ValueError("it is not a JSON object")
         line = line[end:]
         if "assert_type" in entry:
-            raise ValueError(f'the assertion must be wrapped in {{"{ASSERTION}": …}}')
+            raise ValueError(f'the assertion must be wrapped in {{"{ASSERTION_KEY}": …}}')
         for name, value in entry.items():
-            if name == ASSERTION:
+            if name == ASSERTION_KEY:
                 yield _evaluation(value)
-            elif name == SETUP:
+            elif name == SETUP_KEY:
                 yield Event("setup complete", value.get("details") if isinstance(value, dict) else value)
-            elif name not in IGNORED:
+            elif name not in IGNORED_KEYS:
                 yield Event(name, value)
 
 
-def shown(details: object) -> str:
+def format_details(details: object) -> str:
     """Format details as JSON that is safe to print, or as "" if there are none."""
     try:
-        return "" if details in (None, {}) else truncate_text(json.dumps(details, ensure_ascii=False), LONGEST_DETAILS)
+        return (
+            "" if details in (None, {}) else truncate_text(json.dumps(details, ensure_ascii=False), MAX_DETAILS_LENGTH)
+        )
     except RecursionError:
         return "details that are nested too deeply"
 
@@ -154,4 +156,8 @@ def _evaluation(value: object) -> Evaluation:
         message = value.get("message") if isinstance(value, dict) else None
         context = f"in “{truncate_text(message, 60)}”, " if isinstance(message, str) else ""
         raise ValueError(f"{context}{error}{kinds}") from None
-    return msgspec.structs.replace(evaluation, location=None) if evaluation.location == _NOWHERE else evaluation
+    return (
+        msgspec.structs.replace(evaluation, location=None)
+        if evaluation.location == _PLACEHOLDER_LOCATION
+        else evaluation
+    )

@@ -18,26 +18,26 @@ from splitbrain.systems.running.settings import settings_of
 from .cleanup_process import Guardian
 from .undo_log import UndoableCommand, UndoLog
 
-LONG: Final = 120
+MAX_COMMAND_CHARS: Final = 120
 
 
-def restore(undo_log: UndoLog, say: Callable[[str], None]) -> bool:
+def restore(undo_log: UndoLog, on_progress: Callable[[str], None]) -> bool:
     """Undo a run's faults and remove its data. Return whether the cluster is fully restored."""
     try:
         run = undo_log.run()
         if undo_log.is_held("guardian"):
-            say(f"{run.cluster.source}: waiting for the run's cleanup process, which is restoring the cluster")
+            on_progress(f"{run.cluster.source}: waiting for the run's cleanup process, which is restoring the cluster")
         with undo_log.locked("guardian"):
             steps = undo_log.steps()
             result = Guardian(undo_log, _secrets(run.cluster)).restore()
     except (OSError, UsageError, msgspec.DecodeError) as error:
         if undo_log.directory.exists():
-            say(f"{undo_log.directory}: {error}")
+            on_progress(f"{undo_log.directory}: {error}")
             return False
-        say("the cleanup process has undone the faults and removed the run's data")
+        on_progress("the cleanup process has undone the faults and removed the run's data")
         return True
 
-    done = [_undone(step) for step in steps if step not in undo_log.steps()]
+    done = [_describe_undo(step) for step in steps if step not in undo_log.steps()]
     changes = [f"the cluster has changed: {change.text}" for change in result.differences if not change.is_fault]
     if not result.problems:
         undo_log.remove()
@@ -45,14 +45,14 @@ def restore(undo_log: UndoLog, say: Callable[[str], None]) -> bool:
         verb = "removed" if client.removes else "the client cannot remove"
         done.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
     for line in (*done, *result.problems, *changes):
-        say(f"{run.cluster.source}: {line}")
+        on_progress(f"{run.cluster.source}: {line}")
     return not result.problems and not changes
 
 
-def _undone(step: UndoableCommand) -> str:
+def _describe_undo(step: UndoableCommand) -> str:
     """Describe an undone step by its command, or by its name if the command is long, as for container partitions."""
     command = shown(step.undo)
-    return f"ran {command}" if len(command) < LONG else f"undid {step.name}"
+    return f"ran {command}" if len(command) < MAX_COMMAND_CHARS else f"undid {step.name}"
 
 
 def _secrets(cluster: RunningCluster) -> dict[str, str]:

@@ -18,14 +18,14 @@ from .cleanup_process import Request, Verb
 from .shell import Result
 from .undo_log import UndoableCommand, UndoLog
 
-GONE: Final = Result(("the cleanup process, which also runs the fault commands, has exited",))
+GUARDIAN_EXITED: Final = Result(("the cleanup process, which also runs the fault commands, has exited",))
 
 
-class GuardianLine:
+class GuardianClient:
     """A thread-safe connection to the guardian, which runs in a new session to avoid signals from the terminal."""
 
     def __init__(self, undo_log: UndoLog, secrets: Mapping[str, str]) -> None:
-        self.gone = False
+        self.has_exited = False
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", cleanup_process.__name__, undo_log.name],
             stdin=subprocess.PIPE,
@@ -35,21 +35,21 @@ class GuardianLine:
             env={**os.environ, "PYTHONPATH": search_path()},
         )
         self._numbers = count()
-        self._open: dict[int, Future[Result]] = {}
+        self._pending: dict[int, Future[Result]] = {}
         self._lock = threading.Lock()
         self._send(secrets)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    def ask(self, verb: Verb, steps: Sequence[UndoableCommand] = ()) -> Future[Result]:
+    def request(self, verb: Verb, steps: Sequence[UndoableCommand] = ()) -> Future[Result]:
         """Call a method of the guardian. The result is `GUARDIAN_EXITED` if it exits before it responds."""
         future: Future[Result] = Future()
         with self._lock:
-            if self.gone:
-                future.set_result(GONE)
+            if self.has_exited:
+                future.set_result(GUARDIAN_EXITED)
             else:
                 request = Request(next(self._numbers), verb, tuple(steps))
-                self._open[request.number] = future
+                self._pending[request.number] = future
                 self._send(request)
         return future
 
@@ -57,7 +57,7 @@ class GuardianLine:
         """Close the connection. The guardian then restores the cluster, unless already asked to, and exits."""
         assert self._process.stdin is not None
         with self._lock, suppress(OSError):
-            busy = bool(self._open)
+            busy = bool(self._pending)
             self._process.stdin.close()
         if not busy:
             self._reader.join()
@@ -73,9 +73,9 @@ class GuardianLine:
         with self._process.stdout as lines, suppress(msgspec.DecodeError):
             for line in lines:
                 number, result = msgspec.json.decode(line, type=tuple[int, Result])
-                self._open.pop(number).set_result(result)
+                self._pending.pop(number).set_result(result)
         self._process.wait()
         with self._lock:
-            self.gone = True
-            for future in self._open.values():
-                future.set_result(GONE)
+            self.has_exited = True
+            for future in self._pending.values():
+                future.set_result(GUARDIAN_EXITED)

@@ -32,19 +32,19 @@ from splitbrain.systems.running.engine import shown
 from .containers.differences import Difference
 from .containers.locator import Locator
 from .containers.snapshot import Inspector
-from .contexts import pinned
+from .contexts import with_pinned_contexts
 from .observers import reason_of
 from .shell import Result, execute
 from .undo_log import UndoableCommand, UndoLog
 
-COMMAND: Final = 120.0
+COMMAND_TIMEOUT_SECONDS: Final = 120.0
 """Seconds that a command of a cluster file may take."""
-GRACE: Final = 2.0
+GRACE_SECONDS: Final = 2.0
 """Seconds that a fault command may keep running after the run has ended, before it is stopped and undone."""
-RETURN: Final = 20.0
+RECOVERY_TIMEOUT_SECONDS: Final = 20.0
 """Seconds that servers have to come back after the last undo, and then to remove the run's data."""
-ANSWER: Final = 5.0
-SETTLE: Final = 1.0
+RESPONSE_TIMEOUT_SECONDS: Final = 5.0
+SETTLE_SECONDS: Final = 1.0
 """Seconds to wait before removing the run's data, so that requests delayed by a fault can complete."""
 
 Verb: TypeAlias = Literal["begin", "undo", "settle", "fetch", "restore"]
@@ -62,37 +62,37 @@ class Guardian:
     """Runs and undoes steps: concurrently across nodes, and sequentially for each node."""
 
     def __init__(self, undo_log: UndoLog, secrets: Mapping[str, str]) -> None:
-        self._ledger = undo_log
+        self._undo_log = undo_log
         self._run = run = undo_log.run()
         self._cluster = msgspec.structs.replace(run.cluster, settings={**run.cluster.settings, **secrets})
-        self._missing = [name for name in run.secrets if name not in secrets]
+        self._missing_secrets = [name for name in run.secrets if name not in secrets]
         variables = {**os.environ, **run.environment}
         self._environment = {name: value for name, value in variables.items() if value is not None}
-        self._turns = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
+        self._node_locks = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
         self._inspector = Inspector(self._cluster, self._environment)
         self._undone: set[UndoableCommand] = set()
-        self._ended = inf
+        self._restore_started_at = inf
 
     @property
     def ended(self) -> bool:
         """Whether `restore` was called. No fault begins after that."""
-        return self._ended < inf
+        return self._restore_started_at < inf
 
     def begin(self, steps: Sequence[UndoableCommand]) -> Result:
         """Record each step in the undo log if it has an undo command, then run it."""
-        return self._each(self._begin, steps)
+        return self._run_per_node(self._begin, steps)
 
     def undo(self, steps: Sequence[UndoableCommand]) -> Result:
         """Undo the steps that are in the undo log, including failed ones, which may still have taken effect."""
-        if steps and (problem := self._inspector.other_engine()):
+        if steps and (problem := self._inspector.engine_mismatch()):
             return Result((self._cluster.masked(problem),))
 
         # Docker gives a container that starts the first free address, so two that start at once may swap theirs.
         sequential = sorted((step for step in steps if step.silences and self._address(step)), key=self._address)
         concurrent = [step for step in reversed(steps) if step not in sequential]
-        results = [self._each(self._undo, concurrent)]
-        results += [self._each(self._undo, [step]) for step in sequential]
-        return _joined(results)
+        results = [self._run_per_node(self._undo, concurrent)]
+        results += [self._run_per_node(self._undo, [step]) for step in sequential]
+        return _merge_results(results)
 
     def settle(self, steps: Sequence[UndoableCommand]) -> Result:
         """Remove these steps from the undo log, because their nodes respond again.
@@ -102,34 +102,36 @@ class Guardian:
         """
         for step in steps:
             if step in self._undone or not self._inspector.may_be_stopped(step.node):
-                self._ledger.settle(step)
+                self._undo_log.mark_undone(step)
         return Result()
 
     def fetch(self, steps: Sequence[UndoableCommand]) -> Result:
         """Run commands that change nothing."""
-        return self._each(lambda step: self._execute(step, step.command, lambda seconds: seconds > RETURN), steps)
+        return self._run_per_node(
+            lambda step: self._execute(step, step.command, lambda seconds: seconds > RECOVERY_TIMEOUT_SECONDS), steps
+        )
 
     def restore(self, _: Sequence[UndoableCommand] = ()) -> Result:
         """Undo all faults, remove the run's data, and compare the containers with their initial state.
 
         The undo log is kept after a problem, for a retry, and after a difference, until it has been reported.
         """
-        self._ended = time.monotonic()
-        disturbed = any(lock.locked() for lock in self._turns.values()) or bool(self._ledger.steps())
-        for lock in self._turns.values():
+        self._restore_started_at = time.monotonic()
+        disturbed = any(lock.locked() for lock in self._node_locks.values()) or bool(self._undo_log.steps())
+        for lock in self._node_locks.values():
             with lock:  # wait for the commands that are running
                 pass
-        if not self._ledger.directory.exists():
+        if not self._undo_log.directory.exists():
             return Result()
-        if self._retried(self._require_no_command):
+        if self._retry(self._require_no_command):
             return Result(("a fault command is still running and cannot be undone until it finishes",))
-        if problem := self._inspector.other_engine():
+        if problem := self._inspector.engine_mismatch():
             return Result((self._cluster.masked(problem),))
 
-        failures = self.undo(self._ledger.steps()).problems
-        if self._missing:
+        failures = self.undo(self._undo_log.steps()).problems
+        if self._missing_secrets:
             self.settle(list(self._undone))
-            variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing)
+            variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing_secrets)
             return Result((*failures, f"the run's data cannot be removed without the password: set {variables}"))
         return self._clean_up_and_verify(failures, disturbed)
 
@@ -140,23 +142,23 @@ class Guardian:
         try:
             with closing(Locator(self._cluster, self._environment)) as locator:
                 problems += self._remove_data(locator.located(), disturbed)
-            differences = self._inspector.differences(self._run.before, self._patience)
+            differences = self._inspector.differences(self._run.before, self._recovery_timeout_seconds)
         except UsageError as error:
             problems.append(str(error))
         problems += [difference.text for difference in differences if difference.is_fault]
-        if left := ", ".join(step.name for step in self._ledger.steps()):
+        if left := ", ".join(step.name for step in self._undo_log.steps()):
             problems = [f"not undone: {left}", *failures, *problems]
         elif not problems and not differences:
-            self._ledger.remove()
+            self._undo_log.remove()
         return Result(tuple(map(self._cluster.masked, problems)), differences=differences)
 
     @property
-    def _patience(self) -> float:
-        return min(RETURN, self._cluster.recovery_time / 1e9)
+    def _recovery_timeout_seconds(self) -> float:
+        return min(RECOVERY_TIMEOUT_SECONDS, self._cluster.recovery_time / 1e9)
 
     def _require_no_command(self) -> None:
         """Raise if a killed guardian's command is still running, because its fault could begin after the undo."""
-        with self._ledger.locked("commands", wait=False):
+        with self._undo_log.locked("commands", wait=False):
             pass
 
     def _address(self, step: UndoableCommand) -> int:
@@ -166,39 +168,39 @@ class Guardian:
             return int(ip_address(state.addresses[0])) if state and state.addresses else 0
         return 0
 
-    def _each(self, run_step: Callable[[UndoableCommand], Result], steps: Sequence[UndoableCommand]) -> Result:
+    def _run_per_node(self, run_step: Callable[[UndoableCommand], Result], steps: Sequence[UndoableCommand]) -> Result:
         def run_steps_of(node: str) -> Result:
-            with self._turns[node]:
-                return _joined([run_step(step) for step in steps if step.node == node])
+            with self._node_locks[node]:
+                return _merge_results([run_step(step) for step in steps if step.node == node])
 
         nodes = dict.fromkeys(step.node for step in steps)
-        with ThreadPoolExecutor(len(self._turns)) as pool:
-            return _joined(list(pool.map(run_steps_of, nodes)))
+        with ThreadPoolExecutor(len(self._node_locks)) as pool:
+            return _merge_results(list(pool.map(run_steps_of, nodes)))
 
     def _begin(self, step: UndoableCommand) -> Result:
         def too_long(seconds: float) -> bool:
             # A probed command (no node) has no limit. Without an undo it is never stopped: it may repair its fault.
-            if step.node and seconds > COMMAND:
+            if step.node and seconds > COMMAND_TIMEOUT_SECONDS:
                 return True
-            return bool(step.undo) and time.monotonic() > self._ended + GRACE
+            return bool(step.undo) and time.monotonic() > self._restore_started_at + GRACE_SECONDS
 
         if self.ended:
             return Result()
         if step.undo:
-            self._ledger.add(step)
-        with self._ledger.lock_of_commands() as lock:
+            self._undo_log.add(step)
+        with self._undo_log.lock_of_commands() as lock:
             return self._execute(step, step.command, too_long, lock if step.node else None)
 
     def _undo(self, step: UndoableCommand) -> Result:
-        if (self.ended and step in self._undone) or step not in self._ledger.steps():
+        if (self.ended and step in self._undone) or step not in self._undo_log.steps():
             return Result()
-        if any(f"{{{name}" in word for name in self._missing for word in step.undo):
+        if any(f"{{{name}" in word for name in self._missing_secrets for word in step.undo):
             return Result((f"{shown(step.undo)} needs the password",))
-        result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND)
+        result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND_TIMEOUT_SECONDS)
         if not result.problems:
             self._undone.add(step)
             if not step.silences:
-                self._ledger.settle(step)
+                self._undo_log.mark_undone(step)
         return result
 
     def _execute(
@@ -209,7 +211,7 @@ class Guardian:
         lock: IO[str] | None = None,
     ) -> Result:
         words = [self._cluster.unmasked(word) for word in command]
-        environment = pinned(self._environment, self._run.contexts, self._ledger.directory)
+        environment = with_pinned_contexts(self._environment, self._run.contexts, self._undo_log.directory)
         failure, output = execute(words, step.directory, environment, too_long, lock)
         output = self._cluster.masked(output)
         if not failure:
@@ -223,35 +225,35 @@ class Guardian:
     def _remove_data(self, cluster: RunningCluster, disturbed: bool) -> tuple[str, ...]:
         """Remove the run's data, and return any problems. An unrecovered server is one: it may apply a write later."""
         client = client_of(cluster)
-        sites = sites_of(cluster, self._run.prefix, ANSWER, {}, self._ledger.keys())
+        sites = sites_of(cluster, self._run.prefix, RESPONSE_TIMEOUT_SECONDS, {}, self._undo_log.keys())
 
         def wait_for(site: Site) -> str:
             def require_recovered() -> None:
                 with closing(client.watch(site)) as statuses:
                     status = next(statuses)
-                self.settle([step for step in self._ledger.steps() if step.silences and step.node == site.name])
+                self.settle([step for step in self._undo_log.steps() if step.silences and step.node == site.name])
                 if status.trouble:
                     raise ConnectionError(f"it {status.trouble}")
 
-            error = self._retried(require_recovered)
+            error = self._retry(require_recovered)
             return error and f"{site.name} has not recovered: {error}"
 
         with ThreadPoolExecutor(len(sites)) as pool:
             recovery_problems = list(pool.map(wait_for, sites))
         if disturbed:
-            time.sleep(SETTLE)
+            time.sleep(SETTLE_SECONDS)
         recovered = [site for site, problem in zip(sites, recovery_problems, strict=True) if not problem]
         round_robin = cycle(recovered)
-        error = self._retried(lambda: client.remove(next(round_robin))) if recovered else "no server has recovered"
+        error = self._retry(lambda: client.remove(next(round_robin))) if recovered else "no server has recovered"
         data = client.data.format(prefix=self._run.prefix)
         problems = [problem for problem in recovery_problems if problem]
         if error:
             problems.append(f"the run's data ({data}) could not be removed: {error}")
         return tuple(problems)
 
-    def _retried(self, act: Callable[[], None]) -> str:
+    def _retry(self, act: Callable[[], None]) -> str:
         """Retry `act` until it succeeds or the time limit expires. Return the last error, or "" on success."""
-        end = time.monotonic() + self._patience
+        end = time.monotonic() + self._recovery_timeout_seconds
         while True:
             try:
                 act()
@@ -262,7 +264,7 @@ class Guardian:
             time.sleep(0.2)
 
 
-def _joined(results: Sequence[Result]) -> Result:
+def _merge_results(results: Sequence[Result]) -> Result:
     problems = tuple(problem for result in results for problem in result.problems)
     return Result(problems, "".join(result.output for result in results))
 

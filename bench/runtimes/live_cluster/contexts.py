@@ -21,14 +21,14 @@ class Contexts(msgspec.Struct, frozen=True):
     kubectl: str = ""
 
 
-def current(environment: Mapping[str, str]) -> Contexts:
+def current_contexts(environment: Mapping[str, str]) -> Contexts:
     """The contexts that a command with these variables would use now."""
-    return Contexts(_of_docker(environment), _of_kubectl(environment))
+    return Contexts(_docker_context(environment), _kubectl_context(environment))
 
 
-def pinned(environment: Mapping[str, str], contexts: Contexts, directory: Path) -> dict[str, str]:
+def with_pinned_contexts(environment: Mapping[str, str], contexts: Contexts, directory: Path) -> dict[str, str]:
     """Return the environment, with overrides for the contexts that have changed. May write into `directory`."""
-    now = current(environment)
+    now = current_contexts(environment)
     variables = dict(environment)
     if contexts.docker not in ("", now.docker):
         variables["DOCKER_CONTEXT"] = contexts.docker
@@ -41,7 +41,7 @@ def pinned(environment: Mapping[str, str], contexts: Contexts, directory: Path) 
     return variables
 
 
-def _of_docker(environment: Mapping[str, str]) -> str:
+def _docker_context(environment: Mapping[str, str]) -> str:
     if environment.get("DOCKER_HOST") or environment.get("DOCKER_CONTEXT"):
         return ""
     file = Path(environment.get("DOCKER_CONFIG") or os.path.expanduser("~/.docker"), "config.json")
@@ -50,7 +50,7 @@ def _of_docker(environment: Mapping[str, str]) -> str:
     return "default"
 
 
-def _of_kubectl(environment: Mapping[str, str]) -> str:
+def _kubectl_context(environment: Mapping[str, str]) -> str:
     for file in _kubeconfigs(environment):
         with suppress(OSError, ValueError):
             if found := re.search(r"""(?m)(?:^|")current-context"?: *["']?([^"'\s]+)""", Path(file).read_text()):

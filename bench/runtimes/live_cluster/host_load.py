@@ -8,75 +8,77 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from .observers import SILENCE, SILENT, SLOW, UNANSWERED, Symptom
+from .observers import RESPONSE_TIMEOUT_NS, SILENT, SLOW, TIMED_OUT, Symptom
 
-STALL: Final = 500 * MILLISECOND
+STALL_THRESHOLD_NS: Final = 500 * MILLISECOND
 """A longer gap between two samples means that Splitbrain itself was stalled."""
-WAITING: Final = 0.5
+BUSY_PRESSURE_RATIO: Final = 0.5
 """The machine is busy if tasks wait for a processor, a disk or memory for more than this share of the time."""
-AFTERMATH: Final = 3 * SECOND
+LOAD_EFFECT_NS: Final = 3 * SECOND
 """A load spike may cause symptoms for this long, such as an election."""
-LASTING: Final = 4 * SECOND
+PERSISTENT_SYMPTOM_NS: Final = 4 * SECOND
 """Load cannot explain a symptom that lasts this long while Splitbrain itself keeps running."""
 
 
-class Strain:
+class LoadMonitor:
     """Records when the machine was `busy`, and when Splitbrain `stalled`. Call `sample` many times a second."""
 
     def __init__(self, now: Callable[[], int]) -> None:
         self.busy: list[int] = []
         self.stalled: list[int] = []
         self._now = now
-        self._looked = self._measured = now()
-        self._waited = _waited()
+        self._sampled_at = self._measured_at = now()
+        self._pressure = _read_pressure()
         if os.getloadavg()[0] > 2 * (os.cpu_count() or 1):
-            self.busy.append(self._looked)
+            self.busy.append(self._sampled_at)
 
-    def look(self) -> None:
+    def sample(self) -> None:
         now = self._now()
-        if now - self._looked > STALL:
+        if now - self._sampled_at > STALL_THRESHOLD_NS:
             self.stalled.append(now)
-        self._looked = now
+        self._sampled_at = now
 
-        elapsed = now - self._measured
-        if elapsed <= STALL:
+        elapsed = now - self._measured_at
+        if elapsed <= STALL_THRESHOLD_NS:
             return
-        pressure = _waited()
-        increases = [new - old for new, old in zip(pressure, self._waited, strict=False)]
-        is_busy = max(increases) > WAITING * elapsed if increases else os.getloadavg()[0] > (os.cpu_count() or 1)
+        pressure = _read_pressure()
+        increases = [new - old for new, old in zip(pressure, self._pressure, strict=False)]
+        is_busy = (
+            max(increases) > BUSY_PRESSURE_RATIO * elapsed if increases else os.getloadavg()[0] > (os.cpu_count() or 1)
+        )
         if is_busy:
             self.busy.append(now)
-        self._measured = now
-        self._waited = pressure
+        self._measured_at = now
+        self._pressure = pressure
 
 
-def beyond_doubt(symptoms: Sequence[Symptom], strain: Strain) -> bool:
+def has_symptom_beyond_load(symptoms: Sequence[Symptom], load: LoadMonitor) -> bool:
     """Whether any of the symptoms, oldest first, cannot be explained by a busy machine.
 
     That is a broken connection, a symptom while the machine was calm, or one that has persisted without a gap.
     """
-    latest_spikes = (*strain.busy[-1:], *strain.stalled[-1:])
+    latest_spikes = (*load.busy[-1:], *load.stalled[-1:])
     present_since: dict[str, int] = {}
     last_seen: dict[str, int] = {}
     for symptom in symptoms:
-        failed_before_timeout = symptom.text == SILENT and symptom.seen - symptom.onset < SILENCE // 2
-        was_calm = all(time <= symptom.onset - AFTERMATH for time in latest_spikes)
+        failed_before_timeout = symptom.text == SILENT and symptom.seen - symptom.onset < RESPONSE_TIMEOUT_NS // 2
+        was_calm = all(time <= symptom.onset - LOAD_EFFECT_NS for time in latest_spikes)
         if failed_before_timeout or was_calm:
             return True
 
         key = str(symptom)
-        if key not in last_seen or symptom.seen - last_seen[key] > SILENCE + STALL:
+        if key not in last_seen or symptom.seen - last_seen[key] > RESPONSE_TIMEOUT_NS + STALL_THRESHOLD_NS:
             present_since[key] = symptom.onset
         last_seen[key] = symptom.seen
 
-        has_persisted = symptom.seen - present_since[key] >= LASTING
-        was_stalled = any(present_since[key] < time < symptom.seen + STALL for time in strain.stalled)
-        if symptom.text not in (SLOW, UNANSWERED) and has_persisted and not was_stalled:
+        has_persisted = symptom.seen - present_since[key] >= PERSISTENT_SYMPTOM_NS
+        was_stalled = any(present_since[key] < time < symptom.seen + STALL_THRESHOLD_NS for time in load.stalled)
+        if symptom.text not in (SLOW, TIMED_OUT) and has_persisted and not was_stalled:
             return True
     return False
 
 
-def _waited() -> list[int]:
+def _read_pressure() -> list[int]:
     """Return the total CPU, I/O and memory stall times since boot (Linux PSI, nanoseconds), or [] if unavailable."""
     with suppress(OSError):
         lines = (Path("/proc/pressure", name).read_text().splitlines()[0] for name in ("cpu", "io", "memory"))

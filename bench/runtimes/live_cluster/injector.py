@@ -21,7 +21,7 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.effects import begin
+from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger, TriggerEvent, Unit
 from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES, ClusterState
 from splitbrain.nemesis.injection.targets import resolve
@@ -35,20 +35,20 @@ from splitbrain.systems.system import FaultModel
 from ...definition.probe import Probe
 from ...definition.test import Test
 from ..actions import FailedOver, FaultsOver, HostLost, Injected, RuntimeEvent, Undone
-from .cleanup_client import GuardianLine
-from .host_load import Strain, beyond_doubt
-from .observers import CALM, SILENT, Observers, Symptom
-from .plan import VERBS, left_out
+from .cleanup_client import GuardianClient
+from .host_load import LoadMonitor, has_symptom_beyond_load
+from .observers import RECOVERED_AFTER_NS, SILENT, Observers, Symptom
+from .plan import VERBS, omitted_families
 from .steps import probe_step
 from .undo_log import UndoableCommand
 
-SEEN_WITHIN: Final = 6 * SECOND
+SYMPTOM_TIMEOUT_NS: Final = 6 * SECOND
 """A command has had no effect if no symptom is seen this long after it has ended."""
-COMMANDS_LONG: Final = 3
+MIN_DURATION_FACTOR: Final = 3
 """A fault lasts at least this many times as long as its commands took."""
-LAST: Final = 3 * SECOND
+FINAL_MARGIN_NS: Final = 3 * SECOND
 """No random fault begins in this last part of the fault phase, because it would hardly affect clients."""
-RESTART: Final = ": for longer kills set Restart=no in the unit"
+SYSTEMD_ADVICE: Final = ": for longer kills set Restart=no in the unit"
 
 
 class _ClosedError(Exception):
@@ -56,17 +56,17 @@ class _ClosedError(Exception):
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class InjectorContext:
     """The parts of the runtime that the injector uses. `on_event` passes events and errors to the runner's thread.
 
     `steps` returns a fault's commands, and may raise UsageError. `locate` refreshes the servers' addresses.
     """
 
     cluster: RunningCluster
-    guardian: GuardianLine
+    guardian: GuardianClient
     observers: Observers
     now: Callable[[], int]
-    tell: Callable[[RuntimeEvent | BaseException], None]
+    on_event: Callable[[RuntimeEvent | BaseException], None]
     steps: Callable[[Unit], list[UndoableCommand]]
     locate: Callable[[], None]
 
@@ -77,32 +77,32 @@ class CommandInjector:
     `notes` are warnings. `output` is the probed command's output, or None while that command runs.
     """
 
-    def __init__(self, test: Test, model: FaultModel, surroundings: Surroundings) -> None:
+    def __init__(self, test: Test, model: FaultModel, context: InjectorContext) -> None:
         self.effects: dict[int, Effect] = {}
         self.notes: list[str] = []
         self.output: str | None = ""
         self._test = test
-        self._cluster = surroundings.cluster
-        self._guardian = surroundings.guardian
-        self._observers = surroundings.observers
-        self._now = surroundings.now
-        self._tell = surroundings.tell
-        self._steps = surroundings.steps
-        self._locate = surroundings.locate
+        self._cluster = context.cluster
+        self._guardian = context.guardian
+        self._observers = context.observers
+        self._now = context.now
+        self._on_event = context.on_event
+        self._steps = context.steps
+        self._locate = context.locate
         self._groups = dict.fromkeys(self._cluster.nodes, "server")
         self._model = model.among(self._groups)
         self._armed: list[Fault] = []
-        self._passed: set[tuple[TriggerEvent, int | None]] = set()
+        self._fired_triggers: set[tuple[TriggerEvent, int | None]] = set()
         self._threads: list[threading.Thread] = []
         self._active: dict[int, Unit] = {}
-        self._hit: dict[int, tuple[str, ...]] = {}
+        self._targets_by_fault: dict[int, tuple[str, ...]] = {}
         self._ending: set[int] = set()
         self._failures: list[str] = []
         self._effective: dict[str, bool] = {}
         """Whether each command has ever had an effect. The key is the message to report if it has not."""
         self._restarts: dict[str, list[int]] = {}
         """The durations of faults whose node recovered before the undo, keyed by a description of the recovery."""
-        self._missed = False
+        self._first_fault_missed = False
         """Whether the first fault has hit something that clients do not see."""
         self._overtime = 0
         """By how much outages have made the fault phase longer."""
@@ -111,7 +111,7 @@ class CommandInjector:
         self._lock = threading.RLock()
 
     @property
-    def in_force(self) -> bool:
+    def has_active_fault(self) -> bool:
         return bool(self._active)
 
     @property
@@ -120,16 +120,16 @@ class CommandInjector:
         return not any(thread.is_alive() for thread in self._threads)
 
     @property
-    def objection(self) -> tuple[Grade, str] | None:
+    def inconclusive_reason(self) -> tuple[Grade, str] | None:
         """The verdict and its reason if the run cannot pass regardless of its history."""
         if self._failures:
             return "unknown", self._failures[0]
         return next((("inert", message) for message, had_effect in self._effective.items() if not had_effect), None)
 
     @property
-    def restarts(self) -> list[str]:
+    def restart_warnings(self) -> list[str]:
         """A warning for each node that came back before its fault was undone."""
-        advice = RESTART if "systemctl" in self._cluster.commands.get("kill", "") else ""
+        advice = SYSTEMD_ADVICE if "systemctl" in self._cluster.commands.get("kill", "") else ""
         warnings = []
         for recovery, durations in self._restarts.items():
             times = f"{len(durations)} times" if len(durations) > 1 else "1 time"
@@ -141,7 +141,7 @@ class CommandInjector:
         """Begin a fault now, or when the fault that it follows has started or stopped."""
         with self._lock:
             trigger = fault.at if isinstance(fault.at, Trigger) else None
-            if trigger and (trigger.moment, trigger.follows) not in self._passed:
+            if trigger and (trigger.moment, trigger.follows) not in self._fired_triggers:
                 self._armed.append(fault)
             elif not self._healing:
                 self._spawn(partial(self._run, fault, trigger))
@@ -155,7 +155,7 @@ class CommandInjector:
         """End all faults, and begin no more."""
         self._healing = True
 
-    def given_up(self) -> None:
+    def record_client_timeout(self) -> None:
         """Do nothing: the observers count the timeouts of clients."""
 
     def close(self) -> None:
@@ -168,7 +168,7 @@ class CommandInjector:
             except _ClosedError:
                 pass
             except Exception as error:
-                self._tell(error)
+                self._on_event(error)
 
         thread = threading.Thread(target=guarded, daemon=True)
         thread.start()
@@ -177,14 +177,16 @@ class CommandInjector:
     def _run(self, fault: Fault, trigger: Trigger | None) -> None:
         delay = trigger.wait if trigger else 0
         was_cancelled = self._wait(lambda: self._is_over(fault), delay)
-        if was_cancelled or self._missed:
+        if was_cancelled or self._first_fault_missed:
             return
         if self._test.probe is not None:
             self._probe(fault, self._test.probe)
-        elif fault.family in left_out(self._test, self._cluster):  # the servers have shown a risk after the planning
-            self._pass("start", fault.unit)
-            self._pass("stop", fault.unit)
-        elif not trigger or self._test.schedule or self._now() < self._test.time + self._overtime - LAST:
+        elif fault.family in omitted_families(
+            self._test, self._cluster
+        ):  # the servers have shown a risk after the planning
+            self._fire_trigger("start", fault.unit)
+            self._fire_trigger("stop", fault.unit)
+        elif not trigger or self._test.schedule or self._now() < self._test.time + self._overtime - FINAL_MARGIN_NS:
             self._inject(self._resolve(fault))
 
     def _resolve(self, fault: Fault) -> Unit:
@@ -192,13 +194,13 @@ class CommandInjector:
             roles = self._observers.roles()
             stopped = {node for unit in self._active.values() for node in unit.nodes}
             up = frozenset(roles.keys() & self._groups.keys() - stopped)
-            state = ClusterState(groups=self._groups, clients=(), up=up, roles=roles, hit=self._hit)
+            state = ClusterState(groups=self._groups, clients=(), up=up, roles=roles, hit=self._targets_by_fault)
             random = stream(self._test.seed, "nemesis", str(fault.unit))
             unit = resolve(fault, state, self._model, random, beyond_tolerance=self._test.beyond_tolerance)
             if remark := self._cluster.remarks.get(VERBS[unit.fault.family]):
                 unit = msgspec.structs.replace(unit, downgraded="; ".join(filter(None, (unit.downgraded, remark))))
             self._active[fault.unit] = unit
-            self._hit[fault.unit] = unit.chosen
+            self._targets_by_fault[fault.unit] = unit.chosen
             return unit
 
     def _inject(self, unit: Unit) -> None:
@@ -209,13 +211,13 @@ class CommandInjector:
             self._fail([str(error)])
         since = self._now()
         is_first = not self._effective
-        self._fail(self._guardian.ask("begin", steps).result().problems)
-        earliest_end = self._now() + COMMANDS_LONG * (self._now() - since)
+        self._fail(self._guardian.request("begin", steps).result().problems)
+        earliest_end = self._now() + MIN_DURATION_FACTOR * (self._now() - since)
 
-        symptoms = self._see(unit, steps, since) if steps and not self._failures else []
-        effect = self._announce(unit, symptoms, since)
+        symptoms = self._wait_for_symptoms(unit, steps, since) if steps and not self._failures else []
+        effect = self._report_start(unit, symptoms, since)
         if symptoms:
-            self._hold(unit, effect, symptoms[-1].seen, earliest_end)
+            self._wait_until_fault_ends(unit, effect, symptoms[-1].seen, earliest_end)
             if not unit.nodes:
                 _describe(effect, self._observers.symptoms(since))
 
@@ -224,11 +226,11 @@ class CommandInjector:
         is_random_partition = unit.fault.family == "partition" and not self._test.schedule
         has_missed = ineffective_steps or (is_random_partition and steps and not symptoms)
         if is_first and has_missed and not self._failures and not self._healing:
-            self._missed = True
+            self._first_fault_missed = True
             self.notes.append("no more faults were injected, because the first had no client-visible effect")
 
         self._undo(steps, doubtful=ineffective_steps)
-        self._stop(effect)
+        self._report_stop(effect)
         for step in ineffective_steps:
             self._spawn(partial(self._undo_if_late, step))
         self._continue_after(unit.fault, since)
@@ -236,15 +238,15 @@ class CommandInjector:
     def _continue_after(self, fault: Fault, since: int) -> None:
         """Trigger the next faults. A random schedule ends if its first fault missed or the cluster does not recover."""
         is_random = not self._test.schedule
-        if is_random and self._missed:
-            self._tell(FaultsOver())
-        elif is_random and not self._failures and (problems := self._recover(since)):
+        if is_random and self._first_fault_missed:
+            self._on_event(FaultsOver())
+        elif is_random and not self._failures and (problems := self._wait_for_recovery(since)):
             self.notes.append(f"no more faults were injected, because after fault {fault.unit} {problems}")
-            self._tell(FaultsOver())
+            self._on_event(FaultsOver())
         else:
-            self._pass("stop", fault.unit)
+            self._fire_trigger("stop", fault.unit)
 
-    def _see(self, unit: Unit, steps: Sequence[UndoableCommand], since: int) -> list[Symptom]:
+    def _wait_for_symptoms(self, unit: Unit, steps: Sequence[UndoableCommand], since: int) -> list[Symptom]:
         """Wait for the fault's symptoms. A kill or a pause must silence its own node. A cut may have any symptom."""
 
         def symptoms() -> list[Symptom]:
@@ -254,40 +256,43 @@ class CommandInjector:
             return [symptom for symptom in found if symptom.text == SILENT and symptom.server in unit.nodes]
 
         if unit.nodes:
-            self._wait(lambda: {symptom.server for symptom in symptoms()} == {*unit.nodes}, SEEN_WITHIN)
+            self._wait(lambda: {symptom.server for symptom in symptoms()} == {*unit.nodes}, SYMPTOM_TIMEOUT_NS)
             for step in steps:
                 silent = any(symptom.server == step.node for symptom in symptoms())
-                self._judge(f"{shown(step.command)} had no effect: {step.node} kept responding", silent)
+                self._record_effectiveness(f"{shown(step.command)} had no effect: {step.node} kept responding", silent)
         else:
             self._wait(
-                lambda: bool(symptoms()) or self._healing, max(SEEN_WITHIN, unit.fault.linger or unit.fault.lasts)
+                lambda: bool(symptoms()) or self._healing,
+                max(SYMPTOM_TIMEOUT_NS, unit.fault.linger or unit.fault.lasts),
             )
             command = self._cluster.commands.get(VERBS[unit.fault.family])
             subject = f"`{self._cluster.masked(command)}`" if command else f"the fault {unit.fault.family}"
-            self._judge(f"{subject} had no effect: no server or client showed a change", bool(symptoms()))
+            self._record_effectiveness(
+                f"{subject} had no effect: no server or client showed a change", bool(symptoms())
+            )
         return symptoms()
 
-    def _announce(self, unit: Unit, symptoms: Sequence[Symptom], since: int) -> Effect:
+    def _report_start(self, unit: Unit, symptoms: Sequence[Symptom], since: int) -> Effect:
         """Report that the fault has begun. The history names only those targets at which it was seen."""
         nodes = tuple(node for node in unit.nodes if any(symptom.server == node for symptom in symptoms))
         observed_unit = msgspec.structs.replace(unit, nodes=nodes, grudge=unit.grudge if symptoms else ())
-        effect = self.effects[unit.fault.unit] = begin(observed_unit if symptoms else unit, since)
+        effect = self.effects[unit.fault.unit] = new_effect(observed_unit if symptoms else unit, since)
         if symptoms:
             effect.started = max(since, self._observers.onset(symptoms))
             _describe(effect, symptoms)
         else:
             effect.count = 0
             effect.targets = ()
-        self._tell(Injected(observed_unit, effect.started))
-        self._pass("start", unit.fault.unit)
+        self._on_event(Injected(observed_unit, effect.started))
+        self._fire_trigger("start", unit.fault.unit)
         return effect
 
-    def _hold(self, unit: Unit, effect: Effect, seen_at: int, earliest_end: int) -> None:
+    def _wait_until_fault_ends(self, unit: Unit, effect: Effect, seen_at: int, earliest_end: int) -> None:
         """Wait until the fault is due to end, or all its nodes have recovered without an undo."""
         fault = unit.fault
 
         def recovered_nodes() -> list[str]:
-            return [node for node in effect.targets if unit.nodes and self._observers.answers(node, seen_at)]
+            return [node for node in effect.targets if unit.nodes and self._observers.responds(node, seen_at)]
 
         def has_new_leader() -> bool:
             roles = self._observers.roles()
@@ -300,7 +305,7 @@ class CommandInjector:
         if unit.deposes:
             self._wait(lambda: should_end() or has_new_leader())
             if has_new_leader():
-                self._tell(FailedOver(fault.unit))
+                self._on_event(FailedOver(fault.unit))
         self._wait(should_end)
         if fault.outage and self._test.open_ended:
             self._overtime += max(0, self._now() - seen_at - fault.linger)
@@ -322,7 +327,7 @@ class CommandInjector:
 
         def is_silent() -> bool:
             hit = any(step.node in unit.chosen for unit in list(self._active.values()))
-            return not hit and not self._observers.answers(step.node, 0)
+            return not hit and not self._observers.responds(step.node, 0)
 
         self._wait(lambda: self._healing or is_silent())
         if is_silent():
@@ -336,18 +341,18 @@ class CommandInjector:
 
         A failed undo is ignored if its node responds. For example, `docker unpause` fails if nothing is paused.
         """
-        problems = self._guardian.ask("undo", steps).result().problems
+        problems = self._guardian.request("undo", steps).result().problems
         if silenced := [step for step in steps if step.silences]:
             self._locate()
         undone_at = self._now()
 
         def still_silent() -> list[UndoableCommand]:
-            return [step for step in silenced if not self._observers.answers(step.node, undone_at)]
+            return [step for step in silenced if not self._observers.responds(step.node, undone_at)]
 
         ran_undo = not problems and any(step.undo for step in steps)
-        self._wait(lambda: not still_silent(), self._cluster.recovery_time if ran_undo else SEEN_WITHIN)
+        self._wait(lambda: not still_silent(), self._cluster.recovery_time if ran_undo else SYMPTOM_TIMEOUT_NS)
         missing = still_silent()
-        self._guardian.ask("settle", [step for step in silenced if step not in (*missing, *doubtful)]).result()
+        self._guardian.request("settle", [step for step in silenced if step not in (*missing, *doubtful)]).result()
         if missing and not problems:
             step = missing[0]
             limit = self._cluster.recovery_time / SECOND
@@ -355,28 +360,28 @@ class CommandInjector:
         if problems and (missing or not silenced):
             self._fail(problems)
             for node in {step.node for step in missing or steps} - {""}:
-                self._tell(HostLost(node, "its fault could not be undone"))
+                self._on_event(HostLost(node, "its fault could not be undone"))
 
     def _probe(self, fault: Fault, probe: Probe) -> None:
         """Run the user's command, watch for symptoms during and after it, and undo it."""
         step = probe_step(probe)
         command_text = shown(step.command)
         since = self._now()
-        load = Strain(self._now)
+        load = LoadMonitor(self._now)
         unit = self._active[fault.unit] = Unit(fault=fault, operation="command", input=command_text)
         self.output = None
-        command = self._guardian.ask("begin", [step])
+        command = self._guardian.request("begin", [step])
 
         def clear_symptoms() -> list[Symptom]:
             """Return the symptoms, unless load explains them: a busy machine also causes delays and elections."""
             found = self._observers.symptoms(since)
-            return found if fault.unit in self.effects or beyond_doubt(found, load) else []
+            return found if fault.unit in self.effects or has_symptom_beyond_load(found, load) else []
 
         def watch(until: Callable[[], bool], limit: float) -> None:
             def poll() -> bool:
-                load.look()
+                load.sample()
                 if fault.unit not in self.effects and (found := clear_symptoms()):
-                    self._announce(unit, found, since)
+                    self._report_start(unit, found, since)
                 return until() or self._healing
 
             self._wait(poll, limit)
@@ -399,10 +404,10 @@ class CommandInjector:
         ignored = [] if symptoms else _distinct_texts(self._observers.symptoms(since))
         if ignored:
             self.notes.append(f"this machine was busy, so brief symptoms were ignored: {', '.join(ignored[:3])}")
-        if symptoms and (problems := self._recover(since)):
+        if symptoms and (problems := self._wait_for_recovery(since)):
             self.notes.append(f"the effect of {command_text} may still be active: {problems}")
 
-        effect = self.effects.get(unit.fault.unit) or self._announce(unit, symptoms, since)
+        effect = self.effects.get(unit.fault.unit) or self._report_start(unit, symptoms, since)
         all_symptoms = self._observers.symptoms(since) if symptoms else []  # The recovery may have added some.
         if all_symptoms:
             _describe(effect, all_symptoms)
@@ -411,33 +416,37 @@ class CommandInjector:
 
         period = f"while it ran and for {probe.after / SECOND:g} s after it (--after)"
         change = "a clear change" if ignored else "a change"
-        self._judge(f"{command_text} had no effect: no server or client showed {change} {period}", bool(all_symptoms))
-        self._stop(effect)
-        self._tell(FaultsOver())
+        self._record_effectiveness(
+            f"{command_text} had no effect: no server or client showed {change} {period}", bool(all_symptoms)
+        )
+        self._report_stop(effect)
+        self._on_event(FaultsOver())
 
-    def _recover(self, since: int) -> str:
+    def _wait_for_recovery(self, since: int) -> str:
         """Wait for the symptoms that began after `since` to end. Return "", or a description of them on timeout."""
         limit = self._cluster.recovery_time
-        earliest = self._now() + CALM
-        self._wait(lambda: self._now() > earliest and not self._observers.troubles(since), limit + CALM)
-        troubles = ", ".join(self._observers.troubles(since)) if self._now() >= earliest + limit else ""
+        earliest = self._now() + RECOVERED_AFTER_NS
+        self._wait(
+            lambda: self._now() > earliest and not self._observers.ongoing_problems(since), limit + RECOVERED_AFTER_NS
+        )
+        troubles = ", ".join(self._observers.ongoing_problems(since)) if self._now() >= earliest + limit else ""
         return troubles and f"the cluster did not recover within {limit / SECOND:g} s ({troubles})"
 
-    def _stop(self, effect: Effect) -> None:
+    def _report_stop(self, effect: Effect) -> None:
         effect.stopped = effect.stopped or self._now()
         with self._lock:
             del self._active[effect.unit]
-        self._tell(Undone(effect.unit, effect.stopped))
+        self._on_event(Undone(effect.unit, effect.stopped))
 
-    def _pass(self, event: TriggerEvent, unit: int) -> None:
+    def _fire_trigger(self, event: TriggerEvent, unit: int) -> None:
         """Begin the faults that wait for this fault to start or stop."""
         with self._lock:
-            self._passed.add((event, unit))
+            self._fired_triggers.add((event, unit))
             armed, self._armed = self._armed, []
             for fault in armed:
                 self.inject(fault)
 
-    def _judge(self, no_effect_message: str, effective: bool) -> None:
+    def _record_effectiveness(self, no_effect_message: str, effective: bool) -> None:
         self._effective[no_effect_message] = effective or self._effective.get(no_effect_message, False)
 
     def _fail(self, problems: Sequence[str]) -> None:
@@ -445,7 +454,7 @@ class CommandInjector:
             messages = self.notes if self._failures else self._failures  # Only the first failure explains the verdict.
             messages.append(problems[0])
             self._healing = True
-            self._tell(FaultsOver())
+            self._on_event(FaultsOver())
 
     def _is_over(self, fault: Fault) -> bool:
         return self._healing or fault.unit in self._ending

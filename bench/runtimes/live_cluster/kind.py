@@ -12,15 +12,15 @@ from splitbrain.systems.system import System
 from ...definition.mode_names import RUNNING
 from ...definition.test import Test
 from ..capabilities import Capabilities
-from ..kind import OwnFaults, RuntimeConfig, RuntimeKind
+from ..kind import CustomFaultPlanner, RuntimeConfig, RuntimeKind
 from ..provenance import provenance
 from ..runtime import Runtime
 from .plan import VERBS, families_of, plan
 
 
-def _fit(system: System, test: Test) -> System:
+def _adapt_system(system: System, test: Test) -> System:
     """Validate the options. A probe does not check liveness, because its command may never be undone."""
-    _cluster(system)
+    _require_cluster(system)
     if sys.platform == "win32":
         raise UsageError("the commands for a running cluster need a POSIX shell: on Windows use WSL")
     if (test.world, test.servers, test.remote, test.binaries) != (RUNNING, system.servers, None, ()):
@@ -28,26 +28,26 @@ def _fit(system: System, test: Test) -> System:
     return replace(system, fault_model=replace(system.fault_model, liveness=None)) if test.probe else system
 
 
-def _cluster(system: System) -> RunningCluster:
+def _require_cluster(system: System) -> RunningCluster:
     if system.cluster is None:
         raise UsageError(f"{system.name} is not a running cluster: pass a URL or a cluster file")
     return system.cluster
 
 
 def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    from .runtime import RunningWorld  # It needs POSIX.
+    from .runtime import LiveClusterRuntime  # It needs POSIX.
 
-    return RunningWorld(setting.test, setting.system, setting.logs, setting.say)
+    return LiveClusterRuntime(setting.test, setting.system, setting.logs, setting.on_progress)
 
 
 KIND: Final = RuntimeKind(
-    fit=_fit,
-    abilities=lambda test: Capabilities(name="a running cluster", carried=tuple(VERBS)),
+    adapt_system=_adapt_system,
+    capabilities=lambda test: Capabilities(name="a running cluster", packet_faults=tuple(VERBS)),
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
-    own_faults=OwnFaults(
-        families=lambda system, test: families_of(test, _cluster(system)),
-        plan=lambda system, test: plan(test, _cluster(system), system.fault_model),
+    fault_planner=CustomFaultPlanner(
+        families=lambda system, test: families_of(test, _require_cluster(system)),
+        plan=lambda system, test: plan(test, _require_cluster(system), system.fault_model),
     ),
-    implied=("world", "servers"),
+    implied_options=("world", "servers"),
 )

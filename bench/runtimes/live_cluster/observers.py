@@ -16,22 +16,22 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import Site
 from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
 
-LOOK: Final = 0.1
+POLL_INTERVAL_SECONDS: Final = 0.1
 """Seconds between status polls of a server."""
-SILENCE: Final = 1500 * MILLISECOND
+RESPONSE_TIMEOUT_NS: Final = 1500 * MILLISECOND
 """A server that takes longer to respond is silent. One that takes longer to receive a write has fallen behind."""
-CALM: Final = SECOND
+RECOVERED_AFTER_NS: Final = SECOND
 """The cluster has recovered when it has shown no symptom for this long."""
-WINDOW: Final = 20
+WINDOW_OPERATIONS: Final = 20
 """Failures and latency are measured over this many consecutive operations at a server."""
-SLOWER, LATER = 5, 100 * MILLISECOND
+MIN_SLOWDOWN_FACTOR, MIN_SLOWDOWN_NS = 5, 100 * MILLISECOND
 """A server is slow if its median latency has grown both by this factor and by this time since the first window."""
-LASTING: Final = 2 * SECOND
+MIN_SLOW_PERIOD_NS: Final = 2 * SECOND
 """Slowness is a symptom when it has lasted this long, because a busy machine stalls for moments without any fault."""
 WRITES: Final = ("write", "add", "transfer")
 SILENT: Final = "did not respond"
 SLOW: Final = "responded slowly"
-UNANSWERED: Final = "left operations unanswered"
+TIMED_OUT: Final = "left operations unanswered"
 
 
 @dataclass(frozen=True)
@@ -51,16 +51,16 @@ class Symptom:
 class _Server:
     status: Status | None
     """None while it is silent."""
-    answered: int = 0
+    responded_at: int = 0
     """The start time of the last successful poll."""
-    moved: int = 0
+    advanced_at: int = 0
     """When its replication position was last seen to change."""
-    current: int = 0
+    up_to_date_at: int = 0
     """The time of the poll before that change. Until then, the server certainly received writes."""
-    owed: int | None = None
+    behind_since: int | None = None
     """The time of the first acknowledgment of a write that began after `advanced_at`."""
     failures: int = 0
-    latencies: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW))
+    latencies: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW_OPERATIONS))
     usual_latency: float | None = None
     slow_since: int | None = None
 
@@ -73,7 +73,7 @@ class Observers:
         self._proxies: defaultdict[str, _Server] = defaultdict(lambda: _Server(None))
         self._sites: dict[str, Site] = {}
         self._now = now
-        self._role = role
+        self._on_role = role
         self._symptoms: list[Symptom] = []
         self._closed = threading.Event()
         self._lock = threading.Lock()
@@ -82,13 +82,13 @@ class Observers:
 
     def start(self, client: ClusterClient, sites: Sequence[Site]) -> None:
         """Start one thread per server that polls its status."""
-        self.move(sites)
+        self.update_sites(sites)
         for site in sites:
             threading.Thread(target=self._watch, args=(client, site.name), daemon=True).start()
 
-    def move(self, sites: Sequence[Site]) -> None:
+    def update_sites(self, sites: Sequence[Site]) -> None:
         """Ask the servers at these addresses from now on."""
-        self._sites = {site.name: replace(site, timeout=SILENCE / SECOND) for site in sites}
+        self._sites = {site.name: replace(site, timeout=RESPONSE_TIMEOUT_NS / SECOND) for site in sites}
 
     def close(self) -> None:
         self._closed.set()
@@ -97,13 +97,13 @@ class Observers:
         """Return the roles of the servers that respond."""
         return {name: status.role for name, server in self._servers.items() if (status := server.status)}
 
-    def answers(self, name: str, since: int) -> bool:
+    def responds(self, name: str, since: int) -> bool:
         """Return whether the server's latest poll succeeded, and began no earlier than `since`."""
-        return self._servers[name].status is not None and self._servers[name].answered >= since
+        return self._servers[name].status is not None and self._servers[name].responded_at >= since
 
     def symptoms(self, since: int) -> list[Symptom]:
         """Return the symptoms since that time, oldest first, omitting any that were already present just before."""
-        recent = self._since(since - CALM)
+        recent = self._since(since - RECOVERED_AFTER_NS)
         old = {str(symptom) for symptom in recent if symptom.seen < since}
         return [symptom for symptom in recent if symptom.seen >= since and str(symptom) not in old]
 
@@ -115,72 +115,72 @@ class Observers:
         """When the trouble began. A server that shows a symptom may have received no write for a while before."""
         times = [symptom.onset for symptom in symptoms]
         responding = [symptom.server for symptom in symptoms if symptom.text != SILENT]
-        times += [self._servers[name].current for name in responding if name in self._servers]
+        times += [self._servers[name].up_to_date_at for name in responding if name in self._servers]
         return min(times)
 
-    def troubles(self, since: int) -> list[str]:
+    def ongoing_problems(self, since: int) -> list[str]:
         """Describe ongoing problems: recent symptoms that began after `since`, silent servers, multiple leaders."""
         now = self._now()
         leaders = [name for name, role in self.roles().items() if role == LEADER]
-        problems = [str(symptom) for symptom in self.symptoms(since) if now - symptom.seen < CALM]
+        problems = [str(symptom) for symptom in self.symptoms(since) if now - symptom.seen < RECOVERED_AFTER_NS]
         problems += [f"{name} {SILENT}" for name, server in self._servers.items() if server.status is None]
         if len(leaders) > 1:
             problems.append(f"{' and '.join(leaders)} were leaders at the same time")
         return list(dict.fromkeys(problems))
 
-    def completed(self, name: str, op: Invocation, outcome: Outcome) -> None:
+    def record_completion(self, name: str, op: Invocation, outcome: Outcome) -> None:
         """Record the completion of an operation that was sent to this server or proxy."""
         with self._lock:
             now = self._now()
             if outcome == "info":
-                self._note(name, UNANSWERED, op.time)
+                self._add_symptom(name, TIMED_OUT, op.time)
                 return
 
             server = self._servers.get(name) or self._proxies[name]
             if outcome == "fail":
                 server.failures += 1
-                if server.failures >= WINDOW:
-                    self._note(name, "refused operations", op.time)
+                if server.failures >= WINDOW_OPERATIONS:
+                    self._add_symptom(name, "refused operations", op.time)
                 return
 
             server.failures = 0
             if op.f in WRITES:
                 for replica in self._servers.values():
-                    if replica.owed is None and op.time > replica.moved:
-                        replica.owed = now
+                    if replica.behind_since is None and op.time > replica.advanced_at:
+                        replica.behind_since = now
 
             if not _is_slow(server, now - op.time):
                 server.slow_since = None
                 return
             server.slow_since = server.slow_since or now
-            if now - server.slow_since >= LASTING:
-                self._note(name, SLOW, server.slow_since)
+            if now - server.slow_since >= MIN_SLOW_PERIOD_NS:
+                self._add_symptom(name, SLOW, server.slow_since)
 
-    def looked(self, name: str, status: Status | None, asked: int) -> None:
+    def record_poll(self, name: str, status: Status | None, polled_at: int) -> None:
         """Record the result of a poll that began at `polled_at`. `status` is None if the poll failed."""
         with self._lock:
             server = self._servers[name]
             before, server.status = server.status, status
-            self._role(name, status.role if status else "")
+            self._on_role(name, status.role if status else "")
             if status is None:
-                self._note(name, SILENT, asked)
+                self._add_symptom(name, SILENT, polled_at)
                 return
-            previous, server.answered = server.answered, asked
+            previous, server.responded_at = server.responded_at, polled_at
             if status.trouble:
-                self._note(name, status.trouble, asked)
+                self._add_symptom(name, status.trouble, polled_at)
             elif before and before.role and status.role not in ("", before.role):
-                self._note(name, f"became {status.role}", asked)
+                self._add_symptom(name, f"became {status.role}", polled_at)
             if before is None or status.position is None or status.position != before.position:
-                server.current = previous
-                server.moved = self._now()
-                server.owed = None
-            elif server.owed is not None and asked - server.owed > SILENCE:
-                self._note(name, "fell behind", server.moved)
+                server.up_to_date_at = previous
+                server.advanced_at = self._now()
+                server.behind_since = None
+            elif server.behind_since is not None and polled_at - server.behind_since > RESPONSE_TIMEOUT_NS:
+                self._add_symptom(name, "fell behind", server.advanced_at)
 
     def _since(self, time: int) -> list[Symptom]:
         return list(takewhile(lambda symptom: symptom.seen >= time, reversed(self._symptoms)))[::-1]
 
-    def _note(self, name: str, text: str, onset: int) -> None:
+    def _add_symptom(self, name: str, text: str, onset: int) -> None:
         self._symptoms.append(Symptom(name, text, onset, self._now()))
 
     def _watch(self, client: ClusterClient, name: str) -> None:
@@ -192,13 +192,13 @@ class Observers:
                     for status in statuses:
                         if self._sites[name].endpoint != site.endpoint:
                             break  # another server may have got the old address
-                        self.looked(name, status, polled_at)
-                        if self._closed.wait(LOOK):
+                        self.record_poll(name, status, polled_at)
+                        if self._closed.wait(POLL_INTERVAL_SECONDS):
                             return
                         polled_at = self._now()
             except Exception:  # A server that dies in mid-response can cause any error.
-                self.looked(name, None, polled_at)
-                self._closed.wait(2 * LOOK)
+                self.record_poll(name, None, polled_at)
+                self._closed.wait(2 * POLL_INTERVAL_SECONDS)
 
 
 def reason_of(error: BaseException) -> str:
@@ -212,9 +212,9 @@ def reason_of(error: BaseException) -> str:
 
 def _is_slow(server: _Server, latency: int) -> bool:
     server.latencies.append(latency)
-    if len(server.latencies) < WINDOW:
+    if len(server.latencies) < WINDOW_OPERATIONS:
         return False
     typical = median(server.latencies)
     if server.usual_latency is None:
         server.usual_latency = typical
-    return typical > max(SLOWER * server.usual_latency, server.usual_latency + LATER)
+    return typical > max(MIN_SLOWDOWN_FACTOR * server.usual_latency, server.usual_latency + MIN_SLOWDOWN_NS)

@@ -7,7 +7,7 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.planning.outages import bound
+from splitbrain.nemesis.planning.outages import outage_limit
 from splitbrain.nemesis.sampling import weighted
 from splitbrain.nemesis.selection import NONE, SWARM
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -20,13 +20,13 @@ from ...definition.test import Test
 
 VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut", "packets.delay": "delay"}
 """The command that begins each family of faults."""
-BUILT_IN: Final = ("cut", "delay")
+BUILT_IN_VERBS: Final = ("cut", "delay")
 """Between containers these need no command."""
-DELAY: Final = (150 * MILLISECOND, 300 * MILLISECOND)
-AIMS: Final = {"primaries": 5, "one": 3, "minority": 2}
-PARTITIONS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
-DISPOSABLE: Final = "if you can afford to lose this cluster, pass --disposable"
-FIRST: Final = 3 * SECOND
+DELAY_RANGE_NS: Final = (150 * MILLISECOND, 300 * MILLISECOND)
+TARGET_WEIGHTS: Final = {"primaries": 5, "one": 3, "minority": 2}
+PARTITION_WEIGHTS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
+DISPOSABLE_ADVICE: Final = "if you can afford to lose this cluster, pass --disposable"
+FIRST_FAULT_AT_NS: Final = 3 * SECOND
 """The time before the first fault, in which the cluster shows its usual behaviour."""
 
 
@@ -34,24 +34,24 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
     """The families of the test's faults. Raises UsageError for faults that the cluster has no commands for."""
     if test.probe is not None or (test.faults == NONE and not test.schedule):
         return []
-    supported = [family for family, verb in VERBS.items() if _has(cluster, verb) and verb not in cluster.refusals]
-    if is_unchosen(test):
+    supported = [family for family, verb in VERBS.items() if _supports(cluster, verb) and verb not in cluster.refusals]
+    if uses_default_faults(test):
         return _default_families(test, cluster, supported)
     return _requested_families(test, cluster, supported)
 
 
-def left_out(test: Test, cluster: RunningCluster) -> dict[Family, str]:
+def omitted_families(test: Test, cluster: RunningCluster) -> dict[Family, str]:
     """Return the families omitted from the default faults, with the reasons. Kills must be known to be safe."""
-    if not is_unchosen(test):
+    if not uses_default_faults(test):
         return {}
     reasons = dict(cluster.refusals)
     if (risk := cluster.kill_risk) and "kill" in cluster.commands and not test.disposable:
-        advice = DISPOSABLE if risk.is_certain else "to kill anyway, list kill in --faults"
+        advice = DISPOSABLE_ADVICE if risk.is_certain else "to kill anyway, list kill in --faults"
         reasons.setdefault("kill", f"{risk.reason} ({advice})")
     return {family: reasons[verb] for family, verb in VERBS.items() if verb in reasons and verb != "delay"}
 
 
-def is_unchosen(test: Test) -> bool:
+def uses_default_faults(test: Test) -> bool:
     """Whether the test leaves the choice of its faults to the cluster's description."""
     return test.faults == SWARM and not test.schedule and test.probe is None
 
@@ -81,9 +81,9 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
         is_first = unit < len(families)
         after_previous = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
         varies_shape = not is_first and len(cluster.nodes) > 2 and _cuts_links(cluster)
-        shape = weighted(PARTITIONS, random) if varies_shape else "isolate"
+        shape = weighted(PARTITION_WEIGHTS, random) if varies_shape else "isolate"
         lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
-        delay = int(random.uniform(*DELAY)) if family == "packets.delay" else 0
+        delay = int(random.uniform(*DELAY_RANGE_NS)) if family == "packets.delay" else 0
         if family != "partition":
             shape = "servers" if delay else ""
         outage = is_first and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
@@ -91,11 +91,11 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
             Fault(
                 unit=unit,
                 family=family,
-                at=after_previous if unit else min(FIRST, test.time // 4),
-                lasts=max(lasts, bound(model)) if outage else lasts,
+                at=after_previous if unit else min(FIRST_FAULT_AT_NS, test.time // 4),
+                lasts=max(lasts, outage_limit(model)) if outage else lasts,
                 outage=outage,
                 linger=lasts if outage else 0,
-                on="primaries" if is_first else weighted(AIMS, random),
+                on="primaries" if is_first else weighted(TARGET_WEIGHTS, random),
                 shape=shape,
                 delay=delay,
                 jitter=delay // 10,
@@ -105,7 +105,7 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
 
 
 def _default_families(test: Test, cluster: RunningCluster, supported: list[Family]) -> list[Family]:
-    omitted = left_out(test, cluster)
+    omitted = omitted_families(test, cluster)
     families = [family for family in supported if family not in ("packets.delay", *omitted)]
     if families:
         return families
@@ -132,14 +132,14 @@ def _requested_families(test: Test, cluster: RunningCluster, supported: list[Fam
         raise UsageError(f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md")
 
     if "kill" in requested and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
-        raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE})")
+        raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE_ADVICE})")
     for fault in test.schedule:
         _require_possible(fault, cluster)
     return [family for family in supported if family in requested]
 
 
-def _has(cluster: RunningCluster, verb: str) -> bool:
-    return verb in cluster.commands or (verb in BUILT_IN and cluster.containers is not None)
+def _supports(cluster: RunningCluster, verb: str) -> bool:
+    return verb in cluster.commands or (verb in BUILT_IN_VERBS and cluster.containers is not None)
 
 
 def _cuts_links(cluster: RunningCluster) -> bool:

@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.systems.cluster import Address, Risk, RunningCluster, address_of
+from splitbrain.systems.cluster import Address, Risk, RunningCluster, parse_address
 from splitbrain.systems.database import NoPrimary, Refused, Site, Unknown, dial
 from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
 from splitbrain.systems.running.clients import sites_of
@@ -22,7 +22,7 @@ from .undo_log import abandoned
 
 T = TypeVar("T")
 R = TypeVar("R")
-PATIENCE: Final = 5.0
+RESPONSE_TIMEOUT_SECONDS: Final = 5.0
 """Seconds to wait for a server's first response, because it may have only just started."""
 LOGIN_WORDS: Final = ("password", "auth", "access", "user name", "permi", "wrongpass")
 
@@ -45,7 +45,7 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
     warnings += [f"at the start, {name} {status.trouble}" for name, status in statuses.items() if status.trouble]
 
     # Containers advertise addresses in their own network, which may belong to unrelated hosts from here.
-    skips_advertised = _is_found(cluster) and not client.needs_announced(statuses)
+    skips_advertised = _is_discovered(cluster) and not client.needs_announced(statuses)
     errors = {} if skips_advertised else _try_advertised_addresses(cluster, client, prefix)
     unreachable = ", ".join(f"{address} ({error})" for address, error in errors.items() if error)
     if unreachable:
@@ -71,13 +71,15 @@ def kill_risk(cluster: RunningCluster, client: ClusterClient) -> Risk | None:
                 return Risk(f"{site.name} {risk.reason}", risk.is_certain)
         return None
 
-    return worst((cluster.kill_risk, *_at_once(ask, sites_of(cluster, "splitbrain", PATIENCE, {}))))
+    return worst(
+        (cluster.kill_risk, *_map_concurrently(ask, sites_of(cluster, "splitbrain", RESPONSE_TIMEOUT_SECONDS, {})))
+    )
 
 
-def explained(cluster: RunningCluster, error: Exception) -> str:
+def explain_error(cluster: RunningCluster, error: Exception) -> str:
     """The reason of an error at the start, with a hint at its usual cause."""
     reason = cluster.masked(reason_of(error))
-    if _is_login(error) and not cluster.secrets:
+    if _is_login_error(error) and not cluster.secrets:
         return f"{reason} (no password was provided: set SPLITBRAIN_PASSWORD)"
     if isinstance(error, NoPrimary):
         return "no server accepts writes: add the address of the primary"
@@ -88,18 +90,18 @@ def explained(cluster: RunningCluster, error: Exception) -> str:
 
 def _try_advertised_addresses(cluster: RunningCluster, client: ClusterClient, prefix: str) -> dict[Address, str]:
     """Connect to each unlisted address that a server advertises. Return its error, or "" if it is reachable."""
-    sites = sites_of(cluster, prefix, PATIENCE, {})
-    per_server = _at_once(lambda site: _announced(client, site), sites)
+    sites = sites_of(cluster, prefix, RESPONSE_TIMEOUT_SECONDS, {})
+    per_server = _map_concurrently(lambda site: _announced(client, site), sites)
     advertised = {address for addresses in per_server for address in addresses}
     unlisted = sorted(advertised.difference(cluster.nodes.values()), key=str)
-    return dict(zip(unlisted, _at_once(_unreachable, unlisted), strict=True))
+    return dict(zip(unlisted, _map_concurrently(_connection_error, unlisted), strict=True))
 
 
 def _reject_multiple_leaders(cluster: RunningCluster, statuses: dict[str, Status]) -> None:
     leaders = [name for name, status in statuses.items() if status.role == LEADER]
     if len(leaders) > 1:
         advice = "list the nodes of one cluster only"
-        if _is_found(cluster):
+        if _is_discovered(cluster):
             advice = "name one cluster's servers in x-splitbrain: {services: [...]}"
         raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: {advice}")
 
@@ -108,7 +110,7 @@ def _statuses(
     cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str], hints: Sequence[str]
 ) -> dict[str, Status]:
     def status_or_error(site: Site) -> Status | str:
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + RESPONSE_TIMEOUT_SECONDS
         while True:
             try:
                 with closing(client.watch(site)) as statuses:
@@ -116,12 +118,12 @@ def _statuses(
                 if not status.trouble or time.monotonic() > end:
                     return status
             except Exception as error:  # another kind of server can cause any error
-                if _is_login(error) or isinstance(error, SSLCertVerificationError) or time.monotonic() > end:
-                    return explained(cluster, error)
+                if _is_login_error(error) or isinstance(error, SSLCertVerificationError) or time.monotonic() > end:
+                    return explain_error(cluster, error)
             time.sleep(0.5)
 
-    sites = sites_of(cluster, prefix, PATIENCE, {})
-    found = dict(zip(cluster.nodes, _at_once(status_or_error, sites), strict=True))
+    sites = sites_of(cluster, prefix, RESPONSE_TIMEOUT_SECONDS, {})
+    found = dict(zip(cluster.nodes, _map_concurrently(status_or_error, sites), strict=True))
     by_reason: dict[str, list[str]] = {}
     for name, status in found.items():
         if isinstance(status, str):
@@ -133,16 +135,16 @@ def _statuses(
     return {name: status for name, status in found.items() if isinstance(status, Status)}
 
 
-def _is_found(cluster: RunningCluster) -> bool:
+def _is_discovered(cluster: RunningCluster) -> bool:
     """Return whether the servers were discovered through the container engine, instead of listed in a file."""
     return cluster.containers is not None and any(member.ports for member in cluster.containers.servers.values())
 
 
 def _without_unused_password(cluster: RunningCluster, client: ClusterClient, prefix: str) -> RunningCluster:
     """A container may have a variable with a password that its server ignores, as Redis does with REDIS_PASSWORD."""
-    if _is_found(cluster) and "password" in cluster.settings:
+    if _is_discovered(cluster) and "password" in cluster.settings:
         try:
-            with closing(client.watch(sites_of(cluster, prefix, PATIENCE, {})[0])) as statuses:
+            with closing(client.watch(sites_of(cluster, prefix, RESPONSE_TIMEOUT_SECONDS, {})[0])) as statuses:
                 next(statuses)
         except Exception as error:  # other errors are reported with those of all servers
             if "without any password configured" in str(error):
@@ -151,19 +153,19 @@ def _without_unused_password(cluster: RunningCluster, client: ClusterClient, pre
     return cluster
 
 
-def _is_login(error: Exception) -> bool:
+def _is_login_error(error: Exception) -> bool:
     return any(word in str(error).lower() for word in LOGIN_WORDS)
 
 
 def _announced(client: ClusterClient, site: Site) -> list[Address]:
     with suppress(OSError, Refused, Unknown, UsageError):  # the user may lack the permission to ask
-        return [address_of(text, client.port) for text in client.announced(site) if not text.startswith("0.0.0.0:")]
+        return [parse_address(text, client.port) for text in client.announced(site) if not text.startswith("0.0.0.0:")]
     return []
 
 
-def _unreachable(address: Address) -> str:
+def _connection_error(address: Address) -> str:
     try:
-        dial(address.host, address.port, PATIENCE / 2).close()
+        dial(address.host, address.port, RESPONSE_TIMEOUT_SECONDS / 2).close()
     except OSError as error:
         return reason_of(error)
     return ""
@@ -178,6 +180,6 @@ def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
     return ()
 
 
-def _at_once(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+def _map_concurrently(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     with ThreadPoolExecutor(32) as pool:
         return list(pool.map(function, items))

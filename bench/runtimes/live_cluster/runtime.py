@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.errors import BenchError, UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Unit
@@ -40,32 +40,32 @@ from ..processes.clients.worker import Adapter, WorkerLocation
 from ..processes.facts import settings_and_limits
 from ..processes.recorder import Recorder
 from ..runtime import RuntimeRecord
-from .cleanup_client import GONE, GuardianLine
+from .cleanup_client import GUARDIAN_EXITED, GuardianClient
 from .cleanup_process import Guardian
-from .containers.links import Links
+from .containers.links import ContainerLinks
 from .containers.locator import Locator
 from .containers.proxies import proxies_of
 from .containers.snapshot import Inspector
 from .containers.summary import summary
-from .injector import CommandInjector, Surroundings
-from .observers import LOOK, Observers, reason_of
-from .plan import VERBS, families_of, is_built_in, left_out
-from .preflight import explained, kill_risk, survey
+from .injector import CommandInjector, InjectorContext
+from .observers import POLL_INTERVAL_SECONDS, Observers, reason_of
+from .plan import VERBS, families_of, is_built_in, omitted_families
+from .preflight import explain_error, kill_risk, survey
 from .steps import fault_steps, log_step, missing_programs
 from .undo_log import UndoableCommand, UndoLog
 
-PATIENCE: Final = 30.0
+DATA_TIMEOUT_SECONDS: Final = 30.0
 """Seconds that the cluster has to create or compare the run's data."""
-RECONNECT: Final = 2 * SECOND
+RECONNECT_INTERVAL_NS: Final = 2 * SECOND
 """During a fault, half of the clients reconnect at this interval, to find a new primary. The other half keep their
 connections, to show which requests the old primary still serves.
 """
-LOCATE: Final = 1.0
+LOCATE_INTERVAL_SECONDS: Final = 1.0
 """Seconds between address lookups while a container is silent. It may have restarted with a different address."""
 UNRESTORED: Final = "a fault is still active in the cluster: run `splitbrain clean`"
 
 
-class RunningWorld(BaseRuntime[CommandInjector]):
+class LiveClusterRuntime(BaseRuntime[CommandInjector]):
     """Clients c0, c1, … on this machine, and servers that are only reached through their ports and through commands.
 
     Fetched logs are written to the directory `logs`. To be used in a `with` statement, at whose end the faults are
@@ -77,33 +77,33 @@ class RunningWorld(BaseRuntime[CommandInjector]):
     _contacts: list[str]
     """The servers or proxies to which clients connect first."""
 
-    def __init__(self, test: Test, system: System, logs: Path | None, say: Callable[[str], None]) -> None:
+    def __init__(self, test: Test, system: System, logs: Path | None, on_progress: Callable[[str], None]) -> None:
         assert system.cluster is not None
         self._test = test
         self._system = system
         self._cluster = system.cluster
         self._logs = logs
         self._client = client_of(self._cluster)
-        self._ledger = UndoLog(f"splitbrain_{secrets.token_hex(6)}")
-        self._prefix = self._cluster.settings.get("prefix", "") + self._ledger.name
-        self._data = self._client.data.format(prefix=self._prefix)
-        self._say = say
+        self._undo_log = UndoLog(f"splitbrain_{secrets.token_hex(6)}")
+        self._prefix = self._cluster.settings.get("prefix", "") + self._undo_log.name
+        self._data_description = self._client.data.format(prefix=self._prefix)
+        self._on_progress = on_progress
         self._families = families_of(test, self._cluster)
         self._options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
         self._clock = MonotonicClock(time.monotonic_ns())
         self._recorder = Recorder(self._clock)
         self._locating = threading.Lock()
         self._closed = threading.Event()
-        self._open: dict[int, tuple[int, Invocation]] = {}
+        self._pending_operations: dict[int, tuple[int, Invocation]] = {}
         self._keys: set[str] = set()
-        self._healing = self._removed = self._has_faults = False
-        self._reconnected = self._ended = 0
-        self._uncompared: tuple[Grade, str] | None = None
+        self._healing = self._is_data_removed = self._has_leftover_faults = False
+        self._reconnected_at = self._end_time = 0
+        self._comparison_failure: tuple[Grade, str] | None = None
 
-    def __enter__(self) -> "RunningWorld":
+    def __enter__(self) -> "LiveClusterRuntime":
         with ExitStack() as stack:
             self._locator = stack.enter_context(closing(Locator(self._cluster)))
-            self._look_around()
+            self._survey_cluster()
             self._inbox: Mailbox[RuntimeEvent | BaseException] = stack.enter_context(closing(Mailbox()))
             self._launcher = stack.enter_context(closing(launcher_of(Adapter(self._client, self._client.database))))
 
@@ -112,19 +112,19 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             before = Inspector(self._cluster).snapshot(may_use_helpers=bool(built_in))
             with_health_check = ", ".join(node for node in self._cluster.nodes if before.health(node))
             if "pause" in self._families and with_health_check:
-                self._say(f"note: a pause marks {with_health_check} as unhealthy until the next health check")
-            stack.enter_context(self._ledger.created(self._survey.cluster, self._prefix, before))
-            self._guardian = GuardianLine(self._ledger, self._survey.cluster.secrets)
+                self._on_progress(f"note: a pause marks {with_health_check} as unhealthy until the next health check")
+            stack.enter_context(self._undo_log.created(self._survey.cluster, self._prefix, before))
+            self._guardian = GuardianClient(self._undo_log, self._survey.cluster.secrets)
             stack.callback(self._guardian.close)
-            if self._guardian.ask("settle").result() is GONE:
-                self._ledger.remove()
-                raise WorldError("the cleanup process, which undoes faults, could not be started")
+            if self._guardian.request("settle").result() is GUARDIAN_EXITED:
+                self._undo_log.remove()
+                raise BenchError("the cleanup process, which undoes faults, could not be started")
 
             # Create the run's data, and test that link faults work.
             first = next(site for site in self._sites if site.name in self._client.contacts(self._survey.statuses))
-            self._set_up(replace(first, timeout=PATIENCE))
+            self._set_up(replace(first, timeout=DATA_TIMEOUT_SECONDS))
             if built_in:
-                self._links = Links(self._cluster, self._ledger.name, self._guardian)
+                self._links = ContainerLinks(self._cluster, self._undo_log.name, self._guardian)
                 self._links.require(built_in)
 
             # Start the run.
@@ -132,8 +132,8 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             self._observers.start(self._client, self._sites)
             self._clients: Sequence[Client] = [self._new_client(number) for number in range(self._test.clients)]
             if self._cluster.containers:
-                threading.Thread(target=self._follow, daemon=True).start()
-            context = Surroundings(
+                threading.Thread(target=self._track_addresses, daemon=True).start()
+            context = InjectorContext(
                 self._cluster,
                 self._guardian,
                 self._observers,
@@ -146,9 +146,9 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             self._stack = stack.pop_all()
         return self
 
-    @INTERRUPTS.held()
+    @INTERRUPTS.deferred()
     def __exit__(self, *error: object) -> None:
-        self._ended = self.now
+        self._end_time = self.now
         with self._stack:
             with self._locating:
                 self._closed.set()
@@ -174,10 +174,10 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             case Invoke(thread, op):
                 if op.key is not None and str(op.key) not in self._keys:
                     self._keys.add(str(op.key))
-                    self._ledger.add_key(str(op.key))
-                self._open[op.operation] = thread, op
+                    self._undo_log.add_key(str(op.key))
+                self._pending_operations[op.operation] = thread, op
             case Discard(thread):
-                abandoned = [number for number, (owner, _) in self._open.items() if owner == thread]
+                abandoned = [number for number, (owner, _) in self._pending_operations.items() if owner == thread]
                 for operation in abandoned:
                     self._observe(operation, "info")
             case Heal():
@@ -186,16 +186,18 @@ class RunningWorld(BaseRuntime[CommandInjector]):
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Wait for the next report, to `until` at most (nanoseconds). Returns [] if there is none yet."""
-        if self._guardian.gone:
-            raise WorldError(GONE.problems[0])
+        if self._guardian.has_exited:
+            raise BenchError(GUARDIAN_EXITED.problems[0])
         if self._healing and self._injector.idle and not self._inbox:
             self._healing = False
             self._reconnect(first=0)
             return [Healed()]
-        if self._injector.in_force and self.now - self._reconnected > RECONNECT:
+        if self._injector.has_active_fault and self.now - self._reconnected_at > RECONNECT_INTERVAL_NS:
             self._reconnect(first=len(self._clients) // 2)
 
-        timeout = LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND)
+        timeout = (
+            POLL_INTERVAL_SECONDS if until is None else min(POLL_INTERVAL_SECONDS, max(0, until - self.now) / SECOND)
+        )
         event = self._inbox.get(timeout)
         if event is None:
             return []
@@ -212,20 +214,22 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         return [event]
 
     def record(self) -> RuntimeRecord:
-        no_kill_reason = left_out(self._test, self._cluster).get("kill")
+        no_kill_reason = omitted_families(self._test, self._cluster).get("kill")
         return RuntimeRecord(
             effects=tuple(msgspec.structs.replace(effect) for effect in self.effects),
             facts=self._facts(),
             warnings=self._warnings(),
-            objection=self._objection(),
+            inconclusive_reason=self._inconclusive_reason(),
             caveats=(Caveat("no-kill", f"no kill was tested: {no_kill_reason}"),) if no_kill_reason else (),
             spans=self._recorder.spans,
-            servers=self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended),
+            servers=self._recorder.record(
+                {site.name: self._log_path(site.name) for site in self._sites}, self._end_time
+            ),
         )
 
-    def _objection(self) -> tuple[Grade, str] | None:
-        verdict_and_reason = self._injector.objection or self._uncompared
-        if not self._has_faults:
+    def _inconclusive_reason(self) -> tuple[Grade, str] | None:
+        verdict_and_reason = self._injector.inconclusive_reason or self._comparison_failure
+        if not self._has_leftover_faults:
             return verdict_and_reason
         if verdict_and_reason is None:
             return "unknown", UNRESTORED
@@ -233,7 +237,7 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         return "unknown", f"{reason}; {UNRESTORED}"
 
     def _facts(self) -> tuple[tuple[str, str], ...]:
-        facts = [("data", f"{self._data}, {'removed' if self._removed else 'may still be there'}")]
+        facts = [("data", f"{self._data_description}, {'removed' if self._is_data_removed else 'may still be there'}")]
         if self._summary:
             facts.append(("containers", "; ".join(self._summary)))
         if variables := " and ".join(f"SPLITBRAIN_{name.upper()}" for name in secrets_of(self._test.system)):
@@ -243,9 +247,15 @@ class RunningWorld(BaseRuntime[CommandInjector]):
     def _warnings(self) -> tuple[str, ...]:
         injected = {effect.family for effect in self._injector.effects.values()}
         missing_families = " or ".join(family for family in self._families if family not in injected)
-        was_too_short = missing_families and self._ended > self._test.time - SECOND
+        was_too_short = missing_families and self._end_time > self._test.time - SECOND
         unreached = (f"the run was too short to inject {missing_families}: increase --time",) if was_too_short else ()
-        return (*self._injector.notes, *self._injector.restarts, *unreached, *self._notes, *self._recorder.warnings)
+        return (
+            *self._injector.notes,
+            *self._injector.restart_warnings,
+            *unreached,
+            *self._notes,
+            *self._recorder.warnings,
+        )
 
     def findings(self) -> tuple[Finding, ...]:
         """Differences in the run's data between the servers, which are compared only if all have recovered."""
@@ -253,17 +263,17 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         for name in leaders:
             if len(leaders) > 1 and (role := self._survey.statuses[name].role) != LEADER:
                 self._notes.append(f"the cluster has changed: {name} was a {role}, and is now a second leader")
-        if self._observers.troubles(0):
+        if self._observers.ongoing_problems(0):
             return ()
         try:
-            sentence = self._client.differences([replace(site, timeout=PATIENCE) for site in self._sites])
+            sentence = self._client.differences([replace(site, timeout=DATA_TIMEOUT_SECONDS) for site in self._sites])
         except Exception as error:  # The history is complete, and must still be checked.
-            self._uncompared = "unknown", f"the servers' data could not be compared: {reason_of(error)}"
+            self._comparison_failure = "unknown", f"the servers' data could not be compared: {reason_of(error)}"
             return ()
         found = Finding(monitor="convergence", sentence=sentence, node=self._sites[0].name, time=self.now)
         return (found,) if sentence else ()
 
-    def _look_around(self) -> None:
+    def _survey_cluster(self) -> None:
         """Query all servers and proxies, and announce what the run will affect. This changes nothing in the cluster."""
         cluster = self._locator.located()
         self._survey = survey(cluster, self._client, self._prefix, [*missing_programs(cluster, self._test)])
@@ -276,24 +286,24 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         self._contacts = list(self._proxies or self._client.contacts(self._survey.statuses))
         self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
         self._addresses: dict[str, Address] = {}
-        self._move(self._locator.addresses(self._proxies))
+        self._update_addresses(self._locator.addresses(self._proxies))
         self._summary = summary(cluster, self._survey.statuses, self._addresses, self._families)
         self._notes = list(self._survey.warnings)
         for family, verb in VERBS.items():
             if family in self._families and verb in cluster.remarks:
                 self._notes.append(f"each {family} is {cluster.remarks[verb]}")
 
-        for family, why in left_out(self._test, self._cluster).items():
+        for family, why in omitted_families(self._test, self._cluster).items():
             self._notes.append(f"{family} faults are disabled: {why}")
         if "kill" in self._families and self._cluster.kill_risk and not self._test.disposable:
             self._notes.append(f"a kill may not be safe: {self._cluster.kill_risk.reason}")
 
         for line in self._summary:
-            self._say(f"note: {line}")
+            self._on_progress(f"note: {line}")
         for line in self._notes:
-            self._say(f"warning: {line}")
+            self._on_progress(f"warning: {line}")
 
-    def _move(self, addresses: Mapping[str, Address]) -> None:
+    def _update_addresses(self, addresses: Mapping[str, Address]) -> None:
         """Reach the servers and proxies at these addresses from now on."""
 
         def sites(names: Iterable[str]) -> list[Site]:
@@ -306,16 +316,16 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             self._sites = sites(self._survey.cluster.nodes)
             proxy_sites = [sites([name])[0] for name in self._proxies]
             self._by_name = {site.name: site for site in (*self._sites, *proxy_sites)}
-            self._observers.move(self._sites)
+            self._observers.update_sites(self._sites)
 
     def _locate(self) -> None:
         with self._locating, suppress(UsageError):  # the old addresses are the best guess if the engine is silent
             if not self._closed.is_set():
-                self._move(self._locator.addresses(self._proxies))
+                self._update_addresses(self._locator.addresses(self._proxies))
 
-    def _follow(self) -> None:
+    def _track_addresses(self) -> None:
         since = 0
-        while not self._closed.wait(LOCATE):
+        while not self._closed.wait(LOCATE_INTERVAL_SECONDS):
             if self._observers.was_silent(since) or (self._proxies and self._observers.symptoms(since)):
                 since = self.now
                 self._locate()
@@ -332,9 +342,9 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             if not isinstance(error, TimeoutError):  # After a timeout, the data may yet appear and need cleaning.
                 with suppress(Exception):  # it fails for the same reason if nothing was created
                     self._client.remove(site)
-                self._ledger.remove()
-            reason = explained(self._cluster, error)
-            raise UsageError(f"the run's data ({self._data}) cannot be created: {reason}") from None
+                self._undo_log.remove()
+            reason = explain_error(self._cluster, error)
+            raise UsageError(f"the run's data ({self._data_description}) cannot be created: {reason}") from None
 
     def _contact(self, client: int) -> Site:
         """The server or proxy to which the client with this number connects first."""
@@ -346,19 +356,21 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         return Client(f"c{number}", self._launcher, WorkerLocation(), contact, self._inbox, self._recorder)
 
     def _observe(self, operation: int, outcome: Outcome) -> None:
-        if operation in self._open:
-            thread, op = self._open.pop(operation)
-            self._observers.completed(self._recorder.server_of(operation) or self._contact(thread).name, op, outcome)
+        if operation in self._pending_operations:
+            thread, op = self._pending_operations.pop(operation)
+            self._observers.record_completion(
+                self._recorder.server_of(operation) or self._contact(thread).name, op, outcome
+            )
 
     def _reconnect(self, first: int) -> None:
-        self._reconnected = self.now
+        self._reconnected_at = self.now
         for client in self._clients[first:]:
             client.reconnect()
 
     def _restore(self) -> None:
-        result = self._guardian.ask("restore").result()
-        if result is GONE and self._ledger.directory.exists():
-            result = Guardian(self._ledger, self._survey.cluster.secrets).restore()
+        result = self._guardian.request("restore").result()
+        if result is GUARDIAN_EXITED and self._undo_log.directory.exists():
+            result = Guardian(self._undo_log, self._survey.cluster.secrets).restore()
         self._notes += [
             f"the cluster has changed: {change.text}" for change in result.differences if not change.is_fault
         ]
@@ -367,31 +379,33 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             is_disturbed = any(
                 change.is_fault for change in result.differences
             )  # a probed command may be meant to last
-            self._has_faults = bool(self._ledger.steps()) or (is_disturbed and self._test.probe is None)
+            self._has_leftover_faults = bool(self._undo_log.steps()) or (is_disturbed and self._test.probe is None)
             return
 
-        self._ledger.remove()
-        self._removed = self._client.removes
-        if not self._removed:
+        self._undo_log.remove()
+        self._is_data_removed = self._client.removes
+        if not self._is_data_removed:
             self._notes.append(
-                f"the run's {self._data} were not removed, because the client has no remove(site) method"
+                f"the run's {self._data_description} were not removed, because the client has no remove(site) method"
             )
 
     def _fetch_logs(self) -> None:
         texts = {"command": self._injector.output}
-        if "logs" in self._cluster.commands and self._logs is not None and not self._guardian.gone:
+        if "logs" in self._cluster.commands and self._logs is not None and not self._guardian.has_exited:
             since = time.time() - self.now / SECOND
-            futures = {n: self._guardian.ask("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes}
+            futures = {
+                n: self._guardian.request("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes
+            }
             results = {node: future.result() for node, future in futures.items()}
             texts |= {node: result.output for node, result in results.items() if not result.problems}
             if problems := [problem for result in results.values() for problem in result.problems]:
                 self._notes.append(f"logs are missing: {problems[0]}")
         for name, text in texts.items():
-            if text and (path := self._log(name)):
+            if text and (path := self._log_path(name)):
                 try:
                     path.write_text("".join(f"{printable(line)}\n" for line in text.splitlines()), encoding="utf-8")
                 except OSError as error:
                     self._notes.append(f"{path} cannot be written: {error.strerror}")
 
-    def _log(self, name: str) -> Path | None:
+    def _log_path(self, name: str) -> Path | None:
         return None if self._logs is None else self._logs / f"{quote(name, safe='')}.log"

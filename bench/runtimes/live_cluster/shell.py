@@ -16,7 +16,7 @@ from splitbrain.systems.running.engine import SHELL
 
 from .containers.differences import Difference
 
-MOST_OUTPUT: Final = 16 << 20
+MAX_OUTPUT_BYTES: Final = 16 << 20
 """Bytes that are kept of the end of a command's output."""
 
 
@@ -54,7 +54,7 @@ def execute(
         except OSError as error:
             return f"could not be started: {error.filename}: {error.strerror}", ""
         failure = _wait(process, too_long)
-        output.seek(max(0, os.fstat(output.fileno()).st_size - MOST_OUTPUT))
+        output.seek(max(0, os.fstat(output.fileno()).st_size - MAX_OUTPUT_BYTES))
         return failure, output.read().decode(errors="replace")
 
 

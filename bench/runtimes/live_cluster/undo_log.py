@@ -20,9 +20,9 @@ import msgspec
 from splitbrain.systems.cluster import RunningCluster
 
 from .containers.snapshot import Snapshot
-from .contexts import Contexts, current
+from .contexts import Contexts, current_contexts
 
-TARGETING: Final = (
+PINNED_VARIABLES: Final = (
     *("PATH", "PYTHONPATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "DOCKER_CERT_PATH", "DOCKER_TLS_VERIFY"),
     *("COMPOSE_FILE", "COMPOSE_PROJECT_NAME", "KUBECONFIG"),
 )
@@ -61,21 +61,21 @@ class UndoLog:
     def __init__(self, name: str) -> None:
         self.name = name
         self.directory = _root() / "runs" / name
-        self._undo = _root() / "undo" / f"{name}.json"
+        self._steps_file = _root() / "undo" / f"{name}.json"
         self._lock = threading.Lock()
 
     @contextmanager
     def created(self, cluster: RunningCluster, prefix: str, before: Snapshot) -> Iterator[None]:
         """Write the record of a new run, and hold the bench's lock during the block."""
-        for directory in (_root(), self.directory, self._undo.parent):
+        for directory in (_root(), self.directory, self._steps_file.parent):
             directory.mkdir(0o700, parents=True, exist_ok=True)
         settings = {name: value for name, value in cluster.settings.items() if name not in cluster.secrets}
         run = Run(
             cluster=msgspec.structs.replace(cluster, settings=settings, commands={}),
             prefix=prefix,
             secrets=tuple(cluster.secrets),
-            environment={name: os.environ.get(name) for name in TARGETING},
-            contexts=current(os.environ),
+            environment={name: os.environ.get(name) for name in PINNED_VARIABLES},
+            contexts=current_contexts(os.environ),
             before=before,
         )
         with self.locked("bench"):
@@ -121,23 +121,23 @@ class UndoLog:
     def steps(self) -> list[UndoableCommand]:
         """The steps that are not undone yet, in the order in which they began."""
         try:
-            return msgspec.json.decode(self._undo.read_bytes(), type=list[UndoableCommand])
+            return msgspec.json.decode(self._steps_file.read_bytes(), type=list[UndoableCommand])
         except FileNotFoundError:
             return []
 
     def add(self, step: UndoableCommand) -> None:
         with self._lock:
-            _write(self._undo, [*self.steps(), step])
+            _write(self._steps_file, [*self.steps(), step])
 
-    def settle(self, step: UndoableCommand) -> None:
+    def mark_undone(self, step: UndoableCommand) -> None:
         with self._lock:
             if remaining := [other for other in self.steps() if other != step]:
-                _write(self._undo, remaining)
+                _write(self._steps_file, remaining)
             else:
-                self._undo.unlink(missing_ok=True)
+                self._steps_file.unlink(missing_ok=True)
 
     def remove(self) -> None:
-        self._undo.unlink(missing_ok=True)
+        self._steps_file.unlink(missing_ok=True)
         shutil.rmtree(self.directory, ignore_errors=True)
 
 

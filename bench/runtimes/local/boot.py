@@ -6,8 +6,8 @@ from splitbrain.nemesis.family import Family
 from splitbrain.systems.codec import Codec
 from splitbrain.systems.system import Deployment
 
-from ..nodes.host import nested
-from .node import Links
+from ..nodes.host import nested_nodes
+from .node import LinkGuarantees
 
 
 class Boot(msgspec.Struct, frozen=True, kw_only=True, tag=True):
@@ -29,9 +29,9 @@ class Boot(msgspec.Struct, frozen=True, kw_only=True, tag=True):
     address: str
     epoch: int
     seed: int
-    links: Links
+    links: LinkGuarantees
     disk: str
-    died: Family | None
+    killed_by: Family | None
     secret: bytes
 
 
@@ -39,4 +39,4 @@ def codec_of(deployment: Deployment) -> Codec:
     """The codec for all messages of a deployment."""
     admin = () if deployment.admin is None else (deployment.admin,)
     makers = (*deployment.servers.values(), deployment.client, *admin)
-    return Codec({type(node) for make in makers for _, node in nested("", make())})
+    return Codec({type(node) for make in makers for _, node in nested_nodes("", make())})

@@ -2,7 +2,7 @@
 
 from splitbrain.histories.event import Invocation
 
-from .frames import ToNode, carry_out
+from .frames import ToNode, apply_command
 from .node import LocalNode
 
 
@@ -28,6 +28,6 @@ class Client:
     def discard(self) -> None:
         self.local.restart_empty()
 
-    def tell(self, command: ToNode) -> None:
+    def send(self, command: ToNode) -> None:
         """Apply a command directly. A server would receive it as a frame."""
-        carry_out(command, self.local)
+        apply_command(command, self.local)

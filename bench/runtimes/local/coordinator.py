@@ -16,15 +16,15 @@ from splitbrain.support.units import SECOND
 
 from ..actions import Completed, Crashed, HostLost, RuntimeEventQueue
 from ..nodes.clock import MonotonicClock
-from ..processes.networks.channel import LostError
+from ..processes.networks.channel import HostLostError
 from ..processes.networks.framing import SocketAddress
 from ..processes.supervisor import Supervisor
 from .client import Client
-from .frames import Became, Drift, Freeze, Jump, Meet, Port, Reached, Start, State, Thaw, Watch
+from .frames import Drift, Freeze, Jump, Port, Reached, RoleChanged, SetPeers, Start, State, Thaw, Watch
 from .links import LocalLinks
 from .machines import Machines
 from .node import Watched
-from .server import EndedError, Server
+from .server import Server, ServerExitedError
 
 
 class Coordinator(Supervisor[Server]):
@@ -58,11 +58,11 @@ class Coordinator(Supervisor[Server]):
         self._loop = loop
         self._machines = machines
         self._network = machines.network
-        self._memory = memory
-        self._still = False
-        self._overheard: list[tuple[Server, Port | Reached | Became]] = []
+        self._fetches_memory = memory
+        self._is_frozen = False
+        self._deferred_frames: list[tuple[Server, Port | Reached | RoleChanged]] = []
         """Frames that servers sent before they froze. They are handled after the thaw."""
-        self.answerers: dict[int, str] = {}
+        self.responders: dict[int, str] = {}
         """The server whose message completed each operation, by its number."""
         self.roles: list[tuple[int, str, str]] = []
         """Each change of a role: the time, the server, and the new role."""
@@ -77,39 +77,39 @@ class Coordinator(Supervisor[Server]):
         return self._clock.now
 
     @property
-    def complete(self) -> bool:
+    def all_started(self) -> bool:
         """Whether every server that was started has come up."""
         return not self._starting
 
     @contextmanager
     def standstill(self) -> Iterator[None]:
         """Freeze all running, unpaused servers for the duration of the block, and fetch their state."""
-        if self._still:
+        if self._is_frozen:
             yield
             return
-        self._still = True
-        halted = [server for server in self.seen.values() if server.up and not server.blocked]
+        self._is_frozen = True
+        halted = [server for server in self.states.values() if server.up and not server.blocked]
         for server in halted:
-            server.tell(Freeze(self._memory))
+            server.send(Freeze(self._fetches_memory))
 
         for server in halted:
-            with self._unless_lost(server):
-                self._ask(server)
+            with self._handling_server_failure(server):
+                self._receive_state(server)
         self.take_counts()
         try:
             yield
         finally:
-            self._still = False
+            self._is_frozen = False
             self.refresh_watch()
             for server in halted:
                 if server.up:
-                    server.tell(Thaw())
+                    server.send(Thaw())
 
     def take_counts(self) -> None:
         """Add the counts of the network and the clients to the faults' effects."""
-        self._count(self._network.take_counts())
+        self._add_counts(self._network.take_counts())
         for client in self._clients.values():
-            self._count(client.local.take_counts())
+            self._add_counts(client.local.take_counts())
 
     def refresh_watch(self) -> None:
         """Send every node the trigger events to watch for, if they have changed."""
@@ -119,7 +119,7 @@ class Coordinator(Supervisor[Server]):
             self._watched = active
             for node in self.nodes.values():
                 if node.up:
-                    node.tell(Watch(active))
+                    node.send(Watch(active))
 
     def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
         """Call the function after `delay` nanoseconds."""
@@ -149,49 +149,51 @@ class Coordinator(Supervisor[Server]):
 
     def start(self, name: str) -> None:
         """Start a server's process. It counts as up once it has sent its port and been sent its peers' addresses."""
-        server = self.seen[name]
+        server = self.states[name]
         if server.lost:
             return
-        with self._unless_lost(server):
+        with self._handling_server_failure(server):
             super().start(name)
             self._starting.add(name)
-            self._loop.add_reader(server.channel.fileno(), self.guarded, self._listen, server)
+            self._loop.add_reader(server.channel.fileno(), self.guarded, self._receive_frames, server)
 
     def kill(self, name: str, family: Family) -> None:
         """Kill a server's process. Its successor applies the fault family's effect to the disk."""
-        if self.seen[name].running:
-            self._loop.remove_reader(self.seen[name].channel.fileno())
+        if self.states[name].running:
+            self._loop.remove_reader(self.states[name].channel.fileno())
         super().kill(name, family)
         self._starting.discard(name)
         self.roles.append((self.now, name, ""))
 
     def pause(self, name: str) -> None:
-        with self._unless_lost(self.seen[name]):
+        with self._handling_server_failure(self.states[name]):
             super().pause(name)
 
     def resume(self, name: str) -> None:
-        with self._unless_lost(self.seen[name]):
+        with self._handling_server_failure(self.states[name]):
             super().resume(name)
 
     def drift(self, name: str, gain: int) -> None:
-        self.seen[name].tell(Drift(gain))
+        self.states[name].send(Drift(gain))
 
     def jump(self, name: str, step: int) -> None:
-        self.seen[name].tell(Jump(step))
+        self.states[name].send(Jump(step))
 
     # Events of clients
 
-    def answered(self, op: Invocation, outcome: Outcome, value: Value, error: str | None, server: str) -> None:
+    def on_client_completion(
+        self, op: Invocation, outcome: Outcome, value: Value, error: str | None, server: str
+    ) -> None:
         """A client has completed an operation, after a message from `server` if that is not empty."""
         if op.operation < 0:  # An administrative operation, which the injector started.
-            self.injector.administered(op, outcome, value, error)
+            self.injector.record_admin_outcome(op, outcome, value, error)
         else:
             if server:
-                self.answerers[op.operation] = server
+                self.responders[op.operation] = server
             self._reports.append(Completed(op.operation, outcome, value, error))
             self.wake()
 
-    def moment_at(self, name: str, moment: TriggerEvent, type_: str) -> None:
+    def on_client_trigger(self, name: str, moment: TriggerEvent, type_: str) -> None:
         """Handle a watched trigger event at a client."""
         self.injector.fire(moment, type_, self.nodes[name])
         self.refresh_watch()
@@ -200,13 +202,13 @@ class Coordinator(Supervisor[Server]):
 
     # Events of servers
 
-    def _listen(self, server: Server) -> None:
-        with self._unless_lost(server):
-            while server.running and server.channel.waits():
-                self._take_in(server, server.hear())
+    def _receive_frames(self, server: Server) -> None:
+        with self._handling_server_failure(server):
+            while server.running and server.channel.poll():
+                self._handle_frame(server, server.receive())
 
     @contextmanager
-    def _unless_lost(self, server: Server) -> Iterator[None]:
+    def _handling_server_failure(self, server: Server) -> Iterator[None]:
         """Handle the loss of a server's host, or an unexpected exit, inside the block.
 
         A server on a lost host stays down. An exit that a fault explains is reported, and the injector handles the
@@ -214,39 +216,39 @@ class Coordinator(Supervisor[Server]):
         """
         try:
             yield
-        except LostError as error:
+        except HostLostError as error:
             if not self._begun:
                 raise ContractError(str(error)) from None
             self.kill(server.name, "kill")
             server.lost = True
             self._reports.append(HostLost(server.name, str(error)))
             self.wake()
-        except EndedError as error:
-            if not self._begun or not self.injector.excuse(server.name):
+        except ServerExitedError as error:
+            if not self._begun or not self.injector.exit_ignore_reason(server.name):
                 raise
             ignore_reason = self.injector.exited(server.name)
             self._reports.append(Crashed(server.name, str(error), ignore_reason, origin=error.origin, log=error.log))
             self.wake()
 
-    def _take_in(self, server: Server, frame: Port | Reached | Became | State) -> None:
+    def _handle_frame(self, server: Server, frame: Port | Reached | RoleChanged | State) -> None:
         match frame:
             case Port(port):
-                self._introduce(server, port)
+                self._on_port(server, port)
             case Reached(moment, event, role):
                 server.role = role
                 self.injector.fire(moment, event, server)
                 self.refresh_watch()
-                server.tell(Thaw())
-            case Became(role):
+                server.send(Thaw())
+            case RoleChanged(role):
                 self.roles.append((self.now, server.name, role))
             case State():
                 raise ContractError(f"{server.name} sent its state without a request")
 
-    def _introduce(self, server: Server, port: int) -> None:
+    def _on_port(self, server: Server, port: int) -> None:
         """Start a server that has sent its port. At startup, wait for all servers, and then start the run's clock."""
         server.port = port
         self._ready.append(server)
-        if not self._begun and len(self._ready) < len(self.seen):
+        if not self._begun and len(self._ready) < len(self.states):
             return
         if not self._begun:
             self._clock.origin = time.monotonic_ns()
@@ -254,39 +256,39 @@ class Coordinator(Supervisor[Server]):
         for ready_server in self._ready:
             self._begin(ready_server)
         self._ready.clear()
-        if self.complete:
+        if self.all_started:
             self.wake()
 
     def _begin(self, server: Server) -> None:
         """Exchange addresses between a server and its peers, send it the active link faults, and start its node."""
-        server.tell(Meet({name: self._route(server, other) for name, other in self.nodes.items()}))
-        self.links.remind(server)
+        server.send(SetPeers({name: self._route(server, other) for name, other in self.nodes.items()}))
+        self.links.resend_active_faults(server)
         for other in self.nodes.values():
             if other is not server and other.up:
-                other.tell(Meet({server.name: self._route(other, server)}))
-        server.tell(Start(self._machines.origin(server.name, self._clock.origin)))
-        server.tell(Watch(self._watched))
+                other.send(SetPeers({server.name: self._route(other, server)}))
+        server.send(Start(self._machines.to_server_time(server.name, self._clock.origin)))
+        server.send(Watch(self._watched))
         server.up = True
         self._starting.discard(server.name)
 
     def _route(self, src: Server | Client, dst: Server | Client) -> SocketAddress:
         return self._network.route(src.name, dst.name, (dst.address, dst.port))
 
-    def _ask(self, server: Server) -> None:
+    def _receive_state(self, server: Server) -> None:
         """Receive a server's `State`. Earlier frames are queued, and handled later."""
-        while not isinstance(frame := server.hear(), State):
-            self._overheard.append((server, frame))
-            self._loop.call_soon(self.guarded, self._take_overheard)
-        server.remember(frame)
-        self._count(frame.counts)
+        while not isinstance(frame := server.receive(), State):
+            self._deferred_frames.append((server, frame))
+            self._loop.call_soon(self.guarded, self._handle_deferred_frame)
+        server.update_state(frame)
+        self._add_counts(frame.counts)
 
-    def _take_overheard(self) -> None:
-        if self._overheard:
-            server, frame = self._overheard.pop(0)
+    def _handle_deferred_frame(self) -> None:
+        if self._deferred_frames:
+            server, frame = self._deferred_frames.pop(0)
             if server.up:
-                self._take_in(server, frame)
+                self._handle_frame(server, frame)
 
-    def _count(self, counts: Mapping[int, int]) -> None:
+    def _add_counts(self, counts: Mapping[int, int]) -> None:
         for unit, count in counts.items():
             self.injector.effects[unit].count += count
 

@@ -18,7 +18,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Any, Final
 
-from splitbrain.errors import WorldError
+from splitbrain.errors import BenchError
 from splitbrain.systems.storage import Disk
 
 _LENGTH: Final = struct.Struct(">I")
@@ -43,24 +43,24 @@ class FileDisk(Disk):
 
     def put(self, key: str, value: object) -> None:
         super().put(key, value)
-        self._note((key, value))
+        self._append_record((key, value))
 
     def delete(self, key: str) -> None:
         super().delete(key)
-        self._note((key,))
+        self._append_record((key,))
 
     def mark(self, keys: Collection[str] | None = None) -> int:
-        self._note(_SYNC_BEGINS)
+        self._append_record(_SYNC_BEGINS)
         return super().mark(keys)
 
     def finish(self, mark: int) -> None:
         before = self.unsynced
         super().finish(mark)
         if before > self.unsynced:
-            self._note(before - self.unsynced)
-            self.write()
+            self._append_record(before - self.unsynced)
+            self.flush()
 
-    def write(self) -> None:
+    def flush(self) -> None:
         """Flush the buffered records to the file. If the process is killed first, those writes never happened."""
         try:
             while self._pending:
@@ -78,10 +78,10 @@ class FileDisk(Disk):
     def close(self) -> None:
         os.close(self.file)
 
-    def _unwritable(self, error: OSError) -> WorldError:
-        return WorldError(f"{self._path}: cannot be written: {error.strerror}: set TMPDIR to another directory")
+    def _unwritable(self, error: OSError) -> BenchError:
+        return BenchError(f"{self._path}: cannot be written: {error.strerror}: set TMPDIR to another directory")
 
-    def _note(self, record: Any) -> None:
+    def _append_record(self, record: Any) -> None:
         data = pickle.dumps(record, pickle.HIGHEST_PROTOCOL)
         self._pending += _LENGTH.pack(len(data)) + data
 

@@ -20,10 +20,10 @@ class Frame(msgspec.Struct, frozen=True, tag=True):
 # Commands for any node
 
 
-class Meet(Frame, frozen=True):
+class SetPeers(Frame, frozen=True):
     """The new addresses of these nodes."""
 
-    places: dict[str, SocketAddress]
+    addresses: dict[str, SocketAddress]
 
 
 class Cut(Frame, frozen=True):
@@ -42,7 +42,7 @@ class Disturb(Frame, frozen=True):
     fault: Fault
 
 
-class Mend(Frame, frozen=True):
+class Restore(Frame, frozen=True):
     """End the fault with the id `unit` on the link from `src` to `dst`."""
 
     src: str
@@ -99,12 +99,12 @@ class Port(Frame, frozen=True):
 class Reached(Frame, frozen=True):
     """The node has reached a watched trigger event, and is suspended until a `Thaw`."""
 
-    moment: TriggerEvent
-    event: str
+    trigger_event: TriggerEvent
+    event_type: str
     role: str
 
 
-class Became(Frame, frozen=True):
+class RoleChanged(Frame, frozen=True):
     """The node has a new role. It does not wait for a reply."""
 
     role: str
@@ -122,26 +122,26 @@ class Failed(Frame, frozen=True):
     """The process ends, because the node broke its contract or the machine failed."""
 
     reason: str
-    innocent: bool = False
+    is_machine_failure: bool = False
     origin: Origin | None = None
 
 
-ToNode = Meet | Cut | Disturb | Mend | Watch | Drift | Jump
+ToNode = SetPeers | Cut | Disturb | Restore | Watch | Drift | Jump
 Command = Boot | Start | Freeze | Thaw | ToNode
-Said = Port | Reached | Became | State | Failed
+FromServer = Port | Reached | RoleChanged | State | Failed
 
 
-def carry_out(command: ToNode, node: LocalNode) -> None:
+def apply_command(command: ToNode, node: LocalNode) -> None:
     """Apply a command to a node."""
     match command:
-        case Meet(addresses):
-            node.meet(addresses)
+        case SetPeers(addresses):
+            node.set_peers(addresses)
         case Cut(src, dst, unit):
             node.cut(src, dst, unit)
         case Disturb(src, dst, fault):
             node.disturb(src, dst, fault)
-        case Mend(src, dst, unit):
-            node.mend(src, dst, unit)
+        case Restore(src, dst, unit):
+            node.restore(src, dst, unit)
         case Watch(watched):
             node.watch(watched)
         case Drift(gain):

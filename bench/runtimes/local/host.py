@@ -16,14 +16,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn
 
-from splitbrain.errors import ContractError, SplitbrainError, WorldError
+from splitbrain.errors import BenchError, ContractError, SplitbrainError
 from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.nemesis.injection.disk_after_kill import after_kill
 from splitbrain.reports.formatting.text import printable
-from splitbrain.support.standard_output import keep_output
+from splitbrain.support.standard_output import ignore_output_errors
 
 from ...definition.catalogue import system as system_called
-from ..crash import origin_of, sentence_of
+from ..crash import message_with_line, origin_of
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
 from ..nodes.links import chance
@@ -32,7 +32,7 @@ from ..processes.networks.framing import new_socket
 from ..processes.workspace import die_with
 from .boot import Boot, codec_of
 from .disk import FileDisk, read, save
-from .frames import Became, Command, Failed, Freeze, Port, Reached, Start, State, Thaw, carry_out
+from .frames import Command, Failed, Freeze, Port, Reached, RoleChanged, Start, State, Thaw, apply_command
 from .memory import memory_excerpt
 from .node import LocalNode
 
@@ -42,7 +42,7 @@ class LoggingHost(Host):
 
     def write(self, text: str) -> None:
         for line in text.split("\n"):
-            sys.stdout.write(f"{self._world.now / 1e9:.6f} {printable(line)}\n")
+            sys.stdout.write(f"{self._reference_clock.now / 1e9:.6f} {printable(line)}\n")
         sys.stdout.flush()
 
 
@@ -52,17 +52,17 @@ class NodeProcess:
     def __init__(self, channel: Channel[Command], boot: Boot, loop: asyncio.AbstractEventLoop) -> None:
         self._channel = channel
         self._loop = loop
-        self._frozen = 0
-        self._reported = ""
+        self._freeze_depth = 0
+        self._reported_role = ""
         system = system_called(boot.system)
         self._model = system.fault_model
         deployment = system.deploy(boot.servers, boot.bug)
         clock = self._clock = MonotonicClock(0)
         host = LoggingHost(boot.name, deployment.servers[boot.name], boot.seed, clock, is_client=False)
         host.epoch = boot.epoch - 1
-        if boot.died is not None:
+        if boot.killed_by is not None:
             draw = partial(chance, zlib.crc32(boot.name.encode()), boot.epoch - 1, boot.links.root)
-            surviving_disk = after_kill(read(Path(boot.disk)), boot.died, draw)
+            surviving_disk = after_kill(read(Path(boot.disk)), boot.killed_by, draw)
             save(Path(boot.disk), surviving_disk)
 
         host.disk = FileDisk(Path(boot.disk))
@@ -72,51 +72,53 @@ class NodeProcess:
             boot.links,
             clock,
             loop,
-            moment=self._moment,
-            failed=self._failed,
-            handled=self._report_role,
+            on_trigger=self._on_trigger,
+            on_error=self._exit_with_error,
+            after_handler=self._report_role,
         )
-        loop.set_exception_handler(self._raised)
+        loop.set_exception_handler(self._on_loop_exception)
         listening = self._node.listen(boot.address, new_socket, boot.secret)
         channel.send(Port(loop.run_until_complete(listening)))
 
-    def commands(self) -> None:
+    def on_readable(self) -> None:
         """Execute the pending commands. Exit if the channel is closed."""
         try:
-            self._obey()
+            self._process_commands()
         except ClosedError:
             os._exit(0)
 
-    def _obey(self) -> None:
+    def _process_commands(self) -> None:
         """Execute commands, blocking while frozen. Drain the channel, because the loop cannot see its buffer."""
-        while self._frozen > 0 or self._channel.waits():
-            self._carry_out(self._channel.receive())
+        while self._freeze_depth > 0 or self._channel.poll():
+            self._execute(self._channel.receive())
 
-    def _carry_out(self, command: Command) -> None:
+    def _execute(self, command: Command) -> None:
         match command:
             case Start(origin):
                 self._clock.origin = origin
                 self._node.start()
             case Freeze(memory):
-                self._frozen += 1
-                self._tell_state(memory)
+                self._freeze_depth += 1
+                self._send_state(memory)
             case Thaw():
-                self._frozen -= 1
+                self._freeze_depth -= 1
             case Boot():
                 raise ContractError("a server's process received a second Boot frame")
             case _:
-                carry_out(command, self._node)
+                apply_command(command, self._node)
 
-    def _tell_state(self, with_memory: bool) -> None:
+    def _send_state(self, with_memory: bool) -> None:
         """Send the role, the fault counts and, if requested, the memory that the fault model reads."""
         host = self._node.host
         try:
             role = self._role()
             memory = memory_excerpt(host.node, self._model) if with_memory and host.up else None
         except ContractError as error:
-            self._failed(error)
+            self._exit_with_error(error)
         except Exception as error:
-            self._failed(ContractError(f"{host.name}: its state cannot be sent: {type(error).__name__}: {error}"))
+            self._exit_with_error(
+                ContractError(f"{host.name}: its state cannot be sent: {type(error).__name__}: {error}")
+            )
         else:
             self._channel.send(State(role, self._node.take_counts(), memory))
 
@@ -126,33 +128,33 @@ class NodeProcess:
     def _report_role(self) -> None:
         """Send the role if a handler has changed it. Errors are raised later, when the bench asks for the state."""
         with suppress(ClosedError, ContractError):
-            if (role := self._role()) != self._reported:
-                self._reported = role
-                self._channel.send(Became(role))
+            if (role := self._role()) != self._reported_role:
+                self._reported_role = role
+                self._channel.send(RoleChanged(role))
 
-    def _moment(self, moment: TriggerEvent, type_: str) -> None:
+    def _on_trigger(self, moment: TriggerEvent, type_: str) -> None:
         try:
             self._channel.send(Reached(moment, type_, self._role()))
-            self._frozen += 1
-            self._obey()
+            self._freeze_depth += 1
+            self._process_commands()
         except ClosedError:
             os._exit(0)
 
-    def _raised(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        if isinstance(error := context.get("exception"), WorldError):
-            self._channel.send(Failed(str(error), innocent=True))
+    def _on_loop_exception(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        if isinstance(error := context.get("exception"), BenchError):
+            self._channel.send(Failed(str(error), is_machine_failure=True))
             os._exit(1)
         loop.default_exception_handler(context)
 
-    def _failed(self, error: ContractError) -> NoReturn:
-        self._channel.send(Failed(sentence_of(error), origin=origin_of(error)))
+    def _exit_with_error(self, error: ContractError) -> NoReturn:
+        self._channel.send(Failed(message_with_line(error), origin=origin_of(error)))
         sys.stdout.flush()
         os._exit(1)
 
 
 def main() -> None:
     """Run the server whose channel is the file descriptor given as the argument."""
-    keep_output()  # its log may be on a disk that is full, which is no failure of the system
+    ignore_output_errors()  # its log may be on a disk that is full, which is no failure of the system
     channel: Channel[Command] = Channel(socket.socket(fileno=int(sys.argv[1])), Command)
     loop = asyncio.new_event_loop()
     try:
@@ -163,9 +165,9 @@ def main() -> None:
     except ClosedError:
         return
     except SplitbrainError as error:
-        channel.send(Failed(str(error), innocent=isinstance(error, WorldError)))
+        channel.send(Failed(str(error), is_machine_failure=isinstance(error, BenchError)))
         return
-    loop.add_reader(channel.fileno(), server.commands)
+    loop.add_reader(channel.fileno(), server.on_readable)
     loop.run_forever()
 
 

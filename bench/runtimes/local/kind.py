@@ -3,7 +3,7 @@
 from contextlib import AbstractContextManager
 from typing import Final
 
-from ..capabilities import of_processes
+from ..capabilities import process_capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..provenance import provenance
 from ..runtime import Runtime
@@ -15,20 +15,20 @@ def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
     test, system, logs = setting.test, setting.system, setting.logs
     if test.remote is None:
         return LocalRuntime(test, setting.deployment, system.fault_model, logs, setting.capture)
-    from .remote_machines import Hosts  # paramiko is an extra
+    from .remote_machines import RemoteMachines  # paramiko is an extra
 
     return LocalRuntime(
         test,
         setting.deployment,
         system.fault_model,
         logs,
-        machines=lambda servers, _: Hosts(test, system, servers, logs),
+        machines=lambda servers, _: RemoteMachines(test, system, servers, logs),
     )
 
 
 KIND: Final = RuntimeKind(
-    fit=lambda system, test: system.processes or system,
-    abilities=of_processes,
+    adapt_system=lambda system, test: system.processes or system,
+    capabilities=process_capabilities,
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
 )

@@ -6,7 +6,7 @@ from splitbrain.nemesis.fault import Effect, Fault
 
 from ..processes.networks.network import Network
 from .client import Client
-from .frames import Cut, Disturb, Mend
+from .frames import Cut, Disturb, Restore
 from .server import Server
 
 
@@ -20,34 +20,34 @@ class LocalLinks:
         """The commands in force, by link and unit."""
 
     def cut(self, src: str, dst: str, effect: Effect) -> None:
-        if "partition" in self._network.wire and self._network.carries(src, dst):
+        if "partition" in self._network.packet_faults and self._network.carries(src, dst):
             effect.packets = True
             self._network.cut(src, dst, effect.unit)
         else:
             command = self._rules[src, dst, effect.unit] = Cut(src, dst, effect.unit)
-            self._tell(src, dst, command)
+            self._send_to_both_ends(src, dst, command)
 
     def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
-        if fault.family in self._network.wire:
+        if fault.family in self._network.packet_faults:
             effect.packets = True
             self._network.disturb(src, dst, fault)
         else:
             command = self._rules[src, dst, fault.unit] = Disturb(src, dst, fault)
-            self._tell(src, dst, command)
+            self._send_to_both_ends(src, dst, command)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         if self._rules.pop((src, dst, unit), None) is None:
-            self._network.mend(src, dst, unit)
+            self._network.restore(src, dst, unit)
         else:
-            self._tell(src, dst, Mend(src, dst, unit))
+            self._send_to_both_ends(src, dst, Restore(src, dst, unit))
 
-    def remind(self, server: Server) -> None:
+    def resend_active_faults(self, server: Server) -> None:
         """Send a restarted server the active faults on its links."""
         for (src, dst, _), command in self._rules.items():
             if server.name in (src, dst):
-                server.tell(command)
+                server.send(command)
 
-    def _tell(self, src: str, dst: str, command: Cut | Disturb | Mend) -> None:
+    def _send_to_both_ends(self, src: str, dst: str, command: Cut | Disturb | Restore) -> None:
         for end in (self._nodes[src], self._nodes[dst]):
             if end.up:
-                end.tell(command)
+                end.send(command)

@@ -12,11 +12,11 @@ from urllib.parse import quote
 
 from ...definition.test import Test
 from ..processes.launch import search_path
-from ..processes.networks.channel import End
+from ..processes.networks.channel import SocketLike
 from ..processes.networks.network import Network, network_of
 from ..processes.workspace import Workspace, clean
 
-PROGRAM: Final = f"{__package__}.host"
+SERVER_MODULE: Final = f"{__package__}.host"
 """The module that a server's process runs."""
 
 
@@ -24,7 +24,7 @@ class Process(Protocol):
     """A server's process, and the connection to it (`line`). `lost` is why its host is unreachable, or ""."""
 
     pid: int | None
-    line: End
+    line: SocketLike
 
     @property
     def lost(self) -> str: ...
@@ -56,7 +56,7 @@ class Machines(Protocol):
     def network(self) -> Network: ...
 
     @property
-    def elsewhere(self) -> bool:
+    def is_remote(self) -> bool:
         """Whether the machines are remote. If so, their data is untrusted, and must not be unpickled."""
         ...
 
@@ -64,11 +64,11 @@ class Machines(Protocol):
         """Start a process for a server."""
         ...
 
-    def parent(self, server: str) -> int:
+    def parent_pid(self, server: str) -> int:
         """Return the pid of the server's parent process. The server dies with it."""
         ...
 
-    def listens(self, server: str) -> str:
+    def listen_address(self, server: str) -> str:
         """The address that it accepts connections at."""
         ...
 
@@ -80,7 +80,7 @@ class Machines(Protocol):
         """Return the local path that holds the server's log by the end of the run."""
         ...
 
-    def origin(self, server: str, origin: int) -> int:
+    def to_server_time(self, server: str, origin: int) -> int:
         """Convert a time from this machine's monotonic clock to the server's (nanoseconds)."""
         ...
 
@@ -95,7 +95,7 @@ class ThisMachine:
     Without `logs`, log files are deleted with the workspace. Leftovers of killed runs are removed first.
     """
 
-    elsewhere = False
+    is_remote = False
 
     def __init__(self, nodes: Sequence[str], test: Test, logs: Path | None, capture: Path | None) -> None:
         clean()
@@ -103,16 +103,16 @@ class ThisMachine:
         self._logs = logs or self._workspace.path
         self._numbers = {name: number for number, name in enumerate(nodes)}
         try:
-            self.network = network_of(test.network, nodes, self._workspace.own, test.seed, capture)
+            self.network = network_of(test.network, nodes, self._workspace.register_process, test.seed, capture)
         except BaseException:
             self._workspace.close()
             raise
 
-    def spawn(self, server: str) -> "Child":
+    def spawn(self, server: str) -> "ChildProcess":
         parent_end, child_end = socket.socketpair()
         with child_end, self.log(server).open("ab") as log:
             process = subprocess.Popen(
-                [*self.network.prefix(server), sys.executable, "-m", PROGRAM, str(child_end.fileno())],
+                [*self.network.prefix(server), sys.executable, "-m", SERVER_MODULE, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -120,13 +120,13 @@ class ThisMachine:
                 process_group=0,
                 env={**os.environ, "PYTHONPATH": search_path()},
             )
-        self._workspace.own(process.pid)
-        return Child(process, parent_end)
+        self._workspace.register_process(process.pid)
+        return ChildProcess(process, parent_end)
 
-    def parent(self, server: str) -> int:
+    def parent_pid(self, server: str) -> int:
         return os.getpid()
 
-    def listens(self, server: str) -> str:
+    def listen_address(self, server: str) -> str:
         return self.network.address(server)
 
     def disk(self, server: str) -> str:
@@ -135,7 +135,7 @@ class ThisMachine:
     def log(self, server: str) -> Path:
         return self._logs / log_name(server)
 
-    def origin(self, server: str, origin: int) -> int:
+    def to_server_time(self, server: str, origin: int) -> int:
         return origin
 
     def close(self) -> None:
@@ -143,14 +143,14 @@ class ThisMachine:
         self._workspace.close()
 
 
-class Child:
+class ChildProcess:
     """A process of this machine."""
 
     lost = ""
 
     def __init__(self, process: subprocess.Popen[bytes], line: socket.socket) -> None:
         self.pid: int | None = process.pid
-        self.line: End = line
+        self.line: SocketLike = line
         self._process = process
 
     def wait(self) -> int | None:

@@ -17,7 +17,7 @@ from splitbrain.systems.system import FaultModel
 Reader: TypeAlias = Callable[[bytes], Any]
 """Decodes a server's memory into the node or excerpt that the fault model's callbacks receive."""
 
-WARNING: Final = (
+UNREADABLE_MEMORY_WARNING: Final = (
     "the fault model reads the memory of servers, which remote hosts do not send, so pauses replace kills; define "
     "FaultModel.excerpt to allow kills"
 )
@@ -31,16 +31,16 @@ def memory_excerpt(node: Node, model: FaultModel) -> bytes:
     return pickle.dumps(node) if model.excerpt is None else msgspec.msgpack.encode(model.excerpt(node))
 
 
-def reader_of(model: FaultModel, *, elsewhere: bool) -> Reader | None:
+def reader_of(model: FaultModel, *, is_remote: bool) -> Reader | None:
     """Return the decoder for the output of `memory_excerpt`, or None if the memory is not needed or unsafe to read.
 
     An excerpt is decoded as the return type of `model.excerpt`. A whole node is a pickle, which can execute code, so it
     is accepted only from local processes.
     """
-    if not asks(model):
+    if not reads_memory(model):
         return None
     if model.excerpt is None:
-        return None if elsewhere else pickle.loads
+        return None if is_remote else pickle.loads
     try:
         kind = get_type_hints(model.excerpt).get("return", Any)
     except TypeError:
@@ -48,12 +48,12 @@ def reader_of(model: FaultModel, *, elsewhere: bool) -> Reader | None:
     return msgspec.msgpack.Decoder(kind).decode
 
 
-def without(model: FaultModel) -> FaultModel:
+def without_memory_callbacks(model: FaultModel) -> FaultModel:
     """Return the model for servers whose memory cannot be read: its `spare` callbacks refuse, and it has no `admin`."""
     return replace(model, admin={}, spare=model.spare and _never, spare_disk=model.spare_disk and _never)
 
 
-def asks(model: FaultModel) -> bool:
+def reads_memory(model: FaultModel) -> bool:
     """Return whether the fault model has callbacks that read the nodes' memory."""
     return bool(model.spare or model.spare_disk or model.admin)
 

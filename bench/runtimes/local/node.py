@@ -24,24 +24,24 @@ from splitbrain.systems.storage import Disk
 
 from ..crash import handler_error
 from ..nodes.clock import MonotonicClock
-from ..nodes.host import SEND, SET, Handler, Host, Outputs
+from ..nodes.host import SEND, SET_TIMER, Handler, Host, Outputs
 from ..nodes.links import Link, Parcel
-from ..processes.networks.framing import LONGEST, Incoming, Outgoing, SocketAddress, new_socket
-from ..processes.networks.valve import PACED
+from ..processes.networks.framing import MESSAGE_LIMIT_BYTES, Incoming, Outgoing, SocketAddress, new_socket
+from ..processes.networks.valve import PACING_DURATION_NS
 from .disk import FileDisk
 
 
 class Watched(NamedTuple):
     """An event that a `Trigger` (nemesis/fault.py) waits for. `nodes` is "", `primaries` or a list of names."""
 
-    moment: TriggerEvent
+    event: TriggerEvent
     type: str
     after: int
     nodes: str
 
 
 @dataclass(slots=True)
-class Held:
+class HeldOutputs:
     """Outputs that wait for all earlier outputs and, unless `mark` is None, for a sync up to that mark.
 
     They are released in handler order, because a later handler's response may reveal an earlier handler's write before
@@ -53,16 +53,16 @@ class Held:
     event: object
 
 
-class Way(Protocol):
+class Transport(Protocol):
     """A one-way transport to another node."""
 
-    def goes_to(self, place: SocketAddress) -> None: ...
+    def set_address(self, address: SocketAddress) -> None: ...
     def send(self, data: bytes) -> None: ...
     def close(self) -> None: ...
 
 
 @dataclass(frozen=True)
-class Links:
+class LinkGuarantees:
     """The link guarantees of a deployment (systems/system.py: FaultModel). `root` seeds the random link faults."""
 
     root: int
@@ -81,35 +81,35 @@ class LocalNode:
         self,
         host: Host,
         codec: Codec,
-        links: Links,
+        links: LinkGuarantees,
         clock: MonotonicClock,
         loop: asyncio.AbstractEventLoop,
         *,
-        moment: Callable[[TriggerEvent, str], None],
-        failed: Callable[[ContractError], None],
-        answered: Callable[[Invocation, Outcome, Value, str | None, str], None] | None = None,
-        handled: Callable[[], None] = lambda: None,
+        on_trigger: Callable[[TriggerEvent, str], None],
+        on_error: Callable[[ContractError], None],
+        on_completion: Callable[[Invocation, Outcome, Value, str | None, str], None] | None = None,
+        after_handler: Callable[[], None] = lambda: None,
     ) -> None:
         self.host = host
         self.watched: tuple[Watched, ...] = ()
         self._codec = codec
-        self._kind = links
+        self._guarantees = links
         self._clock = clock
         self._loop = loop
-        self._moment = moment
-        self._failed = failed
-        self._answered = answered
-        self._handled = handled
+        self._on_trigger = on_trigger
+        self._on_error = on_error
+        self._on_completion = on_completion
+        self._after_handler = after_handler
         self._sender = ""
         self._incoming: dict[str, Link] = {}
-        self._outgoing: dict[str, Way] = {}
+        self._outgoing: dict[str, Transport] = {}
         self._connections: set[Incoming] = set()
         self._server: asyncio.Server | None = None
         self._new_socket: Callable[[], socket.socket] = new_socket
         self._secret = b""
         self._timers: dict[int, tuple[asyncio.TimerHandle, str, int]] = {}
         """The handle, name and due time of each timer, by its ticket."""
-        self._held: deque[Held] = deque()
+        self._held: deque[HeldOutputs] = deque()
         self._syncing = False
         self._sequence = 0
         self._effects: dict[int, Effect] = {}
@@ -127,17 +127,17 @@ class LocalNode:
         port: int = self._server.sockets[0].getsockname()[1]
         return port
 
-    def meet(self, places: Mapping[str, SocketAddress]) -> None:
+    def set_peers(self, addresses: Mapping[str, SocketAddress]) -> None:
         """Learn where these nodes can be reached from now on."""
-        for name, endpoint in places.items():
+        for name, endpoint in addresses.items():
             if name not in self._outgoing:
-                self.join(name, Outgoing(self._loop, self.host.name, name, self._new_socket, self._secret))
-            self._outgoing[name].goes_to(endpoint)
+                self.add_peer(name, Outgoing(self._loop, self.host.name, name, self._new_socket, self._secret))
+            self._outgoing[name].set_address(endpoint)
 
-    def join(self, name: str, way: Way) -> None:
+    def add_peer(self, name: str, transport: Transport) -> None:
         """Register the transport to another node, and create the links in both directions."""
-        self._outgoing[name] = way
-        ordered, reliable = self._kind.fifo, self._kind.reliable
+        self._outgoing[name] = transport
+        ordered, reliable = self._guarantees.fifo, self._guarantees.reliable
         self.host.links[name] = Link(self.host.name, name, ordered=ordered, reliable=reliable)
         self._incoming[name] = Link(name, self.host.name)
 
@@ -151,7 +151,7 @@ class LocalNode:
         parts = host.boot()
         for part in parts:
             self._handle(type(part.instance).start, part.instance, part.context)
-        self._settle("start")
+        self._finish_handler("start")
 
     def restart_empty(self) -> None:
         """Reboot a client with an empty disk."""
@@ -167,7 +167,7 @@ class LocalNode:
         if op.operation >= 0:
             self._fire("invoke", op.f)
         self._handle(type(node).on_invoke, node, host.parts[""].context, op)
-        self._settle(op)
+        self._finish_handler(op)
 
     def close(self) -> None:
         """Stop, and close all connections."""
@@ -188,7 +188,7 @@ class LocalNode:
         effect = self._effects.setdefault(unit, Effect(unit=unit, family="partition"))
         if src == self.host.name:
             self.host.links[dst].cut(effect)
-        elif not self._kind.reliable:
+        elif not self._guarantees.reliable:
             self._incoming[src].cut(effect)
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
@@ -197,21 +197,21 @@ class LocalNode:
             effect = self._effects.setdefault(fault.unit, Effect(unit=fault.unit, family=fault.family))
             self.host.links[dst].disturb(fault, effect)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         """End a fault on one of this node's links, and send the messages that it held."""
         if src != self.host.name:
-            self._incoming[src].mend(unit)
+            self._incoming[src].restore(unit)
             return
         link = self.host.links[dst]
         bandwidth = link.rules[unit][0].bandwidth if unit in link.rules else 0
         sent_bytes = 0
-        for parcel in link.mend(unit):
+        for parcel in link.restore(unit):
             if link.cuts and link.reliable:
                 link.drop(parcel)
             else:
                 _, message, path, _ = parcel
                 data = self._codec.encode(message, path)
-                delay = min(PACED, sent_bytes * SECOND // bandwidth) if bandwidth else 0
+                delay = min(PACING_DURATION_NS, sent_bytes * SECOND // bandwidth) if bandwidth else 0
                 self._transmit(link, data, delay)
                 sent_bytes += len(data)
 
@@ -224,26 +224,26 @@ class LocalNode:
 
     def watch(self, watched: Sequence[Watched]) -> None:
         """Replace the set of trigger events to report."""
-        watched_roles_before = any(trigger.moment == "role" for trigger in self.watched)
-        if not watched_roles_before and any(trigger.moment == "role" for trigger in watched):
+        watched_roles_before = any(trigger.event == "role" for trigger in self.watched)
+        if not watched_roles_before and any(trigger.event == "role" for trigger in watched):
             self.host.role = self.host.believes() if self.host.up else ""
         self.watched = tuple(watched)
 
     def drift(self, gain: int) -> None:
         """Have the node's clock, and its timers, run faster by parts per billion from now on."""
         host = self.host
-        clock = host.go_wrong()
+        clock = host.use_faulty_clock()
         now = self._clock.now
         left = {ticket: clock.passes(due - now) for ticket, (_, _, due) in self._timers.items()}
-        clock.run(gain)
+        clock.set_drift(gain)
         for ticket, time_left in left.items():
             handle, name, _ = self._timers[ticket]
             handle.cancel()
-            self._set(name, ticket, clock.takes(time_left))
+            self._set_timer(name, ticket, clock.takes(time_left))
 
     def jump(self, step: int) -> None:
         """Step the node's clock by this many nanoseconds."""
-        self.host.go_wrong().step += step
+        self.host.use_faulty_clock().step += step
 
     # Events
 
@@ -263,14 +263,14 @@ class LocalNode:
             part = host.parts[path]
             handler = part.handlers[type(message)]
         except ContractError as error:
-            self._failed(error)
+            self._on_error(error)
         except KeyError:
             name = f"{src} sent {host.name} a message"
-            self._failed(ContractError(f"{name} for the nested node {path!r} that it does not handle"))
+            self._on_error(ContractError(f"{name} for the nested node {path!r} that it does not handle"))
         else:
             self._handle(handler, part.instance, part.context, src, message)
             self._sender = src
-            self._settle(message)
+            self._finish_handler(message)
             self._sender = ""
 
     def _expire(self, ticket: int) -> None:
@@ -281,7 +281,7 @@ class LocalNode:
         del self.host.timers[name]
         _, part, function, arguments = timer
         self._handle(function, part.instance, part.context, *arguments)
-        self._settle(name)
+        self._finish_handler(name)
 
     def _handle(self, function: Handler, *arguments: Any) -> None:
         try:
@@ -292,14 +292,14 @@ class LocalNode:
             name = getattr(function, "__qualname__", str(function))
             failure = handler_error(self.host.name, name, self._clock.now, error)
             failure.__cause__ = error
-            self._failed(failure)
+            self._on_error(failure)
 
-    def _settle(self, event: object) -> None:
+    def _finish_handler(self, event: object) -> None:
         """Finish a handler: flush its writes, and release its outputs or hold them for a sync."""
         host = self.host
         if isinstance(host.disk, FileDisk):
-            host.disk.write()
-        self._handled()
+            host.disk.flush()
+        self._after_handler()
         if self.watched and host.up:
             role = host.believes()
             if role != host.role:
@@ -314,7 +314,7 @@ class LocalNode:
         host.mark = None
         host.outputs = []
         if mark is not None or outputs:
-            self._held.append(Held(mark, outputs, event))
+            self._held.append(HeldOutputs(mark, outputs, event))
         if mark is not None:
             self._fire("sync_start", type_of(event))
             if not self._syncing:
@@ -360,11 +360,11 @@ class LocalNode:
                 self._send(link, message, path, key)
                 if self.watched:
                     self._fire("after_send", type(message).__name__)
-            elif kind == SET:
+            elif kind == SET_TIMER:
                 _, name, ticket, delay = output
-                self._set(name, ticket, delay if self.host.wrong is None else self.host.wrong.takes(delay))
+                self._set_timer(name, ticket, delay if self.host.wrong is None else self.host.wrong.takes(delay))
             else:
-                self._answer(*output[1:])
+                self._complete_operation(*output[1:])
 
     def _send(self, link: Link, message: Message, path: str, key: list[int]) -> None:
         identity, n = key
@@ -372,10 +372,10 @@ class LocalNode:
         try:
             data = self._codec.encode(message, path)
         except ContractError as error:
-            self._failed(ContractError(f"{self.host.name}: {error}"))
+            self._on_error(ContractError(f"{self.host.name}: {error}"))
             return
-        if len(data) >= LONGEST:
-            self._failed(ContractError(f"{self.host.name}: a {type_of(message)} of {len(data):,} bytes is too long"))
+        if len(data) >= MESSAGE_LIMIT_BYTES:
+            self._on_error(ContractError(f"{self.host.name}: a {type_of(message)} of {len(data):,} bytes is too long"))
             return
         if not link.faulty:
             self._transmit(link, data, 0)
@@ -383,7 +383,7 @@ class LocalNode:
 
         self._sequence += 1
         parcel: Parcel = (self._sequence, message, path, self._clock.now)
-        delays = link.copies(parcel, type_of(message), identity, n, self._kind.root)
+        delays = link.copies(parcel, type_of(message), identity, n, self._guarantees.root)
         if isinstance(delays, str):  # It was dropped or held.
             return
         delay, *duplicate_delays = delays
@@ -400,26 +400,26 @@ class LocalNode:
         else:
             send(data)
 
-    def _set(self, name: str, ticket: int, delay: int) -> None:
+    def _set_timer(self, name: str, ticket: int, delay: int) -> None:
         handle = self._loop.call_later(delay / SECOND, self._expire, ticket)
         self._timers[ticket] = (handle, name, self._clock.now + delay)
 
-    def _answer(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
-        if op.operation != self.host.open or self._answered is None:
+    def _complete_operation(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
+        if op.operation != self.host.open or self._on_completion is None:
             return
         self.host.open = None
-        self._answered(op, outcome, output, error, self._sender)
+        self._on_completion(op, outcome, output, error, self._sender)
         if op.operation >= 0:
             self._fire("complete", op.f)
 
     def _fire(self, event: TriggerEvent, type_: str) -> None:
         """Report an event if it is watched, and block until it has been handled."""
         for trigger in self.watched:
-            if trigger.moment == event and trigger.type in ("", type_) and self._is_at(trigger):
-                self._moment(event, type_)
+            if trigger.event == event and trigger.type in ("", type_) and self._matches_time_and_node(trigger):
+                self._on_trigger(event, type_)
                 return
 
-    def _is_at(self, trigger: Watched) -> bool:
+    def _matches_time_and_node(self, trigger: Watched) -> bool:
         host = self.host
         if self._clock.now < trigger.after:
             return False

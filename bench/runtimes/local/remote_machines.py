@@ -12,22 +12,22 @@ from splitbrain.systems.system import System
 
 from ...definition.hosts import Host, parse_host
 from ...definition.test import Test
-from ..processes.networks.channel import End, LostError
+from ..processes.networks.channel import HostLostError, SocketLike
 from ..processes.networks.network import Network
 from ..ssh.agent_connection import RemoteAgent
 from ..ssh.firewalls import Firewalls, HostNetwork, firewall_problems
-from ..ssh.start_agents import reach, require_none
+from ..ssh.start_agents import raise_host_problems, start_agents
 from ..ssh.upload import upload_for
-from .machines import PROGRAM, log_name
+from .machines import SERVER_MODULE, log_name
 
 
-class Hosts:
+class RemoteMachines:
     """Assigns servers to hosts round-robin, with one SSH connection per host.
 
     Raises UsageError with the problems of all hosts.
     """
 
-    elsewhere = True
+    is_remote = True
 
     def __init__(self, test: Test, tested: System, servers: Sequence[str], logs: Path | None) -> None:
         remote, network = test.remote, test.network
@@ -38,59 +38,59 @@ class Hosts:
 
         code = upload_for(test, tested)
         self.agents: list[RemoteAgent] = []
-        self._of: dict[str, RemoteAgent] = {}
+        self._agent_by_server: dict[str, RemoteAgent] = {}
         self._temporary = None if logs is not None else Path(tempfile.mkdtemp(prefix="splitbrain-logs-"))
         self._logs = logs or self._temporary or Path()
         try:
-            self.agents, problems = reach(hosts, remote, code)
-            problems += self._unreachable()
+            self.agents, problems = start_agents(hosts, remote, code)
+            problems += self._routing_problems()
             if network == "nftables":
-                problems += self._shared(len(servers) - len(hosts))
+                problems += self._shared_host_problems(len(servers) - len(hosts))
                 problems += firewall_problems(self.agents, "remove --network nftables")
-            require_none(problems)
-            self._of = {server: self.agents[number % len(hosts)] for number, server in enumerate(servers)}
+            raise_host_problems(problems)
+            self._agent_by_server = {server: self.agents[number % len(hosts)] for number, server in enumerate(servers)}
             self._numbers = {server: number for number, server in enumerate(servers)}
-            self._lives = dict.fromkeys(servers, 0)
-            self.network: Network = HostNetwork(self._of, self._own_address())
+            self._start_counts = dict.fromkeys(servers, 0)
+            self.network: Network = HostNetwork(self._agent_by_server, self._own_address())
             if network == "nftables":
-                self.network = Firewalls(self._of, self._own_address())
+                self.network = Firewalls(self._agent_by_server, self._own_address())
         except BaseException:
             self.close()
             raise
 
     def spawn(self, server: str) -> "RemoteProcess":
-        self._lives[server] += 1
-        return RemoteProcess(self._of[server], f"{server}/{self._lives[server]}", log_name(server))
+        self._start_counts[server] += 1
+        return RemoteProcess(self._agent_by_server[server], f"{server}/{self._start_counts[server]}", log_name(server))
 
-    def parent(self, server: str) -> int:
-        return self._of[server].pid
+    def parent_pid(self, server: str) -> int:
+        return self._agent_by_server[server].pid
 
-    def listens(self, server: str) -> str:
-        return self._of[server].listens
+    def listen_address(self, server: str) -> str:
+        return self._agent_by_server[server].listen_address
 
     def disk(self, server: str) -> str:
-        return f"{self._of[server].directory}/{self._numbers[server]}.disk"
+        return f"{self._agent_by_server[server].directory}/{self._numbers[server]}.disk"
 
     def log(self, server: str) -> Path:
         return self._logs / log_name(server)
 
-    def origin(self, server: str, origin: int) -> int:
-        return origin + self._of[server].offset
+    def to_server_time(self, server: str, origin: int) -> int:
+        return origin + self._agent_by_server[server].clock_offset
 
     def close(self) -> None:
         with ThreadPoolExecutor(max(1, len(self.agents))) as pool:
             for agent in self.agents:
-                pool.submit(self._end, agent)
+                pool.submit(self._fetch_logs_and_close, agent)
         if self._temporary is not None:
             shutil.rmtree(self._temporary, ignore_errors=True)
 
-    def _end(self, agent: RemoteAgent) -> None:
-        servers = [server for server, other in self._of.items() if other is agent]
-        with suppress(LostError):
+    def _fetch_logs_and_close(self, agent: RemoteAgent) -> None:
+        servers = [server for server, other in self._agent_by_server.items() if other is agent]
+        with suppress(HostLostError):
             agent.fetch({log_name(server): self.log(server) for server in servers})
         agent.close()
 
-    def _unreachable(self) -> Iterator[str]:
+    def _routing_problems(self) -> Iterator[str]:
         for agent in self.agents:
             try:
                 agent.find_direct_route()
@@ -100,11 +100,11 @@ class Hosts:
                     "Splitbrain directly: run Splitbrain in the hosts' network"
                 )
 
-    def _shared(self, surplus: int) -> Iterator[str]:
+    def _shared_host_problems(self, surplus: int) -> Iterator[str]:
         """Yield an error for each host that a firewall cannot isolate. There are `surplus` more servers than hosts."""
         addresses = [agent.address for agent in self.agents]
         for number, agent in enumerate(self.agents):
-            here = agent.address == agent.seen_from
+            here = agent.address == agent.local_address
             has_several_servers = number < surplus or addresses.count(agent.address) > 1
             if agent.address and (here or has_several_servers):
                 why = "Splitbrain runs there too" if here else "it has several servers"
@@ -112,7 +112,7 @@ class Hosts:
 
     def _own_address(self) -> str:
         """The address of this machine that all hosts can be given."""
-        seen: dict[str, Host] = {agent.seen_from: agent.host for agent in self.agents}
+        seen: dict[str, Host] = {agent.local_address: agent.host for agent in self.agents}
         if len(seen) > 1:
             (one, first), (other, second), *_ = seen.items()
             raise UsageError(f"{first} is reached from {one}, {second} from {other}: use hosts on the same network")
@@ -130,24 +130,24 @@ class RemoteProcess:
     def __init__(self, agent: RemoteAgent, name: str, log: str) -> None:
         self._agent = agent
         self._name = name
-        self.line: End = agent.line(name)
-        agent.tell("spawn", id=name, module=PROGRAM, log=log, directory=agent.project)
+        self.line: SocketLike = agent.line(name)
+        agent.send("spawn", id=name, module=SERVER_MODULE, log=log, directory=agent.project)
         if agent.lost:
-            raise LostError(agent.lost)
+            raise HostLostError(agent.lost)
 
     @property
     def lost(self) -> str:
         return self._agent.lost
 
     def wait(self) -> int | None:
-        return self._agent.code(self._name)
+        return self._agent.exit_code(self._name)
 
     def kill(self) -> None:
-        with suppress(LostError):
-            self._agent.ask("kill", id=self._name)
+        with suppress(HostLostError):
+            self._agent.request("kill", id=self._name)
 
     def pause(self) -> None:
-        self._agent.ask("pause", id=self._name)
+        self._agent.request("pause", id=self._name)
 
     def resume(self) -> None:
-        self._agent.ask("resume", id=self._name)
+        self._agent.request("resume", id=self._name)

@@ -30,19 +30,19 @@ from ..actions import Action, Arm, Healed, RuntimeEvent, RuntimeEventQueue
 from ..base import BaseRuntime
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
-from ..processes.workspace import start_of
+from ..processes.workspace import start_time_of
 from ..runtime import RuntimeRecord
 from .boot import Boot, codec_of
 from .client import Client
 from .coordinator import Coordinator
 from .machines import Machines, Process, ThisMachine
-from .memory import WARNING, asks, reader_of, without
-from .node import Links, LocalNode
+from .memory import UNREADABLE_MEMORY_WARNING, reader_of, reads_memory, without_memory_callbacks
+from .node import LinkGuarantees, LocalNode
 from .server import Server
 
-PATIENCE = 120.0
+STARTUP_TIMEOUT_SECONDS = 120.0
 """The servers' startup timeout, in seconds, as for databases. On a busy machine, Python can take 30 s to start."""
-FINEST = 0.001
+TIMER_RESOLUTION_SECONDS = 0.001
 """The resolution of the event loop's timers, in seconds. Shorter waits use polling."""
 
 
@@ -66,7 +66,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         capture: Path | None = None,
         machines: Callable[[Sequence[str], Sequence[str]], Machines] | None = None,
     ) -> None:
-        if start_of(os.getpid()) is None:
+        if start_time_of(os.getpid()) is None:
             raise UsageError("real mode needs Linux with /proc: use --mode simulated")
         if test.system.startswith("__main__:"):
             raise UsageError(
@@ -76,7 +76,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._clock = MonotonicClock(time.monotonic_ns())
         self._test = test
         self._deployment = deployment
-        self._kind = Links(derive(test.seed, "network"), model.fifo, model.reliable)
+        self._link_guarantees = LinkGuarantees(derive(test.seed, "network"), model.fifo, model.reliable)
         threads = tuple(f"c{thread}" for thread in range(test.clients))
         servers = tuple(deployment.servers)
         others = threads if deployment.admin is None else (*threads, ADMIN)
@@ -84,18 +84,24 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._machines = new_machines(servers, others)
         self._loop = asyncio.new_event_loop()
         self._secret = secrets.token_bytes(32)
-        read = reader_of(model, elsewhere=self._machines.elsewhere)
-        self._blind = read is None and asks(model)
+        read = reader_of(model, is_remote=self._machines.is_remote)
+        self._is_memory_unreadable = read is None and reads_memory(model)
         # The server processes have already applied `excerpt`.
-        model = without(model) if self._blind else replace(model, excerpt=None)
+        model = without_memory_callbacks(model) if self._is_memory_unreadable else replace(model, excerpt=None)
         address, log = self._machines.network.address, self._machines.log
         self._servers = {name: Server(name, address(name), log(name), read, self._spawn) for name in servers}
-        self._inside = {name: Client(name, address(name)) for name in others}
+        self._in_process_nodes = {name: Client(name, address(name)) for name in others}
         """The nodes in this process: the clients of the runner's threads, and the one for administrative operations."""
-        self._clients: Sequence[Client] = [self._inside[name] for name in threads]
+        self._clients: Sequence[Client] = [self._in_process_nodes[name] for name in threads]
         self._reports = RuntimeEventQueue()
         self._coordinator = coordinator = Coordinator(
-            self._servers, self._inside, self._reports, self._clock, self._loop, self._machines, memory=read is not None
+            self._servers,
+            self._in_process_nodes,
+            self._reports,
+            self._clock,
+            self._loop,
+            self._machines,
+            memory=read is not None,
         )
         primitives = FaultPrimitives(
             time=coordinator,
@@ -103,7 +109,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             links=coordinator.links,
             clocks=coordinator,
             resources=coordinator,
-            admin=self._inside.get(ADMIN),
+            admin=self._in_process_nodes.get(ADMIN),
         )
         self._injector = coordinator.injector = FaultInjector(
             primitives,
@@ -116,14 +122,14 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         )
         self._healing = False
         self._interrupted = False
-        self._waits = False
-        self._before: Any = None
-        self._restart = 0
-        self._ended = 0
+        self._is_waiting = False
+        self._previous_sigint_handler: Any = None
+        self._startup_duration = 0
+        self._end_time = 0
 
     def __enter__(self) -> "LocalRuntime":
         if threading.current_thread() is threading.main_thread():
-            self._before = signal.signal(signal.SIGINT, self._interrupt)
+            self._previous_sigint_handler = signal.signal(signal.SIGINT, self._interrupt)
         try:
             self._start()
         except BaseException:
@@ -155,9 +161,9 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Run until there are events to report, and return them. Return [] at the time `until` (nanoseconds)."""
         coordinator = self._coordinator
-        if not self._reports and coordinator.error is None and not self._healed():
+        if not self._reports and coordinator.error is None and not self._report_if_healed():
             self._run(until)
-            self._healed()
+            self._report_if_healed()
         if coordinator.error is not None:
             raise coordinator.error
         if self._interrupted:
@@ -167,7 +173,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
     @property
     def restart(self) -> int:
         """The expected restart time in nanoseconds: as long as the first start of all servers took."""
-        return self._restart
+        return self._startup_duration
 
     def findings(self) -> tuple[Finding, ...]:
         """Return no findings, because Splitbrain does not inspect the state of server processes."""
@@ -175,11 +181,11 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
 
     def record(self) -> RuntimeRecord:
         """Return the run's record. It has only the clients' logs, because servers write their own log files."""
-        roles = role_spans(self._coordinator.roles, self._ended)
-        responders = self._coordinator.answerers
+        roles = role_spans(self._coordinator.roles, self._end_time)
+        responders = self._coordinator.responders
         return RuntimeRecord(
             effects=self.effects,
-            warnings=(WARNING,) if self._blind else (),
+            warnings=(UNREADABLE_MEMORY_WARNING,) if self._is_memory_unreadable else (),
             logs={client.name: client.local.host.lines for client in self._clients},
             servers=ServerRecord(names=tuple(self._deployment.servers), asked=responders, roles=roles, logs=()),
         )
@@ -192,39 +198,39 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         """End all processes, close all connections, and remove what was on disk. Nothing happens the second time."""
         if self._loop.is_closed():
             return
-        if self._before is not None:
-            signal.signal(signal.SIGINT, self._before)
+        if self._previous_sigint_handler is not None:
+            signal.signal(signal.SIGINT, self._previous_sigint_handler)
         self._end()
 
-    @INTERRUPTS.held()
+    @INTERRUPTS.deferred()
     def _end(self) -> None:
-        self._ended = self.now
+        self._end_time = self.now
         self._coordinator.close()
         for server in self._servers.values():
             server.kill()
-        for client in self._inside.values():
+        for client in self._in_process_nodes.values():
             if hasattr(client, "local"):
                 client.local.close()
         self._coordinator.closed = True
-        self._look()  # Closing a connection takes one loop iteration, and ending its protocol takes another.
-        self._look()
+        self._run_once()  # Closing a connection takes one loop iteration, and ending its protocol takes another.
+        self._run_once()
         self._loop.run_until_complete(self._loop.shutdown_default_executor())
         self._loop.close()
         self._machines.close()
 
     def _spawn(self, server: Server) -> tuple[Process, Boot]:
         return self._machines.spawn(server.name), Boot(
-            parent=self._machines.parent(server.name),
+            parent=self._machines.parent_pid(server.name),
             system=self._test.system,
             servers=self._test.servers,
             bug=self._test.bug,
             name=server.name,
-            address=self._machines.listens(server.name),
+            address=self._machines.listen_address(server.name),
             epoch=server.epoch,
             seed=self._test.seed,
-            links=self._kind,
+            links=self._link_guarantees,
             disk=self._machines.disk(server.name),
-            died=server.died,
+            killed_by=server.killed_by,
             secret=self._secret,
         )
 
@@ -233,12 +239,12 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         coordinator = self._coordinator
         self._loop.set_exception_handler(lambda _, context: coordinator.fail(_error_in(context)))
         codec = codec_of(self._deployment)
-        clients = self._inside.values()
+        clients = self._in_process_nodes.values()
         new_socket = self._machines.network.new_socket
         for client in clients:
             make = self._deployment.client if client.name != ADMIN else self._deployment.admin
             assert make is not None
-            client.local = self._client(client.name, make, codec)
+            client.local = self._new_client_node(client.name, make, codec)
             client.port = self._loop.run_until_complete(
                 client.local.listen(client.address, partial(new_socket, client.name), self._secret)
             )
@@ -246,15 +252,15 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         begun = time.monotonic_ns()
         for name in self._servers:
             coordinator.start(name)
-        self._run(self.now + round(PATIENCE * SECOND))
-        self._restart = time.monotonic_ns() - begun
+        self._run(self.now + round(STARTUP_TIMEOUT_SECONDS * SECOND))
+        self._startup_duration = time.monotonic_ns() - begun
         if self._interrupted:
             raise KeyboardInterrupt
-        if not coordinator.complete:
-            raise coordinator.error or ContractError(f"the servers did not start within {PATIENCE:g} s")
+        if not coordinator.all_started:
+            raise coordinator.error or ContractError(f"the servers did not start within {STARTUP_TIMEOUT_SECONDS:g} s")
 
         for client in clients:
-            client.local.meet(
+            client.local.set_peers(
                 {
                     name: self._machines.network.route(client.name, name, (other.address, other.port))
                     for name, other in coordinator.nodes.items()
@@ -264,33 +270,33 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         with coordinator.standstill():
             pass  # so that every node has started before it is asked for anything
 
-    def _client(self, name: str, make: Callable[[], Node], codec: Codec) -> LocalNode:
+    def _new_client_node(self, name: str, make: Callable[[], Node], codec: Codec) -> LocalNode:
         coordinator = self._coordinator
         return LocalNode(
             Host(name, make, self._test.seed, self._clock, is_client=True),
             codec,
-            self._kind,
+            self._link_guarantees,
             self._clock,
             self._loop,
-            moment=partial(coordinator.moment_at, name),
-            failed=coordinator.fail,
-            answered=coordinator.answered,
+            on_trigger=partial(coordinator.on_client_trigger, name),
+            on_error=coordinator.fail,
+            on_completion=coordinator.on_client_completion,
         )
 
     def _run(self, until: int | None) -> None:
         """Run the loop until something is to be reported or goes wrong, or that time has come."""
         loop = self._loop
         wait = None if until is None else (until - self.now) / SECOND
-        if wait is not None and wait < FINEST:
-            self._look()
+        if wait is not None and wait < TIMER_RESOLUTION_SECONDS:
+            self._run_once()
             return
         timer = None if wait is None else loop.call_later(wait, loop.stop)
-        self._waits = True
+        self._is_waiting = True
         try:
             if not self._interrupted:
                 loop.run_forever()
         finally:
-            self._waits = False
+            self._is_waiting = False
             if timer is not None:
                 timer.cancel()
 
@@ -301,17 +307,17 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         if self._interrupted:
             raise KeyboardInterrupt
         self._interrupted = True
-        if self._waits:  # Otherwise the loop is running a short task, which must finish.
+        if self._is_waiting:  # Otherwise the loop is running a short task, which must finish.
             self._loop.call_soon_threadsafe(self._coordinator.wake)
 
-    def _look(self) -> None:
+    def _run_once(self) -> None:
         """Run one iteration of the event loop, without waiting."""
         self._loop.call_soon(self._loop.stop)
         self._loop.run_forever()
 
-    def _healed(self) -> bool:
+    def _report_if_healed(self) -> bool:
         """Report that everything is healed, once every server is back."""
-        if not (self._healing and self._coordinator.complete):
+        if not (self._healing and self._coordinator.all_started):
             return False
         self._healing = False
         with self._coordinator.standstill():

@@ -7,40 +7,40 @@ from typing import Final
 from splitbrain.histories.event import Invocation
 
 from ..actions import InvariantBroken, RuntimeEvent
-from .propagation import Everywhere
-from .requests import Body, answer, request
+from .propagation import PropagationLatency
+from .requests import Body, parse_reply, request
 
-ADDED: Final[Mapping[str, str]] = {"broadcast": "values", "g_set": "elements"}
+ITEM_NAMES: Final[Mapping[str, str]] = {"broadcast": "values", "g_set": "elements"}
 """For workloads whose items must reach every node, the name of those items in reports."""
 
 
 class Client:
     """Sends requests to `servers` round-robin, and waits only for the reply to its latest request."""
 
-    def __init__(self, name: str, servers: Sequence[str], ask: Callable[["Client", Invocation], None]) -> None:
+    def __init__(self, name: str, servers: Sequence[str], send_request: Callable[["Client", Invocation], None]) -> None:
         self.name = name
         self.servers = cycle(servers)
-        self._ask = ask
-        self.asked: tuple[int, Invocation] | None = None
+        self._send_request = send_request
+        self.pending: tuple[int, Invocation] | None = None
         """The message ID and operation of the pending request."""
 
     def invoke(self, op: Invocation) -> None:
-        self._ask(self, op)
+        self._send_request(self, op)
 
     def discard(self) -> None:
-        self.asked = None
+        self.pending = None
 
 
-def clients_of(count: int, nodes: Sequence[str], ask: Callable[[Client, Invocation], None]) -> list[Client]:
+def clients_of(count: int, nodes: Sequence[str], send_request: Callable[[Client, Invocation], None]) -> list[Client]:
     """Create clients c0, c1, … and assign them nodes round-robin. With too few clients, each gets several nodes."""
     clients = []
     for number in range(count):
         servers = nodes[number::count] if count < len(nodes) else (nodes[number % len(nodes)],)
-        clients.append(Client(f"c{number}", servers, ask))
+        clients.append(Client(f"c{number}", servers, send_request))
     return clients
 
 
-class Answers:
+class ResponseTracker:
     """Matches replies to requests. `invoked` and `ok` count operations; `warnings` describe harmless deviations."""
 
     def __init__(self, workload: str) -> None:
@@ -49,35 +49,37 @@ class Answers:
         self.servers: dict[int, str] = {}
         """The node that replied to each operation, by operation ID."""
         self.warnings: dict[str, str] = {}
-        self.everywhere = Everywhere(ADDED[workload]) if workload in ADDED else None
+        self.propagation = PropagationLatency(ITEM_NAMES[workload]) if workload in ITEM_NAMES else None
         self._workload = workload
         self._problems: set[tuple[str, str]] = set()
 
     @property
-    def available(self) -> float:
+    def success_rate(self) -> float:
         """The fraction of operations that succeeded."""
         return self.ok / self.invoked if self.invoked else 1.0
 
-    def ask(self, client: Client, op: Invocation, number: int) -> Body:
+    def begin_request(self, client: Client, op: Invocation, msg_id: int) -> Body:
         """Mark the operation as pending, and return its request body."""
-        client.asked = number, op
+        client.pending = msg_id, op
         self.invoked += 1
-        return {**request(self._workload, op), "msg_id": number}
+        return {**request(self._workload, op), "msg_id": msg_id}
 
-    def take(self, client: Client, src: str, body: Body, now: int) -> tuple[Invocation, list[RuntimeEvent]] | None:
+    def handle_reply(
+        self, client: Client, src: str, body: Body, now: int
+    ) -> tuple[Invocation, list[RuntimeEvent]] | None:
         """Return the operation that a reply completes and the events to report, or None if it is not pending.
 
         A malformed reply is a protocol violation, which is reported once per node and operation type.
         """
-        if client.asked is None:
+        if client.pending is None:
             return None
-        msg_id, op = client.asked
+        msg_id, op = client.pending
         if body.get("in_reply_to") != msg_id:
             return None
 
-        client.asked = None
+        client.pending = None
         self.servers[op.operation] = src
-        completed, problem, warning = answer(self._workload, op, body)
+        completed, problem, warning = parse_reply(self._workload, op, body)
         events: list[RuntimeEvent] = [completed]
         if problem and (src, op.f) not in self._problems:
             self._problems.add((src, op.f))
@@ -86,6 +88,6 @@ class Answers:
             self.warnings.setdefault(warning, f"{src}: {warning}")
         if completed.outcome == "ok":
             self.ok += 1
-            if self.everywhere is not None:
-                self.everywhere.take(op, completed.output, now)
+            if self.propagation is not None:
+                self.propagation.record(op, completed.output, now)
         return op, events

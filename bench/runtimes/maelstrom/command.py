@@ -11,7 +11,7 @@ from pathlib import Path
 from splitbrain.errors import UsageError
 
 HINT = "pass --bin ./node, or --bin 'python3 node.py'"
-BUILDS = {"go run": "go build -o node .", "cargo run": "cargo build --release", "dotnet run": "dotnet build"}
+BUILD_COMMANDS = {"go run": "go build -o node .", "cargo run": "cargo build --release", "dotnet run": "dotnet build"}
 
 
 def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
@@ -35,12 +35,12 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
         )
     if path is None:
         raise UsageError(f"--bin: {chosen[program]} is not an executable: check its path and permissions")
-    return [str(Path(path).absolute()), *map(_from_the_root, words[1:])]
+    return [str(Path(path).absolute()), *map(_with_absolute_path, words[1:])]
 
 
 def advice_to_build(command: Sequence[str]) -> str:
     """Return advice for a command that builds the program on every run, such as `go run`, or "" for others."""
-    build = BUILDS.get(" ".join([Path(command[0]).name, *command[1:2]]))
+    build = BUILD_COMMANDS.get(" ".join([Path(command[0]).name, *command[1:2]]))
     return f"build it first ({build}), and pass the executable to --bin" if build else ""
 
 
@@ -68,7 +68,7 @@ def _names_its_sources(words: Sequence[str]) -> bool:
     return any(word.endswith((".go", ".toml", "proj")) or "@" in word or word in ("-C", "--project") for word in words)
 
 
-def _from_the_root(word: str) -> str:
+def _with_absolute_path(word: str) -> str:
     before, sign, value = word.rpartition("=")
     path = Path(value)
     if path.is_file() or ("/" in value and path.exists()):

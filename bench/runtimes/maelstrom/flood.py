@@ -3,10 +3,10 @@
 from collections import Counter, defaultdict
 from typing import Final
 
-from splitbrain.errors import WorldError
+from splitbrain.errors import BenchError
 from splitbrain.support.units import SECOND
 
-FOR_EACH_REQUEST: Final = 20
+EXTRA_MESSAGES_PER_REQUEST: Final = 20
 """The extra messages that a node may send per client request in the same second."""
 
 
@@ -15,25 +15,25 @@ class FloodLimit:
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
-        self._began = 0
+        self._window_start = 0
         self._requests = 0
         self._types: defaultdict[str, Counter[str]] = defaultdict(Counter)
 
-    def requested(self) -> None:
+    def count_request(self) -> None:
         """Count a client request."""
         self._requests += 1
 
-    def sent(self, node: str, type_: str, now: int) -> None:
+    def count_message(self, node: str, type_: str, now: int) -> None:
         """Count a node's message. Raise WorldError if it exceeds the limit."""
-        if now - self._began >= SECOND:
-            self._began = now
+        if now - self._window_start >= SECOND:
+            self._window_start = now
             self._requests = 0
             self._types.clear()
         types = self._types[node]
         types[type_] += 1
-        if types.total() > self._limit + FOR_EACH_REQUEST * self._requests:
+        if types.total() > self._limit + EXTRA_MESSAGES_PER_REQUEST * self._requests:
             ((most_sent, count),) = types.most_common(1)
-            raise WorldError(
+            raise BenchError(
                 f"{node} floods the network: it has sent {types.total():,} messages within a second, {count:,} of them "
                 f"of type {most_sent}. Does it pass on messages that it has seen before? If it needs so many, raise "
                 f"the limit with -o flood={10 * self._limit}"

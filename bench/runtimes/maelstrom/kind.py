@@ -7,11 +7,11 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.family import CLOCKS, DISKS, STORAGE
+from splitbrain.nemesis.family import CLOCKS, FILE_ERRORS, STORAGE
 from splitbrain.systems.system import System
 
 from ...definition.test import Test
-from ..capabilities import Capabilities, of_processes
+from ..capabilities import Capabilities, process_capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..provenance import Provenance, provenance
 from ..runtime import Runtime
@@ -24,11 +24,11 @@ NO_CLOCKS: Final[dict[str, str]] = dict.fromkeys(
     CLOCKS, "Splitbrain cannot set the clock of a Maelstrom program in real mode; use --mode simulated, or pause"
 )
 NO_DAMAGE: Final[dict[str, str]] = dict.fromkeys(
-    (*STORAGE, *DISKS, "power"),
+    (*STORAGE, *FILE_ERRORS, "power"),
     "Splitbrain cannot corrupt the files of a Maelstrom program in real mode; use kill with --mode simulated",
 )
 NO_POWER: Final[dict[str, str]] = dict.fromkeys(
-    (*DISKS, "power"),
+    (*FILE_ERRORS, "power"),
     "supported only for servers with an adapter; killing a simulated Maelstrom program already loses its unsynced "
     "writes",
 )
@@ -36,7 +36,7 @@ LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "p
 """The workloads that each node must serve independently, so there is no failover to wait for."""
 
 
-def _fit(system: System, test: Test) -> System:
+def _adapt_system(system: System, test: Test) -> System:
     system = system.processes or system
     if test.world not in ("local", "simulated"):
         raise UsageError(f"{system.name} consists of external programs: use --mode real or simulated")
@@ -47,17 +47,19 @@ def _fit(system: System, test: Test) -> System:
     return system
 
 
-def _fit_simulated(system: System, test: Test) -> System:
-    system = _fit(system, test)
+def _adapt_to_simulator(system: System, test: Test) -> System:
+    system = _adapt_system(system, test)
     return replace(system, fault_model=replace(system.fault_model, traced=True))
 
 
-def _abilities(test: Test) -> Capabilities:
-    return msgspec.structs.replace(of_processes(test), directories=True, lacks=NO_CLOCKS | NO_DAMAGE)
+def _capabilities(test: Test) -> Capabilities:
+    return msgspec.structs.replace(
+        process_capabilities(test), has_directories=True, unsupported_faults=NO_CLOCKS | NO_DAMAGE
+    )
 
 
-def _simulated_abilities(test: Test) -> Capabilities:
-    return Capabilities(name="simulated mode", needs_linux=True, directories=True, lacks=NO_POWER)
+def _simulated_capabilities(test: Test) -> Capabilities:
+    return Capabilities(name="simulated mode", needs_linux=True, has_directories=True, unsupported_faults=NO_POWER)
 
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:
@@ -68,29 +70,29 @@ def _simulated_provenance(system: System, test: Test) -> Provenance:
 
 
 def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    from .real_time import RealTimeWorld  # It needs Linux.
+    from .real_time import RealTimeMaelstromRuntime  # It needs Linux.
 
-    return RealTimeWorld(setting)
+    return RealTimeMaelstromRuntime(setting)
 
 
 def _open_simulated(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    from .virtual_time import VirtualTimeWorld  # It needs Linux.
+    from .virtual_time import SimulatedMaelstromRuntime  # It needs Linux.
 
-    return VirtualTimeWorld(setting)
+    return SimulatedMaelstromRuntime(setting)
 
 
 KIND: Final = RuntimeKind(
-    fit=_fit,
-    abilities=_abilities,
+    adapt_system=_adapt_system,
+    capabilities=_capabilities,
     provenance=lambda system, test: provenance(system.deploy.__module__, dict(test.binaries)),
     open=_open,
     can_be_simulated=is_supported(),
 )
 SIMULATED_KIND: Final = RuntimeKind(
-    fit=_fit_simulated,
-    abilities=_simulated_abilities,
+    adapt_system=_adapt_to_simulator,
+    capabilities=_simulated_capabilities,
     provenance=_simulated_provenance,
     open=_open_simulated,
-    repeatable=True,
+    is_deterministic=True,
     machine_note=isolation_note,
 )

@@ -39,9 +39,9 @@ class Links:
         if fault.family != "messages.duplicate" or not self.involve_client(src, dst):
             self.link(src, dst).disturb(fault, effect)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         link = self.link(src, dst)
-        for parcel in link.mend(unit):
+        for parcel in link.restore(unit):
             self._release(link, parcel)
 
     def involve_client(self, src: str, dst: str) -> bool:

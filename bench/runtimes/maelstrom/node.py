@@ -12,9 +12,9 @@ from splitbrain.systems.node import Node as Contract
 from ..crash import CrashError
 from .requests import Body
 
-SHOWN: Final = 100
+MAX_QUOTED_CHARS: Final = 100
 """How much of a line an error shows, in characters."""
-GREETING: Final = b'Assertion output will be sent to: "'
+SDK_BANNER: Final = b'Assertion output will be sent to: "'
 """The Python SDK of Antithesis prints this line when it is imported."""
 
 
@@ -41,7 +41,7 @@ class Node(ABC):
         early_messages: The sender and body of each message that arrived before it replied to `init`.
     """
 
-    tries = 0
+    start_attempts = 0
     node = Contract()
     role = ""
 
@@ -50,11 +50,11 @@ class Node(ABC):
         self.log = log
         self.up = False
         self.blocked = False
-        self.greeted = False
+        self.is_initialized = False
         self.ready = False
-        self.leads = False
-        self.untold: list[Body] = []
-        self.early: list[tuple[str, Body]] = []
+        self.is_leader = False
+        self.pending_setup: list[Body] = []
+        self.early_messages: list[tuple[str, Body]] = []
         self._unread = bytearray()
 
     @abstractmethod
@@ -63,40 +63,40 @@ class Node(ABC):
 
     def believes(self) -> str:
         """Return the node's inferred role."""
-        return "leader" if self.leads else ""
+        return "leader" if self.is_leader else ""
 
     @property
-    def missing(self) -> str:
+    def pending_setup_type(self) -> str:
         """The type of the setup message that still needs a reply. Meaningful only until the node is ready."""
-        return str(self.untold[0]["type"]) if self.untold else "init"
+        return str(self.pending_setup[0]["type"]) if self.pending_setup else "init"
 
-    def greet(self) -> list[tuple[str, Body]]:
+    def finish_init(self) -> list[tuple[str, Body]]:
         """Record the reply to `init`, and return the messages that were waiting for it."""
-        self.greeted = True
-        early, self.early = self.early, []
+        self.is_initialized = True
+        early, self.early_messages = self.early_messages, []
         return early
 
     def lines(self, output: bytes) -> list[bytes]:
         """Buffer a chunk of output, and return the lines that it completes."""
         self._unread += output
         *lines, self._unread = self._unread.split(b"\n")
-        return [bytes(line) for line in lines if line.strip() and not line.startswith(GREETING)]
+        return [bytes(line) for line in lines if line.strip() and not line.startswith(SDK_BANNER)]
 
-    def _begin_anew(self, *, up: bool) -> None:
+    def _reset_protocol(self, *, up: bool) -> None:
         """Reset the protocol state when a process starts or ends."""
         self.up = up
-        self.blocked = self.greeted = self.ready = False
-        self.early.clear()
+        self.blocked = self.is_initialized = self.ready = False
+        self.early_messages.clear()
         self._unread.clear()
 
 
-def parsed(line: bytes, node: str) -> Message:
+def parse_message(line: bytes, node: str) -> Message:
     """Parse a line of a node's output. Raise ContractError if it is not a message."""
     try:
         message = msgspec.json.decode(line, type=Message)
     except msgspec.DecodeError as error:
         text = line.decode(errors="backslashreplace")
-        text = text if len(text) <= SHOWN else text[:SHOWN] + "…"
+        text = text if len(text) <= MAX_QUOTED_CHARS else text[:MAX_QUOTED_CHARS] + "…"
         raise CrashError(
             f"{node} wrote a line to standard output that is not a message: {text} ({error}); write logs to standard "
             "error",

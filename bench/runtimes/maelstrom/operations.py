@@ -59,11 +59,13 @@ def _number_of(payload: Any) -> int:
     return payload if isinstance(payload, int) else zlib.crc32(msgspec.json.encode(payload))
 
 
-def reply_of(body: Body, asked: Sequence[RequestedOperation], outputs: Sequence[Value], field: str = "value") -> Body:
+def reply_of(
+    body: Body, operations: Sequence[RequestedOperation], outputs: Sequence[Value], field: str = "value"
+) -> Body:
     """Build the reply to a request from its operations' outputs. A read's result goes in `field`."""
     type_ = body["type"]
     values = [to_json(output) for output in outputs]
-    by_key = dict(zip((operation.key for operation in asked), values, strict=True))
+    by_key = dict(zip((operation.key for operation in operations), values, strict=True))
     fields: Body = {}
     match type_:
         case "echo":
@@ -85,6 +87,6 @@ def reply_of(body: Body, asked: Sequence[RequestedOperation], outputs: Sequence[
     return {"type": f"{type_}_ok", **fields}
 
 
-def failure(outcome: Outcome, words: str | None) -> Body:
+def failure(outcome: Outcome, message: str | None) -> Body:
     """Build the error reply to a request whose operation failed or has an unknown outcome."""
-    return error(FAILED if outcome == "fail" else UNKNOWN, words or outcome)
+    return error(FAILED if outcome == "fail" else UNKNOWN, message or outcome)

@@ -10,12 +10,12 @@ from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
 
 from ..assertions.files import AssertionFiles, Deliver
-from ..processes.server_processes import Processes
+from ..processes.server_processes import ServerProcesses
 from ..processes.workspace import Process
 from .node import Node
 
-LARGEST: Final = 1 << 16
-ENDING: Final = 1.0
+MAX_READ_BYTES: Final = 1 << 16
+EXIT_TIMEOUT_SECONDS: Final = 1.0
 """Seconds to wait for a process to exit after it closes its standard output."""
 
 
@@ -32,14 +32,14 @@ class ProcessNode(Node):
         deliver: Deliver,
     ) -> None:
         super().__init__(name, log)
-        self.reads: int = -1
-        self.writes: int = -1
+        self.stdout_fd: int = -1
+        self.stdin_fd: int = -1
         self.unwritten = bytearray()
         self.assertions = AssertionFiles(name, directory.parent, deliver)
         self._command = command
         self._started = started
         self._directory = directory
-        self._processes = Processes(f"{directory}/", log)
+        self._processes = ServerProcesses(f"{directory}/", log)
 
     def processes(self) -> Sequence[Process]:
         return self._processes.all()
@@ -48,18 +48,18 @@ class ProcessNode(Node):
         """Start the process. Raise ContractError if that fails."""
         self.unwritten.clear()
         try:
-            process = self._processes.talk(self._command, self.assertions.new(), self._directory)
+            process = self._processes.start_with_pipes(self._command, self.assertions.assign_file(), self._directory)
         except OSError as error:
             raise ContractError(f"{self.name} cannot be started: {error.strerror}") from None
         assert process.stdin is not None
         assert process.stdout is not None
         self._process = process
         self._pipes = process.stdin, process.stdout
-        self.writes = process.stdin.fileno()
-        self.reads = process.stdout.fileno()
-        os.set_blocking(self.writes, False)
-        os.set_blocking(self.reads, False)
-        self._begin_anew(up=True)
+        self.stdin_fd = process.stdin.fileno()
+        self.stdout_fd = process.stdout.fileno()
+        os.set_blocking(self.stdin_fd, False)
+        os.set_blocking(self.stdout_fd, False)
+        self._reset_protocol(up=True)
         self._started(self, process.pid)
 
     def kill(self, family: Family = "kill") -> None:
@@ -69,7 +69,7 @@ class ProcessNode(Node):
         if self.up:
             for pipe in self._pipes:
                 pipe.close()
-        self._begin_anew(up=False)
+        self._reset_protocol(up=False)
 
     def pause(self) -> None:
         self.blocked = True
@@ -79,10 +79,10 @@ class ProcessNode(Node):
         self._processes.resume()
         self.blocked = False
 
-    def code(self) -> int | None:
+    def wait_for_exit_code(self) -> int | None:
         """Wait briefly for the exit code after the output has closed. Return None if the process keeps running."""
         try:
-            return self._process.wait(ENDING)
+            return self._process.wait(EXIT_TIMEOUT_SECONDS)
         except TimeoutExpired:
             return None
 
@@ -98,7 +98,7 @@ class ProcessNode(Node):
         """Write as much as fits into the pipe. Data for a process that has ended is lost."""
         try:
             while self.unwritten:
-                del self.unwritten[: os.write(self.writes, self.unwritten)]
+                del self.unwritten[: os.write(self.stdin_fd, self.unwritten)]
         except BlockingIOError:
             pass
         except OSError:
@@ -107,7 +107,7 @@ class ProcessNode(Node):
     def read(self) -> list[bytes] | None:
         """Return the new complete lines of output, or None at end of file."""
         try:
-            data = os.read(self.reads, LARGEST)
+            data = os.read(self.stdout_fd, MAX_READ_BYTES)
         except BlockingIOError:
             return []
         return self.lines(data) if data else None

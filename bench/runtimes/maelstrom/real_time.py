@@ -13,35 +13,37 @@ from splitbrain.support.interrupts import INTERRUPTS
 from ..assertions.collector import Collector
 from ..kind import RuntimeConfig
 from ..nodes.clock import MonotonicClock
-from ..processes.launch import dying_with_us
+from ..processes.launch import die_with_parent_prefix
 from ..processes.supervisor import Supervisor
 from ..processes.timers import Timers
-from ..processes.workspace import start_of
+from ..processes.workspace import start_time_of
 from ..runtime import RuntimeRecord
 from .node import Node
 from .process_node import ProcessNode
 from .runtime import MaelstromRuntime
 
-LONGEST: Final = 0.1
+MAX_POLL_SECONDS: Final = 0.1
 """The maximum poll timeout in seconds. It bounds the time to detect a failed node whose output stays open."""
 
 
-class RealTimeWorld(MaelstromRuntime):
+class RealTimeMaelstromRuntime(MaelstromRuntime):
     """Each node is a process of this machine. Time begins when all are ready."""
 
     def __init__(self, setting: RuntimeConfig) -> None:
-        if start_of(os.getpid()) is None:
+        if start_time_of(os.getpid()) is None:
             raise UsageError("running Maelstrom programs requires Linux with /proc")
         super().__init__(setting)
         self._clock = MonotonicClock(time.monotonic_ns())
         self._timers = Timers(self._clock)
         self._assertions = Collector(time.monotonic_ns)
-        self._processes = {name: self._node(name) for name in setting.deployment.servers}
+        self._processes = {name: self._new_node(name) for name in setting.deployment.servers}
         self._supervisor = Supervisor(self._processes)
-        self._connect(self._processes, self._timers)
-        self._offer(FaultPrimitives(self._timers, self._supervisor, self._router.links, resources=self._supervisor))
+        self._create_router(self._processes, self._timers)
+        self._create_injector(
+            FaultPrimitives(self._timers, self._supervisor, self._router.links, resources=self._supervisor)
+        )
 
-    @INTERRUPTS.held()
+    @INTERRUPTS.deferred()
     def close(self) -> None:
         self._supervisor.close()
         for node in self._processes.values():
@@ -51,10 +53,10 @@ class RealTimeWorld(MaelstromRuntime):
     def record(self) -> RuntimeRecord:
         return self._assertions.added_to(super().record(), self.now, self._clock.origin)
 
-    def _node(self, name: str) -> ProcessNode:
-        command = (*dying_with_us(), *self._command)
+    def _new_node(self, name: str) -> ProcessNode:
+        command = (*die_with_parent_prefix(), *self._command)
         deliver = self._assertions.deliver_from(name)
-        return ProcessNode(name, command, self._directory(name), self._log(name), self._started, deliver)
+        return ProcessNode(name, command, self._create_directory(name), self._log(name), self._started, deliver)
 
     def _start(self) -> None:
         for name in self._processes:
@@ -64,8 +66,8 @@ class RealTimeWorld(MaelstromRuntime):
         self._began = datetime.now()
 
     def _started(self, node: Node, pid: int) -> None:
-        self._workspace.own(pid)
-        self._router.welcome(node)
+        self._workspace.register_process(pid)
+        self._router.begin_setup(node)
 
     def _step(self, until: int | None) -> bool:
         while self._timers.run_next():
@@ -73,25 +75,25 @@ class RealTimeWorld(MaelstromRuntime):
                 return True
         left = self._timers.seconds_left(until)
         up = [node for node in self._processes.values() if node.up]
-        writing = [node.writes for node in up if node.unwritten]
-        timeout = LONGEST if left is None else min(left, LONGEST)
-        readable, writable, _ = select.select([node.reads for node in up], writing, [], timeout)
+        writing = [node.stdin_fd for node in up if node.unwritten]
+        timeout = MAX_POLL_SECONDS if left is None else min(left, MAX_POLL_SECONDS)
+        readable, writable, _ = select.select([node.stdout_fd for node in up], writing, [], timeout)
         for node in up:
-            node.assertions.look()
-            if node.up and node.writes in writable:
+            node.assertions.poll()
+            if node.up and node.stdin_fd in writable:
                 node.flush()
-            if node.up and node.reads in readable:
-                self._hear(node)
-            elif node.up and node.has_failed() and not select.select([node.reads], [], [], 0)[0]:
-                self._router.crashed(node, node.code())
+            if node.up and node.stdout_fd in readable:
+                self._read_output(node)
+            elif node.up and node.has_failed() and not select.select([node.stdout_fd], [], [], 0)[0]:
+                self._router.report_crash(node, node.wait_for_exit_code())
         return until is None or self.now < until
 
-    def _hear(self, node: ProcessNode) -> None:
+    def _read_output(self, node: ProcessNode) -> None:
         lines = node.read()
         if lines is None:
-            self._router.crashed(node, node.code())
+            self._router.report_crash(node, node.wait_for_exit_code())
         else:
-            self._router.hear(node, lines)
+            self._router.route_output(node, lines)
 
-    def _beginning(self) -> str:
+    def _start_date(self) -> str:
         return f"{self._began:%Y-%m-%d %H:%M:%S.%f}"[:-3]

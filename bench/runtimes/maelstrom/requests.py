@@ -22,7 +22,7 @@ from ..actions import Completed
 
 Body = dict[str, Any]
 
-DEFINITE: Mapping[int, str] = {
+DEFINITE_ERRORS: Mapping[int, str] = {
     1: "node not found",
     10: "not supported",
     11: "temporarily unavailable",
@@ -34,16 +34,16 @@ DEFINITE: Mapping[int, str] = {
     30: "transaction conflict",
 }
 """Error codes that guarantee that the operation never takes effect. Any other leaves its outcome unknown."""
-INDEFINITE: Mapping[int, str] = {0: "timeout", 13: "crash"}
-MISSING, MISMATCH = 20, 22
-NUMBERED = ("lin_kv", "maelstrom_kafka")
+INDEFINITE_ERRORS: Mapping[int, str] = {0: "timeout", 13: "crash"}
+KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
+NUMBERED_KEY_WORKLOADS = ("lin_kv", "maelstrom_kafka")
 """Workloads whose keys have names here and numbers in messages."""
 READS = frozenset({"ping", "read", "poll", "committed"})
 """Read-only operations. An unknown outcome can safely be recorded as a failure."""
-ALWAYS: Mapping[str, Any] = {"type": str, "in_reply_to": Any, "msg_id": Any}
+COMMON_FIELDS: Mapping[str, Any] = {"type": str, "in_reply_to": Any, "msg_id": Any}
 """Fields that every reply may have."""
 
-Many: TypeAlias = list[Any] | None
+NullableList: TypeAlias = list[Any] | None
 """A list or null, because Go encodes a nil slice as null."""
 Offsets: TypeAlias = dict[str, int]
 Messages: TypeAlias = dict[str, list[tuple[int, Any]] | None]
@@ -63,16 +63,16 @@ class RequestKind(NamedTuple):
     request: Callable[[Invocation], Body]
     fields: Mapping[str, Any] = {}
     output: Callable[[Invocation, Body], Any] = lambda op, reply: None
-    wrong: Callable[[Invocation, Body], str] = lambda op, reply: ""
-    odd: Callable[[Body], str] = lambda reply: ""
+    violation: Callable[[Invocation, Body], str] = lambda op, reply: ""
+    warning: Callable[[Body], str] = lambda reply: ""
 
 
-class Outcome(NamedTuple):
+class ParsedReply(NamedTuple):
     """A completion, with the reply's protocol violation (`problem`) or harmless deviation (`warning`), if any."""
 
     completed: Completed
     problem: str = ""
-    odd: str = ""
+    warning: str = ""
 
 
 def type_of(body: Body) -> str:
@@ -85,72 +85,72 @@ def request(workload: str, op: Invocation) -> Body:
     return REQUESTS[workload][op.f].request(op)
 
 
-def answer(workload: str, op: Invocation, reply: Body) -> Outcome:
+def parse_reply(workload: str, op: Invocation, reply: Body) -> ParsedReply:
     """Validate a reply and convert it to the operation's outcome."""
     if reply.get("type") == "error":
-        return Outcome(_failed(workload, op, reply))
+        return ParsedReply(_completion_of_error(workload, op, reply))
     kind = REQUESTS[workload][op.f]
     request_type = kind.request(op)["type"]
-    problem = _problem(f"{request_type}_ok", kind.fields, reply) or kind.wrong(op, reply)
+    problem = _schema_violation(f"{request_type}_ok", kind.fields, reply) or kind.violation(op, reply)
     if problem:
-        return Outcome(Completed(op.operation, "fail" if op.f in READS else "info", error=problem), problem)
-    extra = sorted(reply.keys() - kind.fields.keys() - ALWAYS.keys())
+        return ParsedReply(Completed(op.operation, "fail" if op.f in READS else "info", error=problem), problem)
+    extra = sorted(reply.keys() - kind.fields.keys() - COMMON_FIELDS.keys())
     warning = (
-        f"{request_type}_ok has the field {extra[0]}, which Maelstrom does not accept" if extra else kind.odd(reply)
+        f"{request_type}_ok has the field {extra[0]}, which Maelstrom does not accept" if extra else kind.warning(reply)
     )
-    return Outcome(Completed(op.operation, "ok", kind.output(op, reply)), odd=warning)
+    return ParsedReply(Completed(op.operation, "ok", kind.output(op, reply)), warning=warning)
 
 
-def _problem(type_: str, fields: Mapping[str, Any], reply: Body) -> str:
+def _schema_violation(type_: str, fields: Mapping[str, Any], reply: Body) -> str:
     """Describe how a reply deviates from the expected type and fields, or return ""."""
     if reply.get("type") != type_:
-        return f"the answer must be of type {type_}, and has {_shown(reply.get('type'))}"
+        return f"the answer must be of type {type_}, and has {_short_json(reply.get('type'))}"
     for name, field_type in fields.items():
         if name not in reply:
             return f"{type_} has no field {name}"
         try:
             msgspec.convert(reply[name], field_type)
         except msgspec.ValidationError as error:
-            return f"{name} of {type_} is {_shown(reply[name])}: {str(error)[0].lower()}{str(error)[1:]}"
+            return f"{name} of {type_} is {_short_json(reply[name])}: {str(error)[0].lower()}{str(error)[1:]}"
     return ""
 
 
-def _shown(value: Any) -> str:
+def _short_json(value: Any) -> str:
     text = msgspec.json.encode(value).decode()
     return text if len(text) <= 60 else f"{text[:60]}…"
 
 
-def _failed(workload: str, op: Invocation, reply: Body) -> Completed:
+def _completion_of_error(workload: str, op: Invocation, reply: Body) -> Completed:
     code = reply.get("code")
-    if workload == "lin_kv" and op.f == "read" and code == MISSING:
+    if workload == "lin_kv" and op.f == "read" and code == KEY_DOES_NOT_EXIST:
         return Completed(op.operation, "ok", None)
-    if workload == "lin_kv" and op.f == "cas" and code in (MISSING, MISMATCH):
+    if workload == "lin_kv" and op.f == "cas" and code in (KEY_DOES_NOT_EXIST, PRECONDITION_FAILED):
         return Completed(op.operation, "ok", False)
     number = code if isinstance(code, int) else 0
-    name = DEFINITE.get(number) or INDEFINITE.get(number) or "an error of its own"
+    name = DEFINITE_ERRORS.get(number) or INDEFINITE_ERRORS.get(number) or "an error of its own"
     description = f"error {code}: {name}"
     if text := reply.get("text"):
         description += f": {text}"
-    return Completed(op.operation, "fail" if number in DEFINITE or op.f in READS else "info", error=description)
+    return Completed(op.operation, "fail" if number in DEFINITE_ERRORS or op.f in READS else "info", error=description)
 
 
 def keys_in_messages(test: Test) -> Mapping[str, Value]:
     """Map the text of each key in messages to the test's name for it."""
-    if test.workload not in NUMBERED:
+    if test.workload not in NUMBERED_KEY_WORKLOADS:
         return {}
     explicit_keys = [op.key for op in test.requests if op.key is not None]  # A shrunk test keeps its key names.
-    return {str(_number(key)): key for key in (*key_names(test), *explicit_keys)}
+    return {str(_key_number(key)): key for key in (*key_names(test), *explicit_keys)}
 
 
-def _number(key: Value) -> int:
+def _key_number(key: Value) -> int:
     """Return Maelstrom's number for a register key: x, y, z, k3 become 0, 1, 2, 3."""
     name = str(key)
     return "xyz".index(name) if name in "xyz" else int(name[1:])
 
 
-def _log(key: Value) -> str:
+def _log_name(key: Value) -> str:
     """Return Maelstrom's name for a Kafka log, which is the key's number as a string."""
-    return str(_number(key))
+    return str(_key_number(key))
 
 
 def _logs(op: Invocation) -> tuple[Any, ...]:
@@ -160,35 +160,35 @@ def _logs(op: Invocation) -> tuple[Any, ...]:
 
 
 def _offsets(op: Invocation) -> dict[str, Any]:
-    return {_log(key): offset for key, offset in _logs(op)}
+    return {_log_name(key): offset for key, offset in _logs(op)}
 
 
-def _answered(logs: Iterable[Value], by_log: Mapping[str, Any], default: Any) -> Value:
+def _values_by_log(logs: Iterable[Value], by_log: Mapping[str, Any], default: Any) -> Value:
     """Pair each requested log with its value in the reply, or with `default` if that is missing or empty."""
-    return plain([[key, by_log.get(_log(key)) or default] for key in logs])
+    return history_value([[key, by_log.get(_log_name(key)) or default] for key in logs])
 
 
-def _swap(op: Invocation) -> Body:
+def _cas_request(op: Invocation) -> Body:
     assert isinstance(op.input, tuple)
-    return {"type": "cas", "key": _number(op.key), "from": op.input[0], "to": op.input[1]}
+    return {"type": "cas", "key": _key_number(op.key), "from": op.input[0], "to": op.input[1]}
 
 
-def plain(given: Any) -> Value:
+def history_value(decoded: Any) -> Value:
     """Convert decoded JSON to a history value. An object becomes its JSON text, with sorted keys."""
-    if isinstance(given, dict):
-        return msgspec.json.encode(given, order="deterministic").decode()
-    if isinstance(given, list):
-        return tuple(map(plain, given))
-    return to_value(given)
+    if isinstance(decoded, dict):
+        return msgspec.json.encode(decoded, order="deterministic").decode()
+    if isinstance(decoded, list):
+        return tuple(map(history_value, decoded))
+    return to_value(decoded)
 
 
-def _another(op: Invocation, reply: Body) -> str:
+def _transaction_mismatch(op: Invocation, reply: Body) -> str:
     """Describe the first mismatch between a transaction and its reply, or return "". Only read values may differ."""
     assert isinstance(op.input, tuple)
     requested = [msgspec.json.decode(msgspec.json.encode(step)) for step in op.input]
     for step, returned in zip_longest(requested, reply["txn"]):
         if step is None or returned is None or not _is_same_step(step, returned):
-            return f"txn of txn_ok has {_shown(returned)} for {_shown(step)}"
+            return f"txn of txn_ok has {_short_json(returned)} for {_short_json(step)}"
     return ""
 
 
@@ -198,14 +198,14 @@ def _is_same_step(requested: list[Any], returned: list[Any]) -> bool:
     return requested[:2] == returned[:2] if is_read else requested == returned
 
 
-def _or_nothing(step: list[Any]) -> list[Any]:
+def _zero_read_as_null(step: list[Any]) -> list[Any]:
     """Treat a read of 0 as null. Go returns 0 for a missing register, and the workload never writes 0."""
     return ["r", step[1], None] if step[0] == "r" and step[2] == 0 else step
 
 
 def _elements(items: list[Any] | None) -> tuple[Value, ...]:
     """Return the distinct elements of a set read."""
-    return tuple({canonical(element): element for element in map(plain, items or ())}.values())
+    return tuple({canonical(element): element for element in map(history_value, items or ())}.values())
 
 
 def _read_set(field: str) -> RequestKind:
@@ -216,15 +216,18 @@ def _read_set(field: str) -> RequestKind:
         return f"{field} of read_ok contains a duplicate element" if has_duplicates else ""
 
     return RequestKind(
-        lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=duplicate_warning
+        lambda op: {"type": "read"},
+        {field: NullableList},
+        lambda op, reply: _elements(reply[field]),
+        warning=duplicate_warning,
     )
 
 
 TRANSACTION = RequestKind(
     lambda op: {"type": "txn", "txn": op.input},
     {"txn": list[tuple[str, Any, Any]]},
-    lambda op, reply: plain([*map(_or_nothing, reply["txn"])]),
-    _another,
+    lambda op, reply: history_value([*map(_zero_read_as_null, reply["txn"])]),
+    _transaction_mismatch,
 )
 COUNTER = {
     "add": RequestKind(lambda op: {"type": "add", "delta": op.input}),
@@ -233,11 +236,13 @@ COUNTER = {
 REQUESTS: Mapping[str, Mapping[str, RequestKind]] = {
     "echo": {
         "ping": RequestKind(
-            lambda op: {"type": "echo", "echo": op.input}, {"echo": Any}, lambda op, reply: plain(reply["echo"])
+            lambda op: {"type": "echo", "echo": op.input}, {"echo": Any}, lambda op, reply: history_value(reply["echo"])
         ),
     },
     "unique_ids": {
-        "generate": RequestKind(lambda op: {"type": "generate"}, {"id": Any}, lambda op, reply: plain(reply["id"])),
+        "generate": RequestKind(
+            lambda op: {"type": "generate"}, {"id": Any}, lambda op, reply: history_value(reply["id"])
+        ),
     },
     "broadcast": {
         "add": RequestKind(lambda op: {"type": "broadcast", "message": op.input}),
@@ -251,28 +256,30 @@ REQUESTS: Mapping[str, Mapping[str, RequestKind]] = {
     "pn_counter": COUNTER,
     "lin_kv": {
         "read": RequestKind(
-            lambda op: {"type": "read", "key": _number(op.key)}, {"value": Any}, lambda op, reply: plain(reply["value"])
+            lambda op: {"type": "read", "key": _key_number(op.key)},
+            {"value": Any},
+            lambda op, reply: history_value(reply["value"]),
         ),
-        "write": RequestKind(lambda op: {"type": "write", "key": _number(op.key), "value": op.input}),
-        "cas": RequestKind(_swap, output=lambda op, reply: True),
+        "write": RequestKind(lambda op: {"type": "write", "key": _key_number(op.key), "value": op.input}),
+        "cas": RequestKind(_cas_request, output=lambda op, reply: True),
     },
     **{name: {"txn": TRANSACTION} for name in ("txn_list_append", "txn_rw_register", *TRANSACTIONAL)},
     "maelstrom_kafka": {
         "send": RequestKind(
-            lambda op: {"type": "send", "key": _log(op.key), "msg": op.input},
+            lambda op: {"type": "send", "key": _log_name(op.key), "msg": op.input},
             {"offset": int},
             lambda op, reply: int(reply["offset"]),
         ),
         "poll": RequestKind(
             lambda op: {"type": "poll", "offsets": _offsets(op)},
             {"msgs": Messages},
-            lambda op, reply: _answered(dict(_logs(op)), reply["msgs"], []),
+            lambda op, reply: _values_by_log(dict(_logs(op)), reply["msgs"], []),
         ),
         "commit": RequestKind(lambda op: {"type": "commit_offsets", "offsets": _offsets(op)}),
         "committed": RequestKind(
-            lambda op: {"type": "list_committed_offsets", "keys": [*map(_log, _logs(op))]},
+            lambda op: {"type": "list_committed_offsets", "keys": [*map(_log_name, _logs(op))]},
             {"offsets": Offsets},
-            lambda op, reply: _answered(_logs(op), reply["offsets"], 0),
+            lambda op, reply: _values_by_log(_logs(op), reply["offsets"], 0),
         ),
     },
 }

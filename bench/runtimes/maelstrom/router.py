@@ -15,17 +15,17 @@ from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.primitives import Time
 
 from ..actions import Crashed, PacketArrived, RuntimeEventQueue
-from ..crash import CrashError, cause_of, ending, origin_of_exit
+from ..crash import CrashError, describe_exit_code, error_or_tail_of, origin_of_exit
 from ..nodes.links import Link, Parcel, log_uniform, pick
-from .clients import Answers, Client, clients_of
+from .clients import Client, ResponseTracker, clients_of
 from .flood import FloodLimit
 from .links import Links
-from .node import Message, Node, parsed
+from .node import Message, Node, parse_message
 from .requests import Body, type_of
 from .services import Service
-from .unresponsive_nodes import Silence
+from .unresponsive_nodes import UnresponsiveNodes
 
-LATEST: Final = 12
+LEADER_WINDOW_REQUESTS: Final = 12
 """A node that sent more than half of this many recent inter-node requests is considered the leader.
 
 In a five-node cluster, a new leader's vote requests and first heartbeat are enough.
@@ -51,37 +51,37 @@ class Router:
         clients: int,
         services: Mapping[str, Service],
         *,
-        answers: Answers,
+        responses: ResponseTracker,
         setup: Callable[[str], Sequence[Body]],
         slowest: int,
-        root: int,
+        seed: int,
         timers: Time,
         reports: RuntimeEventQueue,
         trace: bool,
     ) -> None:
-        self.clients = {client.name: client for client in clients_of(clients, tuple(nodes), self._ask)}
+        self.clients = {client.name: client for client in clients_of(clients, tuple(nodes), self._send_request)}
         self.sent = 0
-        self.between = 0
-        self.silence = Silence()
-        self.spoke = -1
+        self.sent_between_nodes = 0
+        self.unresponsive_nodes = UnresponsiveNodes()
+        self.last_peer_message_at = -1
         """The time of the last message between two nodes (nanoseconds)."""
         self.trace: list[dict[str, Any]] | None = [] if trace else None
-        self._asking: deque[Node] = deque(maxlen=LATEST)
+        self._recent_requesters: deque[Node] = deque(maxlen=LEADER_WINDOW_REQUESTS)
         self._nodes = nodes
         self._services = services
-        self._answers = answers
+        self._responses = responses
         self._setup = setup
-        self._starter = f"c{clients}"
+        self._setup_client = f"c{clients}"
         self._delays = log_uniform(max(1, slowest // 10), slowest) if slowest else ()
-        self._root = root
+        self._seed = seed
         self._timers = timers
         self._reports = reports
-        self._order = count()
-        self._numbers = count(1)
-        self._identities = count()
+        self._parcel_numbers = count()
+        self._msg_ids = count(1)
+        self._network_ids = count()
         self._keys: dict[tuple[str, str, str], list[int]] = {}
         """[identity hash, number sent] by (source, destination, type). These key a message's random draws."""
-        self.links = Links((*self.clients, self._starter), (*nodes, *services), self._release)
+        self.links = Links((*self.clients, self._setup_client), (*nodes, *services), self._release)
 
     @property
     def now(self) -> int:
@@ -89,16 +89,16 @@ class Router:
 
     # Messages
 
-    def hear(self, node: Node, lines: Sequence[bytes]) -> None:
+    def route_output(self, node: Node, lines: Sequence[bytes]) -> None:
         """Route the messages in a node's output. Raise ContractError for an invalid one."""
         for line in lines:
-            message = parsed(line, node.name)
+            message = parse_message(line, node.name)
             for name in (message.src, message.dest):
                 if name not in self.links:
                     sent = f"{node.name} sent a message from {message.src!r} to {message.dest!r}"
                     raise ContractError(f"{sent}, but {name!r} is not a known node, client or service")
-            if message.dest == self._starter:
-                self._go_on(node, message.body)
+            if message.dest == self._setup_client:
+                self._handle_setup_reply(node, message.body)
             else:
                 self.send(message.src, message.dest, message.body)
 
@@ -109,15 +109,15 @@ class Router:
         if self.injector.armed and sender is not None:
             self.injector.fire("before_send", type_, sender)
         if self.flood is not None and sender is not None:
-            self.flood.sent(src, type_, self.now)
+            self.flood.count_message(src, type_, self.now)
 
         self.sent += 1
         if src not in self.clients and dst not in self.clients:
-            self.between += 1
+            self.sent_between_nodes += 1
         if sender is not None and dst in self._nodes and src != dst:
-            self.spoke = self.now
+            self.last_peer_message_at = self.now
             if "in_reply_to" not in body:
-                self._asks(sender)
+                self._infer_leader(sender)
         if self.packet_count and self._services.keys().isdisjoint((src, dst)):
             self._count_send(self.packet_count, src, dst)
 
@@ -129,67 +129,69 @@ class Router:
 
         identity, number = key
         key[1] = number + 1
-        parcel = (next(self._order), body, "", self.now)
-        delays = link.copies(parcel, type_, identity, number, self._root) if link.faulty else [0]
+        parcel = (next(self._parcel_numbers), body, "", self.now)
+        delays = link.copies(parcel, type_, identity, number, self._seed) if link.faulty else [0]
         if isinstance(delays, str):  # "drop" or "hold"
-            self._note(delays, link, body, self.now)
+            self._add_trace_event(delays, link, body, self.now)
             return
 
         is_instant = self.links.involve_client(src, dst) or not self._delays
-        latency = 0 if is_instant else pick(self._delays, identity, number, self._root)
+        latency = 0 if is_instant else pick(self._delays, identity, number, self._seed)
         for extra in (0, *delays[1:]):
             self._timers.call(latency + delays[0] + extra, self._deliver, link, parcel)
         if self.injector.armed and sender is not None:
             self.injector.fire("after_send", type_, sender)
 
     def _count_send(self, count: PacketCount, src: str, dst: str) -> None:
-        if src != dst and count.hear_send(src, dst, self.now):
+        if src != dst and count.record_send(src, dst, self.now):
             self._reports.append(PacketArrived())
 
-    def _asks(self, node: Node) -> None:
+    def _infer_leader(self, node: Node) -> None:
         """Count a node's request to another node, and update the inferred leader."""
-        self._asking.append(node)
-        if not node.leads and 2 * self._asking.count(node) > LATEST:
+        self._recent_requesters.append(node)
+        if not node.is_leader and 2 * self._recent_requesters.count(node) > LEADER_WINDOW_REQUESTS:
             for other in self._nodes.values():
-                other.leads = other is node
+                other.is_leader = other is node
             self.injector.fire("role", node.believes(), node)
 
     def _deliver(self, link: Link, parcel: tuple[int, Body, str, int]) -> None:
         _, body, _, sent_at = parcel
         dst = link.dst
         if link.cuts:
-            self._note(link.drop(parcel), link, body, sent_at)
+            self._add_trace_event(link.drop(parcel), link, body, sent_at)
         elif dst in self._services:
-            self._note("deliver", link, body, sent_at)
-            reply = self._services[dst].answer(link.src, body)
+            self._add_trace_event("deliver", link, body, sent_at)
+            reply = self._services[dst].respond(link.src, body)
             self.send(dst, link.src, {**reply, "in_reply_to": body.get("msg_id")})
         elif dst in self.clients:
-            self._note("deliver", link, body, sent_at)
-            self.silence.answered(body.get("in_reply_to"))
-            self._answered(self.clients[dst], link.src, body)
+            self._add_trace_event("deliver", link, body, sent_at)
+            self.unresponsive_nodes.record_response(body.get("in_reply_to"))
+            self._handle_client_reply(self.clients[dst], link.src, body)
         elif dst in self._nodes:
             node = self._nodes[dst]
             if self.injector.armed and node.up and not node.blocked:
                 self.injector.fire("deliver", type_of(body), node)  # This may kill the node.
 
-            self._note("deliver" if node.up else "drop", link, body, sent_at)
-            if self.packet_count and link.src != dst and self.packet_count.hear(link.src, dst, sent_at):
+            self._add_trace_event("deliver" if node.up else "drop", link, body, sent_at)
+            if self.packet_count and link.src != dst and self.packet_count.record_delivery(link.src, dst, sent_at):
                 self._reports.append(PacketArrived())
             if node.up and link.src in self.clients:
-                self.silence.asked(dst, body.get("msg_id"), self.now)
+                self.unresponsive_nodes.record_request(dst, body.get("msg_id"), self.now)
 
-            if node.greeted or link.src in self._services:  # A node may call a service before it replies to `init`.
+            if (
+                node.is_initialized or link.src in self._services
+            ):  # A node may call a service before it replies to `init`.
                 self._write(node, link.src, body)
             elif node.up:
-                node.early.append((link.src, body))
+                node.early_messages.append((link.src, body))
 
     def _write(self, node: Node, src: str, body: Body) -> None:
-        node.write(msgspec.json.encode(Message(src, node.name, body, next(self._identities))) + b"\n")
+        node.write(msgspec.json.encode(Message(src, node.name, body, next(self._network_ids))) + b"\n")
 
     def _release(self, link: Link, parcel: Parcel) -> None:
         self._timers.call(0, self._deliver, link, parcel)
 
-    def _note(self, kind: str, link: Link, body: Body, sent: int) -> None:
+    def _add_trace_event(self, kind: str, link: Link, body: Body, sent: int) -> None:
         if self.trace is not None:
             self.trace.append(
                 {"time": self.now, "kind": kind, "src": link.src, "dst": link.dst, "sent": sent, "type": type_of(body)}
@@ -198,16 +200,16 @@ class Router:
 
     # Clients
 
-    def _ask(self, client: Client, op: Invocation) -> None:
-        body = self._answers.ask(client, op, next(self._numbers))
+    def _send_request(self, client: Client, op: Invocation) -> None:
+        body = self._responses.begin_request(client, op, next(self._msg_ids))
         if self.flood is not None:
-            self.flood.requested()
+            self.flood.count_request()
         self.injector.fire("invoke", op.f, client)
         names_node = isinstance(op.input, str) and op.input in self._nodes
         self.send(client.name, str(op.input) if names_node else next(client.servers), body)
 
-    def _answered(self, client: Client, src: str, body: Body) -> None:
-        completion = self._answers.take(client, src, body, self.now)
+    def _handle_client_reply(self, client: Client, src: str, body: Body) -> None:
+        completion = self._responses.handle_reply(client, src, body, self.now)
         if completion is not None:
             op, events = completion
             self._reports += events
@@ -215,41 +217,43 @@ class Router:
 
     # Nodes
 
-    def welcome(self, node: Node) -> None:
+    def begin_setup(self, node: Node) -> None:
         """Begin to set up a node that has just been started."""
-        node.untold = [dict(body) for body in self._setup(node.name)]
-        self._set_up(node)
+        node.pending_setup = [dict(body) for body in self._setup(node.name)]
+        self._send_next_setup(node)
 
-    def _set_up(self, node: Node) -> None:
-        if node.untold:
-            node.untold[0]["msg_id"] = next(self._numbers)
-            self._write(node, self._starter, node.untold[0])
+    def _send_next_setup(self, node: Node) -> None:
+        if node.pending_setup:
+            node.pending_setup[0]["msg_id"] = next(self._msg_ids)
+            self._write(node, self._setup_client, node.pending_setup[0])
         else:
             node.ready = True
 
-    def _go_on(self, node: Node, body: Body) -> None:
+    def _handle_setup_reply(self, node: Node, body: Body) -> None:
         """Handle a node's reply to a setup message, and send the next one."""
-        if not node.untold:
+        if not node.pending_setup:
             return
-        setup = node.untold[0]
+        setup = node.pending_setup[0]
         reply_type = type_of(body)
         if reply_type == f"{setup['type']}_ok":
-            del node.untold[0]
-            self._set_up(node)
-            for src, early in node.greet():
+            del node.pending_setup[0]
+            self._send_next_setup(node)
+            for src, early in node.finish_init():
                 self._write(node, src, early)
         elif reply_type == "error" or body.get("in_reply_to") == setup["msg_id"]:
             raise ContractError(f"{node.name} responded to {setup['type']} with {body}: expected {setup['type']}_ok")
 
-    def crashed(self, node: Node, code: int | None) -> None:
+    def report_crash(self, node: Node, code: int | None) -> None:
         """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
         was_ready = node.ready
         ignore_reason = self.injector.exited(node.name)
-        ended = "closed its standard output" if code is None else f"exited unexpectedly {ending(code)}"
-        error = cause_of(node.log)
+        ended = "closed its standard output" if code is None else f"exited unexpectedly {describe_exit_code(code)}"
+        error = error_or_tail_of(node.log)
         origin = origin_of_exit(code, node.log)
         if not was_ready:
-            raise CrashError(f"{node.name} {ended} before it responded to {node.missing}: {error}", origin, node.name)
+            raise CrashError(
+                f"{node.name} {ended} before it responded to {node.pending_setup_type}: {error}", origin, node.name
+            )
         self._reports.append(
             Crashed(node.name, f"{node.name} {ended}", ignore_reason, details=f": {error}", origin=origin)
         )

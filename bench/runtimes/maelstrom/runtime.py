@@ -19,11 +19,11 @@ from splitbrain.systems.random_streams import derive, stream
 from ..actions import Healed, RuntimeEvent, RuntimeEventQueue
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import cause_of
+from ..crash import error_or_tail_of
 from ..kind import RuntimeConfig
 from ..processes.workspace import Workspace, clean
 from ..runtime import RuntimeLog, RuntimeRecord
-from .clients import Answers
+from .clients import ResponseTracker
 from .command import command_of, folders_of
 from .node import Node
 from .requests import Body, keys_in_messages
@@ -46,12 +46,12 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     """A derived class sets it."""
 
     def __init__(self, setting: RuntimeConfig) -> None:
-        self._setting = setting
+        self._config = setting
         self._command = command_of(setting.system.program, dict(setting.test.binaries))
         clean()
         self._workspace = Workspace(setting.data)
         self._healing = False
-        self._silent: tuple[str, ...] = ()
+        self._unresponsive_warnings: tuple[str, ...] = ()
 
     @abstractmethod
     def close(self) -> None:
@@ -66,14 +66,14 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         """Process the next event, waiting no later than `until`. Return False if nothing more happens before then."""
 
     @abstractmethod
-    def _beginning(self) -> str:
+    def _start_date(self) -> str:
         """Return the date and time on the nodes' clocks at time 0."""
 
-    def _connect(self, nodes: Mapping[str, Node], timers: Time) -> None:
+    def _create_router(self, nodes: Mapping[str, Node], timers: Time) -> None:
         """Make the clients, the services and the router."""
-        test = self._setting.test
+        test = self._config.test
         self._options = options = {name: values[0] for name, values in OPTIONS.items()} | dict(test.options)
-        self._patience = nanoseconds(options["startup"])
+        self._startup_timeout_ns = nanoseconds(options["startup"])
         self._availability = options["availability"]
         self._names = tuple(nodes)
         topology = TOPOLOGIES[options["topology"]](self._names)
@@ -84,25 +84,25 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
             return [init, topology_body] if test.workload == "broadcast" else [init]
 
         self._nodes = nodes
-        self._answers = Answers(test.workload)
+        self._responses = ResponseTracker(test.workload)
         self._keys = keys_in_messages(test)
         self._reports = RuntimeEventQueue()
         self._router = router = Router(
             self._nodes,
             test.clients,
             services({name: stream(test.seed, "service", name) for name in NAMES}),
-            answers=self._answers,
+            responses=self._responses,
             setup=setup,
             slowest=nanoseconds(options["latency"]),
-            root=derive(test.seed, "network"),
+            seed=derive(test.seed, "network"),
             timers=timers,
             reports=self._reports,
-            trace=self._setting.logs is not None,
+            trace=self._config.logs is not None,
         )
         self._clients = tuple(router.clients.values())
 
-    def _offer(self, primitives: FaultPrimitives) -> None:
-        setting = self._setting
+    def _create_injector(self, primitives: FaultPrimitives) -> None:
+        setting = self._config
         self._injector = self._router.injector = FaultInjector(
             primitives,
             self._reports,
@@ -116,10 +116,10 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     def __enter__(self) -> Self:
         try:
             self._start()
-            self._router.spoke = -1
+            self._router.last_peer_message_at = -1
         except BaseException as error:
             self.close()
-            self._explain(error)
+            self._note_failed_assertion(error)
             raise
         return self
 
@@ -128,9 +128,9 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     ) -> None:
         if error is None:
             logs = {name: node.log for name, node in self._nodes.items()}
-            self._silent = tuple(self._router.silence.sentences(logs))
+            self._unresponsive_warnings = tuple(self._router.unresponsive_nodes.warnings(logs))
         self.close()
-        self._explain(error)
+        self._note_failed_assertion(error)
 
     @property
     def now(self) -> int:
@@ -141,7 +141,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         self._router.packet_count = count
 
     def _heal(self) -> None:
-        self._look_for_silence()
+        self._flag_unused_partitions()
         super()._heal()
         self._healing = True
 
@@ -160,12 +160,12 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
 
     def record(self) -> RuntimeRecord:
         """Return the run's record. Its trace lists messages in the order they were delivered, dropped or held."""
-        responders = self._answers.servers
+        responders = self._responses.servers
         messages = self._router.trace or ()
         return RuntimeRecord(
             effects=self.effects,
             facts=self._facts(),
-            warnings=(*self._answers.warnings.values(), *self._silent),
+            warnings=(*self._responses.warnings.values(), *self._unresponsive_warnings),
             servers=ServerRecord(names=tuple(sorted(set(responders.values()))), asked=responders, roles=(), logs=()),
             trace=RuntimeLog(events=lambda: messages, keys=self._keys),
         )
@@ -173,33 +173,36 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     def _facts(self) -> tuple[tuple[str, str], ...]:
         """Summarize the message counts, start time, success rate and propagation latency."""
         router = self._router
-        responses = self._answers
-        per_op = router.between / responses.invoked if responses.invoked else 0.0
+        responses = self._responses
+        per_op = router.sent_between_nodes / responses.invoked if responses.invoked else 0.0
         facts = [
-            ("messages", f"{router.sent:,}, {router.between:,} of them between nodes: {per_op:.2f} per operation"),
-            ("began", f"{self._beginning()} on the nodes' clocks, shown here as 0 s"),
-            ("answered", f"{responses.ok:,} of {responses.invoked:,} operations ok: {responses.available:.2%}"),
+            (
+                "messages",
+                f"{router.sent:,}, {router.sent_between_nodes:,} of them between nodes: {per_op:.2f} per operation",
+            ),
+            ("began", f"{self._start_date()} on the nodes' clocks, shown here as 0 s"),
+            ("answered", f"{responses.ok:,} of {responses.invoked:,} operations ok: {responses.success_rate:.2%}"),
         ]
-        if responses.everywhere and (propagation := responses.everywhere.sentence):
+        if responses.propagation and (propagation := responses.propagation.summary):
             facts.append(("spread", propagation))
         return tuple(facts)
 
     def findings(self) -> tuple[Finding, ...]:
         """Report a violation if fewer operations succeeded than the `availability` option requires."""
         required = 1.0 if self._availability == "total" else float(self._availability)
-        if self._answers.available >= required:
+        if self._responses.success_rate >= required:
             return ()
-        message = f"{self._answers.ok:,} of {self._answers.invoked:,} operations were ok, not {required:.2%}"
+        message = f"{self._responses.ok:,} of {self._responses.invoked:,} operations were ok, not {required:.2%}"
         return (Finding(monitor="availability", sentence=message, node="the clients", time=self.now),)
 
-    def _look_for_silence(self) -> None:
+    def _flag_unused_partitions(self) -> None:
         """Mark all partitions as moot if no node has sent a message to another since the first one began."""
         cuts = [effect for effect in self._injector.effects.values() if effect.family == "partition"]
-        silent = all(self._router.spoke < (cut.started or 0) for cut in cuts)
+        silent = all(self._router.last_peer_message_at < (cut.started or 0) for cut in cuts)
         for cut in cuts:
             cut.moot = silent
 
-    def _directory(self, name: str) -> Path:
+    def _create_directory(self, name: str) -> Path:
         """Make the working directory of a node."""
         directory = self._workspace.path / name
         directory.mkdir()
@@ -208,16 +211,16 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         return directory
 
     def _log(self, name: str) -> Path:
-        return (self._setting.logs or self._workspace.path) / f"{name}.log"
+        return (self._config.logs or self._workspace.path) / f"{name}.log"
 
     def _wait_until_ready(self) -> None:
         """Route messages until all running nodes are set up."""
-        end = self.now + self._patience
+        end = self.now + self._startup_timeout_ns
         while waiting := [node for node in self._nodes.values() if node.up and not node.ready]:
             if self.now >= end:
                 node = waiting[0]
                 raise ContractError(
-                    f"{node.name} did not respond to {node.missing} within {self._patience / SECOND:g} s (raise the "
-                    f"limit with -o startup=TIME): {cause_of(node.log)}"
+                    f"{node.name} did not respond to {node.pending_setup_type} within {self._startup_timeout_ns / SECOND:g} s (raise the "
+                    f"limit with -o startup=TIME): {error_or_tail_of(node.log)}"
                 )
             self._step(end)

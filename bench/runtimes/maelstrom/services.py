@@ -14,14 +14,14 @@ from .requests import Body, type_of
 
 REPLICAS = 2
 """The number of replicas in the last-write-wins store."""
-PAST = 32
+MAX_RETAINED_STATES = 32
 """The number of recent states that the sequential store retains, including the newest."""
 
 
 class Service(Protocol):
     """Replies to requests from nodes."""
 
-    def answer(self, src: str, body: Body) -> Body: ...
+    def respond(self, src: str, body: Body) -> Body: ...
 
 
 def services(random: Mapping[str, Random]) -> dict[str, Service]:
@@ -43,8 +43,8 @@ class Linearizable:
     def __init__(self) -> None:
         self._data: dict[str, Any] = {}
 
-    def answer(self, src: str, body: Body) -> Body:
-        return carry_out(self._data, body)
+    def respond(self, src: str, body: Body) -> Body:
+        return apply_request(self._data, body)
 
 
 class Sequential:
@@ -57,18 +57,18 @@ class Sequential:
 
     def __init__(self, random: Random) -> None:
         self._random = random
-        self._states: deque[dict[str, Any]] = deque([{}], PAST)
+        self._states: deque[dict[str, Any]] = deque([{}], MAX_RETAINED_STATES)
         self._newest = 0
         self._seen: dict[str, int] = {}
 
-    def answer(self, src: str, body: Body) -> Body:
+    def respond(self, src: str, body: Body) -> Body:
         oldest = self._newest - len(self._states) + 1
         version = self._random.randint(max(oldest, self._seen.get(src, 0)), self._newest)
         state = dict(self._states[version - oldest])
-        reply = carry_out(state, body)
+        reply = apply_request(state, body)
         if not _is_same_json(state, self._states[version - oldest]):
             state = dict(self._states[-1])
-            reply = carry_out(state, body)
+            reply = apply_request(state, body)
             self._states.append(state)
             version = self._newest = self._newest + 1
         self._seen[src] = version
@@ -92,13 +92,13 @@ class LastWriteWins:
         self._random = random
         self._replicas = [Replica(0, {})] * REPLICAS
 
-    def answer(self, src: str, body: Body) -> Body:
+    def respond(self, src: str, body: Body) -> Body:
         target, source = self._random.choices(range(REPLICAS), k=2)
         self._replicas[target] = _merged(self._replicas[source], self._replicas[target])
         index = self._random.randrange(REPLICAS)
         clock, data = self._replicas[index]
         values = {key: value for key, (_, value) in data.items()}
-        reply = carry_out(values, {**body, "create_if_not_exists": False})  # Maelstrom's lww-kv lacks this option.
+        reply = apply_request(values, {**body, "create_if_not_exists": False})  # Maelstrom's lww-kv lacks this option.
         if type_of(body) != "read" and reply["type"] != "error":
             key = key_of(body)
             self._replicas[index] = Replica(clock + 1, {**data, key: (clock, values[key])})
@@ -117,18 +117,18 @@ class Timestamps:
     def __init__(self) -> None:
         self._last = -1
 
-    def answer(self, src: str, body: Body) -> Body:
+    def respond(self, src: str, body: Body) -> Body:
         if type_of(body) != "ts":
-            return unknown(body)
+            return unsupported_request(body)
         self._last += 1
         return {"type": "ts_ok", "ts": self._last}
 
 
-def carry_out(data: dict[str, Any], body: Body) -> Body:
+def apply_request(data: dict[str, Any], body: Body) -> Body:
     """Apply a request to `data`, and return the reply. A `cas` without `from` expects null."""
     type_ = type_of(body)
     if type_ not in ("read", "write", "cas"):
-        return unknown(body)
+        return unsupported_request(body)
     required = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "to")}[type_]
     missing = [field for field in required if field not in body]
     if missing:
@@ -153,7 +153,7 @@ def key_of(body: Body) -> str:
     return msgspec.json.encode(body["key"]).decode()
 
 
-def unknown(body: Body) -> Body:
+def unsupported_request(body: Body) -> Body:
     """Return the error reply for an unsupported request type."""
     return error(10, f"there is no request {type_of(body)!r} here")
 

@@ -9,7 +9,7 @@ from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.loss import Loss
 
 from ..assertions.files import AssertionFiles
-from ..tracer.changes import Naming
+from ..tracer.changes import SyncScope
 from ..tracer.disk import TracedDisk
 from ..tracer.machine import Machine
 from ..tracer.simulation import Simulation
@@ -26,16 +26,16 @@ class TracedNode(Node):
         name: str,
         log: Path,
         simulation: Simulation,
-        hear: Callable[["TracedNode", Slice], None],
+        on_output: Callable[["TracedNode", Slice], None],
         assertions: AssertionFiles,
     ) -> None:
         super().__init__(name, log)
-        self.machine = Machine(simulation, name, self._ran)
-        self.disk = TracedDisk(simulation, self.machine.number, name, Naming.DIRECTORY)
+        self.machine = Machine(simulation, name, self._after_time_slice)
+        self.disk = TracedDisk(simulation, self.machine.number, name, SyncScope.DIRECTORY)
         self.assertions = assertions
         self._timers = simulation.timers
-        self._hear = hear
-        self._unheard: deque[Slice] = deque()
+        self._on_output = on_output
+        self._pending_slices: deque[Slice] = deque()
         """Slices whose output is withheld until virtual time reaches their end."""
 
     def write(self, line: bytes) -> None:
@@ -43,19 +43,19 @@ class TracedNode(Node):
 
     def reset(self, *, up: bool) -> None:
         """Discard the previous process's state, and collect its last assertions."""
-        self._begin_anew(up=up)
-        self._unheard.clear()
+        self._reset_protocol(up=up)
+        self._pending_slices.clear()
         self.assertions.end(0)
 
-    def _ran(self, time_slice: Slice, duration: int) -> None:
-        self.assertions.look(duration)
+    def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
+        self.assertions.poll(duration)
         if time_slice.output or time_slice.closed or time_slice.code:
-            self._unheard.append(time_slice)
+            self._pending_slices.append(time_slice)
             self._timers.call(duration, self._end_slice, self.machine.starts)
 
     def _end_slice(self, starts: int) -> None:
         if self.up and self.machine.starts == starts:
-            self._hear(self, self._unheard.popleft())
+            self._on_output(self, self._pending_slices.popleft())
 
 
 class TracedNodes:
@@ -70,46 +70,48 @@ class TracedNodes:
         simulation: Simulation,
         files: Mapping[str, AssertionFiles],
     ) -> None:
-        self.seen = {name: TracedNode(name, log, simulation, self._hear, files[name]) for name, log in logs.items()}
+        self.states = {
+            name: TracedNode(name, log, simulation, self._route_output, files[name]) for name, log in logs.items()
+        }
         self.digest = hashlib.blake2b(digest_size=16)
         """The hash of all output, with its node and time."""
         self._command = command
 
     def start(self, name: str) -> None:
-        node = self.seen[name]
+        node = self.states[name]
         node.reset(up=True)
         node.disk.mount()
-        node.machine.start([self._command], name, node.log, node.assertions.new())
-        self.router.welcome(node)
+        node.machine.start([self._command], name, node.log, node.assertions.assign_file())
+        self.router.begin_setup(node)
 
     def kill(self, name: str, family: Family) -> None:
-        self.seen[name].machine.kill()
-        self.seen[name].reset(up=False)
+        self.states[name].machine.kill()
+        self.states[name].reset(up=False)
 
     def lose_unsynced(self, name: str, family: Family) -> Sequence[Loss]:
-        return self.seen[name].disk.lose_unsynced(family)
+        return self.states[name].disk.lose_unsynced(family)
 
     def block_writes(self, name: str, time: int) -> None:
-        self.seen[name].machine.block_writes(time)
+        self.states[name].machine.block_writes(time)
 
     def pause(self, name: str) -> None:
-        self.seen[name].blocked = True
-        self.seen[name].machine.pause()
+        self.states[name].blocked = True
+        self.states[name].machine.pause()
 
     def resume(self, name: str) -> None:
-        self.seen[name].blocked = False
-        self.seen[name].machine.resume()
+        self.states[name].blocked = False
+        self.states[name].machine.resume()
 
     def drift(self, name: str, gain: int) -> None:
-        self.seen[name].machine.drift(gain)
+        self.states[name].machine.drift(gain)
 
     def jump(self, name: str, step: int) -> None:
-        self.seen[name].machine.jump(step)
+        self.states[name].machine.jump(step)
 
-    def _hear(self, node: TracedNode, time_slice: Slice) -> None:
+    def _route_output(self, node: TracedNode, time_slice: Slice) -> None:
         self.digest.update(b"%d %d %s" % (node.machine.number, time_slice.time, time_slice.output))
         for line in node.lines(time_slice.output):
             if node.up:  # An earlier line may have triggered a kill.
-                self.router.hear(node, (line,))
+                self.router.route_output(node, (line,))
         if (time_slice.closed or time_slice.code) and node.up:  # A child process may keep a failed node's output open.
-            self.router.crashed(node, time_slice.code)
+            self.router.report_crash(node, time_slice.code)

@@ -9,31 +9,31 @@ from splitbrain.support.units import SECOND
 
 from ..crash import error_in
 
-ENOUGH: Final = 2
+MIN_IGNORED_REQUESTS: Final = 2
 """A node counts as unresponsive after this many requests without a response."""
 
 
-class Silence:
+class UnresponsiveNodes:
     """Tracks the requests that each node has received since one of them last got a response, from any node."""
 
     def __init__(self) -> None:
-        self._since: defaultdict[str, dict[int, int]] = defaultdict(dict)
+        self._pending: defaultdict[str, dict[int, int]] = defaultdict(dict)
         """For each node, the arrival time (nanoseconds) of each request, by message ID."""
 
-    def asked(self, node: str, number: Any, now: int) -> None:
+    def record_request(self, node: str, msg_id: Any, now: int) -> None:
         """Record that a node received a client request."""
-        self._since[node][number] = now
+        self._pending[node][msg_id] = now
 
-    def answered(self, number: Any) -> None:
+    def record_response(self, msg_id: Any) -> None:
         """Record that a client received the response to this message ID."""
-        for requests in self._since.values():
-            if isinstance(number, int) and number in requests:
+        for requests in self._pending.values():
+            if isinstance(msg_id, int) and msg_id in requests:
                 requests.clear()
 
-    def sentences(self, logs: dict[str, Path]) -> Iterator[str]:
+    def warnings(self, logs: dict[str, Path]) -> Iterator[str]:
         """Yield a warning for each unresponsive node, with the last error in its log."""
-        for node, requests in sorted(self._since.items()):
-            if len(requests) >= ENOUGH:
+        for node, requests in sorted(self._pending.items()):
+            if len(requests) >= MIN_IGNORED_REQUESTS:
                 error = error_in(logs[node])
                 since = min(requests.values()) / SECOND
                 hint = f": its log shows {error}" if error else ""

@@ -20,7 +20,7 @@ from .runtime import MaelstromRuntime
 from .traced_nodes import TracedNodes
 
 
-class VirtualTimeWorld(MaelstromRuntime):
+class SimulatedMaelstromRuntime(MaelstromRuntime):
     """A deterministic runtime in which time jumps from event to event. Raises UsageError without a tracer."""
 
     def __init__(self, setting: RuntimeConfig) -> None:
@@ -34,8 +34,8 @@ class VirtualTimeWorld(MaelstromRuntime):
         rules = setting.test.rules
         files = {name: traced_files(name, simulation, rules, self._assertions.deliver_from(name)) for name in logs}
         self._traced = traced = TracedNodes(self._command, logs, simulation, files)
-        self._connect(traced.seen, simulation.timers)
-        self._offer(
+        self._create_router(traced.states, simulation.timers)
+        self._create_injector(
             FaultPrimitives(
                 simulation.timers,
                 traced,
@@ -51,10 +51,10 @@ class VirtualTimeWorld(MaelstromRuntime):
         simulation.at_point = self._injector.at_point
         self._router.flood = FloodLimit(int(self._options["flood"]))
 
-    @INTERRUPTS.held()
+    @INTERRUPTS.deferred()
     def close(self) -> None:
         self._simulation.close()
-        for node in self._traced.seen.values():
+        for node in self._traced.states.values():
             node.assertions.end(0)
         self._workspace.close()
 
@@ -63,17 +63,17 @@ class VirtualTimeWorld(MaelstromRuntime):
         result = super().record()
         digest = self._traced.digest.hexdigest()
         trace = replace(result.trace, count=self._router.sent, hash=digest, forced=self._simulation.forced)
-        trace = replace(trace, calls=self._simulation.calls, files_read=self._simulation.files_read)
+        trace = replace(trace, calls=self._simulation.call_log, files_read=self._simulation.files_read)
         warnings = [*result.warnings, *self._simulation.warnings]
         if advice := advice_to_build(self._command):
             warnings.append(f"the compiler is part of this run, so a replay may differ: {advice}")
         points = self._injector.points
-        result = replace(result, moments=points.moments, file_operations=points.operations)
+        result = replace(result, moments=points.observed_triggers, file_operations=points.operations)
         return self._assertions.added_to(replace(result, trace=trace, warnings=tuple(warnings)), self.now)
 
     def _start(self) -> None:
-        for name in self._traced.seen:
-            self._directory(name)
+        for name in self._traced.states:
+            self._create_directory(name)
             self._traced.start(name)
         try:
             self._wait_until_ready()
@@ -83,5 +83,5 @@ class VirtualTimeWorld(MaelstromRuntime):
     def _step(self, until: int | None) -> bool:
         return self._simulation.step(until)
 
-    def _beginning(self) -> str:
+    def _start_date(self) -> str:
         return f"{datetime.fromtimestamp(self._simulation.epoch // SECOND, UTC):%Y-%m-%d %H:%M:%S} UTC"

@@ -66,38 +66,38 @@ class MonotonicClock:
         return thread.is_alive
 
 
-class WrongClock:
+class FaultyClock:
     """A node's faulty clock. It initially agrees with the reference clock."""
 
-    def __init__(self, world: Clock) -> None:
+    def __init__(self, reference: Clock) -> None:
         self.step = 0
         """The sum of its jumps, in nanoseconds."""
         self.gain = 0
         """How much faster it runs than the reference clock, in parts per billion."""
-        self._world = world
-        self._since = self._shown = world.now
+        self._reference = reference
+        self._base_reference_time = self._base_time = reference.now
         """The time on the reference clock and on this one, without jumps, at the last change of the drift rate."""
 
     @property
     def now(self) -> int:
         """The time that it shows, nanoseconds."""
-        return self._shown + self.passes(self._world.now - self._since) + self.step
+        return self._base_time + self.passes(self._reference.now - self._base_reference_time) + self.step
 
     @property
     def monotonic(self) -> int:
         """The clock's reading without its jumps."""
-        passed = self._world.now - self._since
-        return self._shown + (self.passes(passed) if self.gain else passed)
+        passed = self._reference.now - self._base_reference_time
+        return self._base_time + (self.passes(passed) if self.gain else passed)
 
-    def run(self, gain: int) -> None:
+    def set_drift(self, gain: int) -> None:
         """Change the drift rate from now on, preserving the accumulated offset."""
-        self._shown += self.passes(self._world.now - self._since)
-        self._since = self._world.now
+        self._base_time += self.passes(self._reference.now - self._base_reference_time)
+        self._base_reference_time = self._reference.now
         self.gain = gain
 
     def skip(self, time: int) -> None:
         """Advance the clock permanently, including its monotonic reading."""
-        self._shown += time
+        self._base_time += time
 
     def passes(self, time: int) -> int:
         """Convert a duration on the reference clock to one on this clock."""

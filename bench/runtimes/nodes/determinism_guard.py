@@ -24,21 +24,23 @@ from typing import Any, Final
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import Node
 
-_CLOCK = "use ctx.now, which is in nanoseconds"
-_RANDOM = "use ctx.random, which is seeded"
-_NAME = "build a name from ctx.id, ctx.epoch and a counter"
-_LATER = "use ctx.set_timer; a node is single-threaded"
+_CLOCK_ADVICE = "use ctx.now, which is in nanoseconds"
+_RANDOM_ADVICE = "use ctx.random, which is seeded"
+_UUID_ADVICE = "build a name from ctx.id, ctx.epoch and a counter"
+_TIMER_ADVICE = "use ctx.set_timer; a node is single-threaded"
 
 _FORBIDDEN: Final[dict[types.ModuleType, dict[str, str]]] = {
     time: {
-        **dict.fromkeys(("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns"), _CLOCK),
-        "sleep": _LATER,
+        **dict.fromkeys(
+            ("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns"), _CLOCK_ADVICE
+        ),
+        "sleep": _TIMER_ADVICE,
     },
-    random: {name: _RANDOM for name in random.__all__ if name not in ("Random", "getstate", "setstate")},
-    secrets: {name: _RANDOM for name in secrets.__all__ if name != "compare_digest"},
-    os: {"urandom": _RANDOM},
-    uuid: {"uuid1": _NAME, "uuid4": _NAME},
-    threading: {"Thread": _LATER, "Timer": _LATER},
+    random: {name: _RANDOM_ADVICE for name in random.__all__ if name not in ("Random", "getstate", "setstate")},
+    secrets: {name: _RANDOM_ADVICE for name in secrets.__all__ if name != "compare_digest"},
+    os: {"urandom": _RANDOM_ADVICE},
+    uuid: {"uuid1": _UUID_ADVICE, "uuid4": _UUID_ADVICE},
+    threading: {"Thread": _TIMER_ADVICE, "Timer": _TIMER_ADVICE},
 }
 """The forbidden names of each module, with the alternative to suggest."""
 
@@ -55,13 +57,13 @@ class Guard:
     """A context in which forbidden calls from this thread raise ContractError."""
 
     def __init__(self) -> None:
-        self._within = False
+        self._is_nested = False
         self.lasting = False
         """Whether the owner has called `hold` for the whole run, so that each step can skip it."""
 
     def __enter__(self) -> None:
         thread = get_ident()
-        self._within = thread in _handling  # True if this simulation is nested in another.
+        self._is_nested = thread in _handling  # True if this simulation is nested in another.
         try:
             if not self.lasting:
                 hold(self)
@@ -78,7 +80,7 @@ class Guard:
             raise
 
     def _leave(self) -> None:
-        if not self._within:
+        if not self._is_nested:
             _handling.discard(get_ident())
         if not self.lasting:
             release(self)
@@ -88,17 +90,17 @@ def hold(holder: object) -> None:
     """Guard the modules until `release(holder)`. Holding them for a whole run avoids the cost at each step."""
     _holders.add(holder)
     if type(time) is not _Guarded:
-        _settle()
+        _update_module_classes()
 
 
 def release(holder: object) -> None:
     """Drop a holder, and restore the modules if it was the last."""
     _holders.discard(holder)
     if not _holders:
-        _settle()
+        _update_module_classes()
 
 
-def _settle() -> None:
+def _update_module_classes() -> None:
     """Set the modules' class according to whether there are holders.
 
     A lock would cost more than the work itself. Instead, each thread checks again after changing the classes, so the
@@ -118,9 +120,9 @@ class _Guarded(types.ModuleType):
 
     def __getattribute__(self, name: str) -> Any:
         value = _attribute(self, name)
-        if get_ident() not in _handling or name not in _FORBIDDEN[self] or _harmless(sys._getframe(1)):
+        if get_ident() not in _handling or name not in _FORBIDDEN[self] or _is_exempt(sys._getframe(1)):
             return value
-        title = _title(self, name)
+        title = _display_name(self, name)
         advice = _FORBIDDEN[self][name]
 
         def refuse(*args: Any, **kwargs: Any) -> Any:
@@ -134,7 +136,7 @@ class _Guarded(types.ModuleType):
 _attribute: Final = types.ModuleType.__getattribute__
 
 
-def _harmless(caller: types.FrameType) -> bool:
+def _is_exempt(caller: types.FrameType) -> bool:
     """Return whether the caller is `logging`, this module, or a module being imported, which would keep the stub."""
     return caller.f_code.co_name == "<module>" or caller.f_globals.get("__name__") in ("logging", __name__)
 
@@ -144,7 +146,11 @@ def check_code(node: type[Node]) -> None:
     for function, references in _functions(node):
         for value in references:
             is_thread = isinstance(value, type) and issubclass(value, threading.Thread)
-            entry = _NAMED.get(threading.Thread if is_thread else value) if isinstance(value, _CALLABLE) else None
+            entry = (
+                _FORBIDDEN_CALLABLES.get(threading.Thread if is_thread else value)
+                if isinstance(value, _CALLABLE)
+                else None
+            )
             if entry:
                 name, advice = entry
                 raise ContractError(f"{function.__qualname__} calls {name}, which is nondeterministic: {advice}")
@@ -196,21 +202,21 @@ def dotted_names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
     return tuple(dict.fromkeys((*names, *inner)))
 
 
-def _title(module: types.ModuleType, name: str) -> str:
+def _display_name(module: types.ModuleType, name: str) -> str:
     return "starting a thread" if module is threading else f"{module.__name__}.{name}"
 
 
 _CALLABLE = (types.FunctionType, types.BuiltinFunctionType, types.MethodType, type)
 
-_NAMED: dict[object, tuple[str, str]] = {
+_FORBIDDEN_CALLABLES: dict[object, tuple[str, str]] = {
     **{
-        vars(module)[name]: (_title(module, name), advice)
+        vars(module)[name]: (_display_name(module, name), advice)
         for module, names in _FORBIDDEN.items()
         for name, advice in names.items()
     },
-    datetime.datetime.now: ("datetime.now", _CLOCK),
-    datetime.datetime.utcnow: ("datetime.utcnow", _CLOCK),
-    datetime.datetime.today: ("datetime.today", _CLOCK),
-    datetime.date.today: ("date.today", _CLOCK),
+    datetime.datetime.now: ("datetime.now", _CLOCK_ADVICE),
+    datetime.datetime.utcnow: ("datetime.utcnow", _CLOCK_ADVICE),
+    datetime.datetime.today: ("datetime.today", _CLOCK_ADVICE),
+    datetime.date.today: ("date.today", _CLOCK_ADVICE),
 }
 """Each forbidden callable, with its display name and the alternative to suggest."""

@@ -26,13 +26,13 @@ from splitbrain.systems.random_streams import stream
 from splitbrain.systems.storage import Disk, NodeStorage
 
 from ..crash import CrashError
-from .clock import Clock, WrongClock
+from .clock import Clock, FaultyClock
 from .determinism_guard import check_code
 from .links import Link
 
 SEND: Final = 0
-SET: Final = 1
-ANSWER: Final = 2
+SET_TIMER: Final = 1
+COMPLETE: Final = 2
 
 OUTCOMES = get_args(Outcome)
 
@@ -53,10 +53,10 @@ class HandlerError(CrashError):
         super().__init__(sentence, Origin(CRASH, normalize_message(sentence)))
 
 
-class Fitting(partial[Node]):
+class ConfiguringFactory(partial[Node]):
     """A node factory that also configures the node's host."""
 
-    def fit(self, host: "Host") -> None:
+    def configure(self, host: "Host") -> None:
         """Configure the host before each boot."""
 
 
@@ -76,7 +76,7 @@ class Part:
     def __init__(self, host: "Host", path: str, instance: Node) -> None:
         self.path = path
         self.instance = instance
-        self.handlers = functions_of(type(instance))
+        self.handlers = message_handlers(type(instance))
         self.timers: dict[str, tuple[str, Handler]] = {}
         self.context: NodeContext = host.context(host, self)
 
@@ -94,24 +94,48 @@ class Host:
     """The runtime's view of one node. `make` creates the node object at each boot."""
 
     __slots__ = (
-        "__dict__", "_seed", "_world", "backlog", "blocked", "clock", "context", "disk", "epoch", "held", "is_client",
-        "key", "last_sync", "let_go", "lines", "links", "make", "mark", "name", "open", "outputs", "parts", "role",
-        "syncs", "tickets", "timers", "wrong",
+        "__dict__",
+        "_reference_clock",
+        "_seed",
+        "backlog",
+        "blocked",
+        "clock",
+        "context",
+        "disk",
+        "epoch",
+        "held",
+        "is_client",
+        "key",
+        "last_sync",
+        "let_go",
+        "lines",
+        "links",
+        "make",
+        "mark",
+        "name",
+        "open",
+        "outputs",
+        "parts",
+        "role",
+        "syncs",
+        "tickets",
+        "timers",
+        "wrong",
     )  # fmt: skip
 
-    tries = 0
+    start_attempts = 0
     """A node serves as soon as it is started."""
 
-    def __init__(self, name: str, make: Callable[[], Node], seed: int, world: Clock, is_client: bool) -> None:
+    def __init__(self, name: str, make: Callable[[], Node], seed: int, reference_clock: Clock, is_client: bool) -> None:
         self.name = name
         self.key = zlib.crc32(name.encode())
         """Identifies the node in keyed random draws."""
         self.make = make
         self.is_client = is_client
-        self.clock = world
-        self.wrong: WrongClock | None = None
+        self.clock = reference_clock
+        self.wrong: FaultyClock | None = None
         """The same object as `clock` once a clock fault has hit the node."""
-        self._world = world
+        self._reference_clock = reference_clock
         self.epoch = -1
         self.disk = Disk()
         self.links: dict[str, Link] = {}
@@ -143,10 +167,10 @@ class Host:
         """The node itself; only while it is up."""
         return self.parts[""].instance
 
-    def go_wrong(self) -> WrongClock:
+    def use_faulty_clock(self) -> FaultyClock:
         """Return the node's faulty clock, which replaces the reference clock on first use."""
         if self.wrong is None:
-            self.clock = self.wrong = WrongClock(self._world)
+            self.clock = self.wrong = FaultyClock(self._reference_clock)
         return self.wrong
 
     def believes(self) -> str:
@@ -178,10 +202,10 @@ class Host:
         """Begin the next epoch with a new node object. Return its parts in start order, nested nodes first."""
         self.epoch += 1
         self.blocked = False
-        if isinstance(self.make, Fitting):
-            self.make.fit(self)
-        instance = made(self.name, self.make)
-        self.parts = {path: Part(self, path, node) for path, node in nested("", instance)}
+        if isinstance(self.make, ConfiguringFactory):
+            self.make.configure(self)
+        instance = construct_node(self.name, self.make)
+        self.parts = {path: Part(self, path, node) for path, node in nested_nodes("", instance)}
         return list(reversed(self.parts.values()))
 
     def restore(self) -> None:
@@ -193,12 +217,12 @@ class Host:
         except Exception as error:
             reason = f"{type(error).__name__}: {error}"
             raise ContractError(f"{self.name}: its state cannot be pickled: {reason}") from error
-        for path, node in nested("", copy):
+        for path, node in nested_nodes("", copy):
             self.parts[path].instance = node
 
     def write(self, text: str) -> None:
         """Add a line to the node's log."""
-        self.lines.append(f"{self._world.now / 1e9:.6f} {text}")
+        self.lines.append(f"{self._reference_clock.now / 1e9:.6f} {text}")
 
 
 class NodeContext:
@@ -262,7 +286,7 @@ class NodeContext:
         host = self._host
         ticket = host.tickets = host.tickets + 1
         host.timers[key] = (ticket, self._part, function, args)
-        host.outputs.append((SET, key, ticket, delay))
+        host.outputs.append((SET_TIMER, key, ticket, delay))
 
     def cancel_timer(self, name: str) -> None:
         """Cancel a timer, even one that is still among the buffered outputs."""
@@ -278,7 +302,7 @@ class NodeContext:
             raise ContractError(f"the error is a {type(error).__name__}: pass a string or None")
         check_value(output, f"the output of {op.f}")
         error_text = None if error is None else encodable(error)
-        self._host.outputs.append((ANSWER, op, outcome, output, error_text))
+        self._host.outputs.append((COMPLETE, op, outcome, output, error_text))
 
     def log(self, text: str) -> None:
         """Write a line to the node's log at once."""
@@ -319,7 +343,7 @@ def _nothing() -> None:
     pass
 
 
-def made(name: str, make: Callable[[], Node]) -> Node:
+def construct_node(name: str, make: Callable[[], Node]) -> Node:
     """Construct a node. Raise ContractError if the factory fails or does not return a Node."""
     try:
         node = make()
@@ -333,11 +357,11 @@ def made(name: str, make: Callable[[], Node]) -> Node:
 
 def messages_of(makers: Mapping[str, Callable[[], Node]]) -> tuple[str, ...]:
     """Return the sorted names of the message classes that the nodes and their nested nodes handle."""
-    nodes = [node for name, make in makers.items() for _, node in nested("", made(name, make))]
-    return tuple(sorted({message.__name__ for node in nodes for message in functions_of(type(node))}))
+    nodes = [node for name, make in makers.items() for _, node in nested_nodes("", construct_node(name, make))]
+    return tuple(sorted({message.__name__ for node in nodes for message in message_handlers(type(node))}))
 
 
-def functions_of(node: type[Node]) -> dict[type[Message], Handler]:
+def message_handlers(node: type[Node]) -> dict[type[Message], Handler]:
     """Return a node class's handlers, keyed by message class.
 
     Raises ContractError if static checks show that the class violates the node contract.
@@ -352,8 +376,8 @@ def functions_of(node: type[Node]) -> dict[type[Message], Handler]:
 _functions: dict[type[Node], dict[type[Message], Handler]] = {}
 
 
-def nested(path: str, node: Node) -> Iterator[tuple[str, Node]]:
+def nested_nodes(path: str, node: Node) -> Iterator[tuple[str, Node]]:
     """Yield the path and object of the node and of each nested node, parents first."""
     yield path, node
     for name, inner in node.subnodes.items():
-        yield from nested(f"{path}/{name}" if path else name, inner)
+        yield from nested_nodes(f"{path}/{name}" if path else name, inner)

@@ -18,16 +18,16 @@ from splitbrain.systems.codec import check_message, tag
 from splitbrain.systems.node import Message
 from splitbrain.systems.services.segments import Datagram, Rst, after_loss
 
-STEPS = 4095
+QUANTILE_MASK = 4095
 """A bit mask that selects one of a distribution's 4,096 quantiles."""
 
-JITTER = 1023
+JITTER_MASK = 1023
 """A mask: delays differ by up to this many nanoseconds from a quantile, so that ties are rare."""
 
-DUPLICATE_AFTER = 20_000_000
+MAX_DUPLICATE_DELAY_NS = 20_000_000
 """The default maximum delay of a duplicate after its original, in nanoseconds."""
 
-_FRACTION = (1 << 53) - 1
+_MANTISSA_MASK = (1 << 53) - 1
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class NetworkProfile:
 Parcel = tuple[int, Any, str, int]
 """A held message: (sequence number, message, path of the nested node, send time)."""
 
-place = itemgetter(3, 0)
+send_order = itemgetter(3, 0)
 """The sort key for send order. A parcel that was released and held again has a new number, but its old time."""
 
 
@@ -65,7 +65,7 @@ class Link:
     """
 
     __slots__ = (
-        "affected", "cuts", "dst", "faulty", "kept", "keys", "latest", "ordered", "reliable", "rules", "src", "taps",
+        "affected", "cuts", "dst", "faulty", "held", "keys", "latest", "ordered", "reliable", "rules", "src", "taps",
     )  # fmt: skip
 
     def __init__(self, src: str, dst: str, *, ordered: bool = False, reliable: bool = False) -> None:
@@ -73,7 +73,7 @@ class Link:
         self.dst = dst
         self.ordered = ordered
         self.reliable = reliable
-        self.kept: dict[int, list[Parcel]] = {}
+        self.held: dict[int, list[Parcel]] = {}
         self.latest = 0
         self.cuts: dict[int, Effect] = {}
         self.rules: dict[int, tuple[Fault, Effect]] = {}
@@ -105,24 +105,26 @@ class Link:
         self.taps.add(unit)
         self.faulty = True
 
-    def mend(self, unit: int) -> list["Parcel"]:
+    def restore(self, unit: int) -> list["Parcel"]:
         """End one fault on this link. Return its held messages in send order, except any that another fault holds."""
         self.cuts.pop(unit, None)
         self.rules.pop(unit, None)
         self.taps.discard(unit)
         self.faulty = bool(self.cuts or self.rules or self.taps)
-        if unit not in self.kept:
+        if unit not in self.held:
             return []
-        parcels = sorted(self.kept.pop(unit), key=place if self.ordered else itemgetter(0))
-        return [parcel for parcel in parcels if not self._held(parcel) and not self._waits_for_earlier(parcel)]
+        parcels = sorted(self.held.pop(unit), key=send_order if self.ordered else itemgetter(0))
+        return [
+            parcel for parcel in parcels if not self._hold_if_link_held(parcel) and not self._waits_for_earlier(parcel)
+        ]
 
     def affected_messages(self) -> list[AffectedMessage]:
         return [AffectedMessage(unit, self.src, self.dst, name, sent) for unit, name, sent in self.affected]
 
     def lose_unsent(self) -> None:
         """Lose the TCP segments that wait at the sender for a cut to end, because its machine has lost power."""
-        for unit in self.cuts.keys() & self.kept.keys():
-            self.kept[unit] = [(number, after_loss(data), path, sent) for number, data, path, sent in self.kept[unit]]
+        for unit in self.cuts.keys() & self.held.keys():
+            self.held[unit] = [(number, after_loss(data), path, sent) for number, data, path, sent in self.held[unit]]
             if Rst not in self.keys:
                 self.key_of(Rst)
 
@@ -130,18 +132,18 @@ class Link:
         """On an ordered link, queue the message behind one sent no later that another fault holds, if any."""
         if not self.ordered:
             return False
-        for others in self.kept.values():
+        for others in self.held.values():
             if any(other[3] <= parcel[3] for other in others):
                 others.append(parcel)
                 return True
         return False
 
-    def _held(self, parcel: "Parcel") -> bool:
+    def _hold_if_link_held(self, parcel: "Parcel") -> bool:
         """Hold the message if a `links.hold` fault is active, and return whether it was held."""
         for unit, (fault, effect) in self.rules.items():
             if fault.family == "links.hold":
                 effect.count += 1
-                self.kept.setdefault(unit, []).append(parcel)
+                self.held.setdefault(unit, []).append(parcel)
                 return True
         return False
 
@@ -157,7 +159,7 @@ class Link:
         if not self.reliable or isinstance(parcel[1], Datagram):
             return "drop"
         # The first cut holds it. If another cut is still active when that one ends, the message comes here again.
-        self.kept.setdefault(next(iter(self.cuts)), []).append(parcel)
+        self.held.setdefault(next(iter(self.cuts)), []).append(parcel)
         return "hold"
 
     def copies(self, parcel: "Parcel", name: str, key: int, n: int, root: int) -> list[int] | str:
@@ -167,13 +169,13 @@ class Link:
         """
         if self.cuts:
             return self.drop(parcel)
-        if self._held(parcel):
+        if self._hold_if_link_held(parcel):
             return "hold"
 
         extra = 0
         copies = []
         for unit, (fault, effect) in self.rules.items():
-            follows = self.ordered and unit in self.kept  # Nothing may overtake the messages that this fault holds.
+            follows = self.ordered and unit in self.held  # Nothing may overtake the messages that this fault holds.
             if not follows and (fault.type not in ("", name) or chance(key, n, root, unit, 0) >= fault.rate):
                 continue
             effect.count += 1
@@ -182,12 +184,12 @@ class Link:
             if fault.family == "messages.loss":
                 return "drop"
             if fault.family == "messages.hold":
-                self.kept.setdefault(unit, []).append(parcel)
+                self.held.setdefault(unit, []).append(parcel)
                 return "hold"
             if fault.family == "messages.delay":
                 extra += int(amount * fault.delay)
             else:
-                copies.append(int(amount * (fault.delay or DUPLICATE_AFTER)))
+                copies.append(int(amount * (fault.delay or MAX_DUPLICATE_DELAY_NS)))
         return [extra, *copies]
 
 
@@ -201,15 +203,15 @@ def _identity(src: str, dst: str, message: type[Message]) -> int:
 
 def chance(*identity: int) -> float:
     """Return a keyed draw from [0, 1). The hash of a tuple of integers does not depend on the hash seed."""
-    return (hash(identity) & _FRACTION) / (_FRACTION + 1)
+    return (hash(identity) & _MANTISSA_MASK) / (_MANTISSA_MASK + 1)
 
 
 @cache
 def log_uniform(low: int, high: int) -> tuple[int, ...]:
     """Tabulate a log-uniform distribution as integer quantiles, so a draw is the same lookup on every machine."""
-    return tuple(int(low * (high / low) ** ((step + 0.5) / (STEPS + 1))) for step in range(STEPS + 1))
+    return tuple(int(low * (high / low) ** ((step + 0.5) / (QUANTILE_MASK + 1))) for step in range(QUANTILE_MASK + 1))
 
 
 def pick(quantiles: tuple[int, ...], *identity: int) -> int:
     """Return a keyed draw from the distribution."""
-    return quantiles[hash(identity) & STEPS]
+    return quantiles[hash(identity) & QUANTILE_MASK]

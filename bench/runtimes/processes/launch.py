@@ -5,7 +5,7 @@ import shutil
 import sys
 from typing import Final
 
-PATIENCE: Final = 30.0
+RESPONSE_TIMEOUT_SECONDS: Final = 30.0
 """The timeout for a server's response, in seconds. It normally takes a millisecond, but longer under load."""
 
 
@@ -14,6 +14,6 @@ def search_path() -> str:
     return os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
 
 
-def dying_with_us() -> tuple[str, ...]:
+def die_with_parent_prefix() -> tuple[str, ...]:
     """Return a command prefix that makes the kernel kill the child when this process exits; () without setpriv."""
     return ("setpriv", "--pdeathsig", "KILL", "--") if shutil.which("setpriv") else ()

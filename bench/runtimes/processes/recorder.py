@@ -15,12 +15,12 @@ from splitbrain.support.units import SECOND
 
 from ..nodes.clock import RunClock
 
-MOST_LINES: Final = 5000
+MAX_LINES: Final = 5000
 """Of each server, the record has at most this many lines. The log files have all."""
-MOST_READ: Final = 20 * MOST_LINES
+MAX_SCANNED_LINES: Final = 20 * MAX_LINES
 """The most lines to scan per log. Without this limit, a log without timestamps would be read to its end."""
-LONGEST_LINE: Final = 1000
-_STAMP: Final = re.compile(
+MAX_LINE_CHARS: Final = 1000
+_TIMESTAMP: Final = re.compile(
     r"(?:(?P<day>\d{4}[-/]\d\d[-/]\d\d|\d\d [A-Z][a-z]{2} \d{4})(?:T| +))?"
     r"(?<![\d:])(?P<hour>\d?\d)(?P<rest>:\d\d:\d\d(?:[.,]\d+)?)(?P<zone>Z|[-+]\d\d:?\d\d)?"
 )
@@ -38,14 +38,14 @@ class Recorder:
         """The start and end times of the adapter call for each completed operation."""
         self._program_exits: list[str] = []
         self._deaths: Counter[str] = Counter()
-        self._asked: dict[int, str] = {}
+        self._server_by_operation: dict[int, str] = {}
         self._clock = clock
-        self._changes: dict[str, list[tuple[int, str]]] = {}
+        self._role_changes: dict[str, list[tuple[int, str]]] = {}
         self._lock = threading.Lock()
 
     def sent(self, operation: int, server: str) -> None:
         """Note the server of an operation; "" if the client has not said which it is."""
-        self._asked[operation] = "" if self._ignores_servers else server
+        self._server_by_operation[operation] = "" if self._ignores_servers else server
 
     def timed(self, operation: int, started: int, ended: int) -> None:
         """Note a worker's times for an operation, by the machine's monotonic clock."""
@@ -76,12 +76,12 @@ class Recorder:
 
     def server_of(self, operation: int) -> str:
         """The server of an operation; "" if it is not known."""
-        return self._asked.get(operation, "")
+        return self._server_by_operation.get(operation, "")
 
     def role(self, server: str, role: str) -> None:
         """Record a server's current role; "" if it has none or does not respond."""
         with self._lock:
-            changes = self._changes.setdefault(server, [])
+            changes = self._role_changes.setdefault(server, [])
             if not changes or changes[-1][1] != role:
                 changes.append((self._clock.origin + self._clock.now, role))  # the origin moves when all are ready
 
@@ -92,17 +92,17 @@ class Recorder:
         for server, path in logs.items():
             if path is not None:
                 with suppress(OSError), path.open(encoding="utf-8", errors="replace") as file:
-                    lines += islice(lines_of(server, islice(file, MOST_READ), began, end), MOST_LINES)
+                    lines += islice(lines_of(server, islice(file, MAX_SCANNED_LINES), began, end), MAX_LINES)
         return ServerRecord(
             names=tuple(logs),
-            asked={operation: server for operation, server in self._asked.items() if server},
+            asked={operation: server for operation, server in self._server_by_operation.items() if server},
             roles=tuple(span for server in logs for span in self._spans(server, end)),
             logs=tuple(sorted(lines, key=lambda line: line.time)),
             unconfirmed=tuple(unconfirmed),
         )
 
     def _spans(self, server: str, end: int) -> Iterator[RoleSpan]:
-        changes = [(min(max(0, at - self._clock.origin), end), role) for at, role in self._changes.get(server, ())]
+        changes = [(min(max(0, at - self._clock.origin), end), role) for at, role in self._role_changes.get(server, ())]
         for (start, role), (stop, _) in pairwise([*changes, (end, "")]):
             if role and start < stop:
                 yield RoleSpan(server, role, start, stop)
@@ -115,11 +115,11 @@ def lines_of(server: str, log: Iterable[str], began: float, end: int) -> Iterato
     """
     at = -1
     for text in log:
-        if stamp := _STAMP.search(text, 0, 120):
+        if stamp := _TIMESTAMP.search(text, 0, 120):
             with suppress(ValueError, OverflowError):  # it only looks like a time
                 at = round((_seconds(stamp, began) - began) * 1e6) * 1000
         if 0 <= at <= end and text.strip():
-            yield LogLine(server, at, text.rstrip()[:LONGEST_LINE])
+            yield LogLine(server, at, text.rstrip()[:MAX_LINE_CHARS])
 
 
 def _seconds(stamp: re.Match[str], near: float) -> float:

@@ -13,23 +13,25 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from .throttling import tree
-from .workspace import MARK, Process, marked, start_of, state
+from .throttling import process_tree
+from .workspace import MARK_VARIABLE, Process, marked_pids, start_time_of, state
 
-FINEST: Final = 0.002
+POLL_INTERVAL_SECONDS: Final = 0.002
 """Seconds between polls while waiting for processes to stop or exit."""
 
 
-class Processes:
+class ServerProcesses:
     """The processes of one server. `mark` identifies them, and `log` receives their output."""
 
     def __init__(self, mark: str, log: Path) -> None:
         self._mark = mark
         self._log = log
         self._started: list[subprocess.Popen[bytes]] = []
-        self._behind: list[int] = []
+        self._daemon_pids: list[int] = []
 
-    def talk(self, command: Sequence[str], environment: Mapping[str, str], directory: Path) -> subprocess.Popen[bytes]:
+    def start_with_pipes(
+        self, command: Sequence[str], environment: Mapping[str, str], directory: Path
+    ) -> subprocess.Popen[bytes]:
         """Start a command with pipes as its standard input and output."""
         with self._log.open("ab") as log:
             process = subprocess.Popen(
@@ -40,7 +42,7 @@ class Processes:
                 bufsize=0,
                 cwd=directory,
                 start_new_session=True,
-                env={**os.environ, **environment, MARK: self._mark},
+                env={**os.environ, **environment, MARK_VARIABLE: self._mark},
             )
         self._started.append(process)
         return process
@@ -57,13 +59,13 @@ class Processes:
                         stderr=log,
                         cwd=directory,
                         start_new_session=True,
-                        env={**os.environ, **environment, MARK: self._mark},
+                        env={**os.environ, **environment, MARK_VARIABLE: self._mark},
                     )
                 )
         return [process.pid for process in self._started]
 
     @property
-    def ended(self) -> int | None:
+    def exit_code(self) -> int | None:
         """The exit code of a command that has exited, or None if all are running.
 
         A daemonized command, which exited with 0 and left background processes, counts as running.
@@ -73,7 +75,7 @@ class Processes:
 
     def all(self) -> list[Process]:
         """Return all the server's live processes, with their start times."""
-        found = ((pid, start_of(pid)) for pid in self._found())
+        found = ((pid, start_time_of(pid)) for pid in self._live_pids())
         return [Process(pid, started) for pid, started in found if started is not None]
 
     def kill(self) -> None:
@@ -82,16 +84,16 @@ class Processes:
         while self._signal(signal.SIGKILL):
             for process in self._started:
                 process.poll()
-            time.sleep(FINEST)
+            time.sleep(POLL_INTERVAL_SECONDS)
         for process in self._started:
             process.wait()
         self._started.clear()
-        self._behind.clear()
+        self._daemon_pids.clear()
 
     def pause(self) -> None:
         """Stop all of them (SIGSTOP), and wait until they have stopped."""
         while any(state(pid) not in "TtZX" for pid in self._signal(signal.SIGSTOP)):
-            time.sleep(FINEST)
+            time.sleep(POLL_INTERVAL_SECONDS)
 
     def resume(self) -> None:
         """Resume all processes (SIGCONT)."""
@@ -99,19 +101,19 @@ class Processes:
 
     def _in_background(self) -> bool:
         """Return whether a process is alive that does not descend from a running command."""
-        if not any(state(pid) not in "ZX" for pid in self._behind):
+        if not any(state(pid) not in "ZX" for pid in self._daemon_pids):
             running = [process.pid for process in self._started if process.poll() is None]
-            descendants = {descendant.pid for pid in running for descendant in tree(pid)}
-            self._behind = [pid for pid in self._found() if pid not in descendants]
-        return bool(self._behind)
+            descendants = {descendant.pid for pid in running for descendant in process_tree(pid)}
+            self._daemon_pids = [pid for pid in self._live_pids() if pid not in descendants]
+        return bool(self._daemon_pids)
 
     def _signal(self, number: int) -> list[int]:
         """Signal all live processes, and return their pids."""
-        pids = self._found()
+        pids = self._live_pids()
         for pid in pids:
             with suppress(ProcessLookupError):
                 os.kill(pid, number)
         return pids
 
-    def _found(self) -> list[int]:
-        return list(marked(self._mark, {process.pid for process in self._started}))
+    def _live_pids(self) -> list[int]:
+        return list(marked_pids(self._mark, {process.pid for process in self._started}))

@@ -9,7 +9,7 @@ from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.nemesis.injection.primitives import ServerState
 from splitbrain.support.units import MILLISECOND
 
-from .throttling import FileLimit, Slow
+from .throttling import CpuThrottle, FileLimit
 from .workspace import Process
 
 
@@ -28,18 +28,18 @@ S = TypeVar("S", bound=Supervised)
 
 
 @dataclass
-class _Shortage:
+class _ResourceFault:
     """One resource fault at one server."""
 
     fault: Fault
     effect: Effect
-    slow: Slow | None = None
+    throttle: CpuThrottle | None = None
     limit: FileLimit | None = None
 
-    def suspend(self) -> None:
-        if self.slow is not None:
-            self.effect.count += self.slow.end() // MILLISECOND
-            self.slow = None
+    def stop_throttling(self) -> None:
+        if self.throttle is not None:
+            self.effect.count += self.throttle.end() // MILLISECOND
+            self.throttle = None
 
 
 class Supervisor(Generic[S]):
@@ -50,52 +50,52 @@ class Supervisor(Generic[S]):
     """
 
     def __init__(self, servers: Mapping[str, S]) -> None:
-        self.seen = servers
-        self._shortages: dict[str, dict[int, _Shortage]] = {name: {} for name in servers}
+        self.states = servers
+        self._resource_faults: dict[str, dict[int, _ResourceFault]] = {name: {} for name in servers}
 
     def start(self, name: str) -> None:
-        self.seen[name].start()
-        self._slow_down(name)
+        self.states[name].start()
+        self._start_throttling(name)
 
     def kill(self, name: str, family: Family) -> None:
-        self._suspend(name)
-        self.seen[name].kill(family)
+        self._stop_throttling(name)
+        self.states[name].kill(family)
 
     def pause(self, name: str) -> None:
-        self._suspend(name)
-        self.seen[name].pause()
+        self._stop_throttling(name)
+        self.states[name].pause()
 
     def resume(self, name: str) -> None:
-        self.seen[name].resume()
-        self._slow_down(name)
+        self.states[name].resume()
+        self._start_throttling(name)
 
-    def hamper(self, name: str, fault: Fault, effect: Effect) -> None:
+    def restrict(self, name: str, fault: Fault, effect: Effect) -> None:
         """Make a server slow, or let it open no further files."""
-        resource_fault = self._shortages[name][fault.unit] = _Shortage(fault, effect)
+        resource_fault = self._resource_faults[name][fault.unit] = _ResourceFault(fault, effect)
         if fault.family == "cpu.slow":
-            self._slow_down(name)
+            self._start_throttling(name)
         else:
-            resource_fault.limit = FileLimit(self.seen[name].processes)
+            resource_fault.limit = FileLimit(self.states[name].processes)
             effect.count += resource_fault.limit.count
 
-    def relieve(self, name: str, unit: int) -> None:
-        resource_fault = self._shortages[name].pop(unit)
-        resource_fault.suspend()
+    def lift_restriction(self, name: str, unit: int) -> None:
+        resource_fault = self._resource_faults[name].pop(unit)
+        resource_fault.stop_throttling()
         if resource_fault.limit is not None:
             resource_fault.limit.end()
 
     def close(self) -> None:
         """Stop throttling all servers."""
-        for name, resource_faults in self._shortages.items():
-            self._suspend(name)
+        for name, resource_faults in self._resource_faults.items():
+            self._stop_throttling(name)
             resource_faults.clear()
 
-    def _suspend(self, name: str) -> None:
-        for resource_fault in self._shortages[name].values():
-            resource_fault.suspend()
+    def _stop_throttling(self, name: str) -> None:
+        for resource_fault in self._resource_faults[name].values():
+            resource_fault.stop_throttling()
 
-    def _slow_down(self, name: str) -> None:
-        server = self.seen[name]
-        for resource_fault in self._shortages[name].values():
-            if resource_fault.fault.family == "cpu.slow" and resource_fault.slow is None and not server.blocked:
-                resource_fault.slow = Slow(server.processes, resource_fault.fault.rate)
+    def _start_throttling(self, name: str) -> None:
+        server = self.states[name]
+        for resource_fault in self._resource_faults[name].values():
+            if resource_fault.fault.family == "cpu.slow" and resource_fault.throttle is None and not server.blocked:
+                resource_fault.throttle = CpuThrottle(server.processes, resource_fault.fault.rate)

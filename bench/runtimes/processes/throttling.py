@@ -12,55 +12,55 @@ from typing import Final, TypeAlias
 
 from splitbrain.support.linux import pidfd_open, pidfd_send_signal
 
-from .workspace import Process, start_of
+from .workspace import Process, start_time_of
 
-PERIOD: Final = 0.05
+PERIOD_SECONDS: Final = 0.05
 """The length of one stop-and-run cycle, in seconds. It is shorter than typical failure detection timeouts."""
 
-Those: TypeAlias = Callable[[], Sequence[Process]]
+ProcessFinder: TypeAlias = Callable[[], Sequence[Process]]
 """A callback that returns the current target processes, such as `partial(process_tree, pid)`."""
 
 
-def tree(root: int) -> list[Process]:
+def process_tree(root: int) -> list[Process]:
     """The process and all that descend from it at present, parents first; [] if it has ended."""
-    started = start_of(root)
+    started = start_time_of(root)
     processes = [] if started is None else [Process(root, started)]
     for process in processes:
         for child in _children(process.pid):
-            child_started = start_of(child)
+            child_started = start_time_of(child)
             if child_started is not None and all(child != known.pid for known in processes):
                 processes.append(Process(child, child_started))
     return processes
 
 
-class Slow:
+class CpuThrottle:
     """Throttles processes by stopping them (SIGSTOP) for the fraction `share` of each period.
 
     A background thread does this until `end`. No other code may stop or resume the processes meanwhile. Signals go
     through pidfds, so a reused pid is never hit.
     """
 
-    def __init__(self, find_processes: Those, share: float, period: float = PERIOD) -> None:
+    def __init__(self, find_processes: ProcessFinder, share: float, period: float = PERIOD_SECONDS) -> None:
         self._find_processes = find_processes
-        self._still = share * period
-        self._runs = (1 - share) * period
-        self._over = threading.Event()
-        self._stood = 0
-        self._thread = threading.Thread(target=self._go, daemon=True)
+        self._stop_seconds = share * period
+        self._run_seconds = (1 - share) * period
+        self._ended = threading.Event()
+        self._stopped_ns = 0
+        self._thread = threading.Thread(target=self._throttle, daemon=True)
         self._thread.start()
 
     def end(self) -> int:
         """Stop throttling, and return the total stopped time in nanoseconds."""
-        self._over.set()
+        self._ended.set()
         self._thread.join()
-        return self._stood
+        return self._stopped_ns
 
-    def _go(self) -> None:
-        while not self._over.is_set():
-            with _still(self._find_processes) as since:
-                self._over.wait(self._still)
-                self._stood += 0 if since is None else time.monotonic_ns() - since
-            self._over.wait(self._runs)
+    def _throttle(self) -> None:
+        while not self._ended.is_set():
+            with _stopped(self._find_processes) as since:
+                self._ended.wait(self._stop_seconds)
+                self._stopped_ns += 0 if since is None else time.monotonic_ns() - since
+            self._ended.wait(self._run_seconds)
 
 
 class FileLimit:
@@ -70,25 +70,25 @@ class FileLimit:
     privileges. A program that raises its own limit therefore undoes the fault.
     """
 
-    def __init__(self, find_processes: Those) -> None:
+    def __init__(self, find_processes: ProcessFinder) -> None:
         self._find_processes = find_processes
-        self._before: dict[Process, int] = {}
+        self._original_limits: dict[Process, int] = {}
         for process in find_processes():
             with suppress(OSError):
                 soft, hard = resource.prlimit(process.pid, resource.RLIMIT_NOFILE)
                 resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (min(_lowest_free(process.pid), soft), hard))
-                self._before[process] = soft
+                self._original_limits[process] = soft
 
     @property
     def count(self) -> int:
         """How many processes were limited."""
-        return len(self._before)
+        return len(self._original_limits)
 
     def end(self) -> None:
         """Restore the limits, including the inherited limits of new processes."""
-        usual = next(iter(self._before.values()), None)
+        usual = next(iter(self._original_limits.values()), None)
         for process in self._find_processes():
-            soft = self._before.get(process, usual)
+            soft = self._original_limits.get(process, usual)
             if soft is not None:
                 with suppress(OSError):
                     hard = resource.prlimit(process.pid, resource.RLIMIT_NOFILE)[1]
@@ -96,7 +96,7 @@ class FileLimit:
 
 
 @contextmanager
-def _still(find_processes: Those) -> Iterator[int | None]:
+def _stopped(find_processes: ProcessFinder) -> Iterator[int | None]:
     """Stop the processes during the block. Yield the monotonic time of the first stop, or None if there was none.
 
     The search is repeated to find children forked before their parent stopped, which may take a while.
@@ -128,7 +128,7 @@ def _stop(process: Process) -> int:
     except OSError:
         return -1
     try:
-        if start_of(process.pid) == process.started:
+        if start_time_of(process.pid) == process.started:
             pidfd_send_signal(handle, signal.SIGSTOP)
             return handle
     except OSError:

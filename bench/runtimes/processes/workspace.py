@@ -17,9 +17,9 @@ from typing import Final, NamedTuple
 from splitbrain.errors import RunDirectoryError
 from splitbrain.systems.temporary import MARKER, TemporaryDirectory, abandoned
 
-RECORD: Final = "owned"
+PROCESS_LIST_FILE: Final = "owned"
 """The file in a workspace that names the processes: one on each line, the bench itself first."""
-MARK: Final = "SPLITBRAIN_SERVER"
+MARK_VARIABLE: Final = "SPLITBRAIN_SERVER"
 """The environment variable that marks an external server's processes with their workspace and server."""
 
 _PR_SET_PDEATHSIG: Final = 1
@@ -45,14 +45,14 @@ class Workspace:
         self._directory = TemporaryDirectory()
         self.path = self._directory.path
         try:
-            self._record = (self.path / RECORD).open("a", encoding="ascii")
+            self._record = (self.path / PROCESS_LIST_FILE).open("a", encoding="ascii")
         except OSError as error:
             raise RunDirectoryError(f"{error.filename}: cannot be created: {error.strerror}") from None
-        self.own(os.getpid())
+        self.register_process(os.getpid())
 
-    def own(self, pid: int) -> None:
+    def register_process(self, pid: int) -> None:
         """Add a process to the list."""
-        started = start_of(pid)
+        started = start_time_of(pid)
         if started is not None:
             self._record.write(f"{pid} {started}\n")
             self._record.flush()
@@ -64,7 +64,7 @@ class Workspace:
         keep, self._keep = self._keep, None
         if keep is not None:
             try:
-                shutil.copytree(self.path, keep, symlinks=True, ignore=_no_data)
+                shutil.copytree(self.path, keep, symlinks=True, ignore=_non_data_entries)
             except OSError as error:  # This may combine the errors of several files.
                 self.problem = f"not all data could be saved in {keep}: {error}; try another --runs-dir"
         self._directory.close()
@@ -82,10 +82,10 @@ def clean() -> Removed:
     workspaces = processes = 0
     for directory in abandoned():
         recorded = _recorded(directory)
-        is_owner_alive = _alive(recorded[0]) if recorded else start_of(_maker(directory)) is not None
+        is_owner_alive = _alive(recorded[0]) if recorded else start_time_of(_creator_pid(directory)) is not None
         if is_owner_alive:
             continue  # earlier versions take no lock
-        alive = set(marked(f"{directory}/", {child.pid for child in recorded[1:] if _alive(child)}))
+        alive = set(marked_pids(f"{directory}/", {child.pid for child in recorded[1:] if _alive(child)}))
         for pid in alive:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -95,21 +95,21 @@ def clean() -> Removed:
     return Removed(workspaces, processes)
 
 
-def start_of(pid: int) -> int | None:
+def start_time_of(pid: int) -> int | None:
     """When a process started, in clock ticks since boot; None if it has ended."""
     try:
-        fields = _fields(pid)
+        fields = _stat_fields(pid)
     except OSError:
         return None
     return None if fields[0] in "ZX" else int(fields[19])
 
 
-def cpu_of(pid: int, *, ended_children: bool = False) -> float:
+def cpu_seconds_of(pid: int, *, ended_children: bool = False) -> float:
     """Return a process's CPU time in seconds; 0 if it has exited, or if this is not Linux."""
     if not sys.platform.startswith("linux"):
         return 0.0
     try:
-        user, system, children_user, children_system = map(int, _fields(pid)[11:15])
+        user, system, children_user, children_system = map(int, _stat_fields(pid)[11:15])
     except (OSError, ValueError):
         return 0.0
     ticks = user + system
@@ -121,22 +121,22 @@ def cpu_of(pid: int, *, ended_children: bool = False) -> float:
 def state(pid: int) -> str:
     """Return a process's state code, such as `T` (stopped) or `Z` (zombie); `X` if it does not exist."""
     try:
-        return _fields(pid)[0]
+        return _stat_fields(pid)[0]
     except (OSError, IndexError):
         return "X"
 
 
-def marked(beginning: str, started: Collection[int] = ()) -> Iterator[int]:
+def marked_pids(beginning: str, started: Collection[int] = ()) -> Iterator[int]:
     """Yield the live processes whose mark starts with `beginning` or that are in `started`, and their descendants.
 
     Both tests are needed: some programs overwrite their environment (Redis, PostgreSQL), and others leave their parent.
     """
-    prefix = f"{MARK}={beginning}".encode()
+    prefix = f"{MARK_VARIABLE}={beginning}".encode()
     parents: dict[int, int] = {}
     roots = set(started)
     for pid in [int(name) for name in os.listdir("/proc") if name.isdigit()]:
         with contextlib.suppress(OSError, IndexError):
-            parents[pid] = int(_fields(pid)[1])
+            parents[pid] = int(_stat_fields(pid)[1])
             variables = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
             if any(variable.startswith(prefix) for variable in variables):
                 roots.add(pid)
@@ -149,13 +149,15 @@ def marked(beginning: str, started: Collection[int] = ()) -> Iterator[int]:
             yield pid
 
 
-def _no_data(folder: str, names: list[str]) -> list[str]:
+def _non_data_entries(folder: str, names: list[str]) -> list[str]:
     """Return the entries that `copytree` must skip: sockets, pipes, and the workspace's bookkeeping files."""
     paths = (Path(folder, name) for name in names)
-    return [path.name for path in paths if path.name in (RECORD, MARKER) or not (path.is_file() or path.is_dir())]
+    return [
+        path.name for path in paths if path.name in (PROCESS_LIST_FILE, MARKER) or not (path.is_file() or path.is_dir())
+    ]
 
 
-def _fields(pid: int) -> list[str]:
+def _stat_fields(pid: int) -> list[str]:
     """Return the fields of /proc/PID/stat, beginning with the state. Raises OSError if the process is gone."""
     stat = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace")
     return stat.rpartition(")")[2].split()  # its name, in parentheses, may contain anything
@@ -169,19 +171,19 @@ def die_with(parent: int) -> None:
             os._exit(0)  # The parent exited before the prctl call.
 
 
-def _maker(directory: Path) -> int:
+def _creator_pid(directory: Path) -> int:
     """Return the creator's pid from a workspace's name, for when it has not written its process list."""
     return int(directory.name.partition("-")[0])
 
 
 def _alive(process: Process) -> bool:
-    return start_of(process.pid) == process.started
+    return start_time_of(process.pid) == process.started
 
 
 def _recorded(directory: Path) -> list[Process]:
     """Return a workspace's recorded processes, the main process first. An incomplete last line is ignored."""
     try:
-        text = (directory / RECORD).read_text(encoding="ascii")
+        text = (directory / PROCESS_LIST_FILE).read_text(encoding="ascii")
     except OSError:
         return []
     lines = [line.split() for line in text.splitlines(keepends=True) if line.endswith("\n")]

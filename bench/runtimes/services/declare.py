@@ -14,9 +14,9 @@ from splitbrain.support.units import Duration
 from splitbrain.systems.external.declare import MINORITY
 from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
 
-from ..capabilities import ELSEWHERE
-from .import_path import place_of
-from .machine.modules import name_service
+from ..capabilities import USE_LINUX_ADVICE
+from .import_path import import_path_of
+from .machine.modules import register_service
 from .session import Ready, Session
 
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ def service(
         defaults: Defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are nanoseconds.
     """
     if not sys.platform.startswith("linux"):
-        raise UsageError(f"simulating an asyncio service needs Linux, but this is {sys.platform}: {ELSEWHERE}")
+        raise UsageError(f"simulating an asyncio service needs Linux, but this is {sys.platform}: {USE_LINUX_ADVICE}")
     from .cluster import Declaration  # The simulated kernel imports modules that only Linux has.
     from .processes import as_processes
 
@@ -85,21 +85,21 @@ def service(
     if iscoroutinefunction(leads):
         raise UsageError("leads is called inside each server and must not block: write `def leads() -> bool`")
 
-    leads_path = None if leads is None else place_of(leads, "leads")
-    ready_path = None if ready is None else place_of(ready, "ready")
+    leads_path = None if leads is None else import_path_of(leads, "leads")
+    ready_path = None if ready is None else import_path_of(ready, "ready")
     ports = _per_server_ports(port, servers)
     first_port = port if isinstance(port, int) else ports[0]
     declared = Declaration(
-        place_of(main, "main"), place_of(session, "session"), ready_path, first_port, leads_path, ports
+        import_path_of(main, "main"), import_path_of(session, "session"), ready_path, first_port, leads_path, ports
     )
 
     package_names = (packages,) if isinstance(packages, str) else packages
     for package in package_names:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
             raise UsageError(f"packages: there is no top-level package {package!r}: pass its import name")
-        name_service(package)
+        register_service(package)
     for path in filter(None, (declared.main, declared.session, leads_path)):
-        name_service(path.module)
+        register_service(path.module)
 
     simulated = System(
         name=name,

@@ -39,18 +39,18 @@ class ImportPath:
         return f"{self.module}.{self.name}"
 
 
-def place_of(thing: Any, what: str) -> ImportPath:
+def import_path_of(target: Any, parameter: str) -> ImportPath:
     """Return the import path of a function or class. Raise UsageError if it has none, as for a nested function."""
-    module, name = getattr(thing, "__module__", None), getattr(thing, "__qualname__", None)
-    if not callable(thing) or not module or not name or isinstance(thing, partial):
-        raise UsageError(f"{what} is a {type(thing).__name__}: pass a module-level function or class")
+    module, name = getattr(target, "__module__", None), getattr(target, "__qualname__", None)
+    if not callable(target) or not module or not name or isinstance(target, partial):
+        raise UsageError(f"{parameter} is a {type(target).__name__}: pass a module-level function or class")
     if "<" in name:
-        raise UsageError(f"{what} is {name}, which cannot be imported: define it at module level")
+        raise UsageError(f"{parameter} is {name}, which cannot be imported: define it at module level")
     file = getattr(sys.modules.get(module), "__file__", None)
     if module == "__main__":
         if file is None:
             raise UsageError(
-                f"{what} has no source file: define it in a module, because each node imports its own copy"
+                f"{parameter} has no source file: define it in a module, because each node imports its own copy"
             )
         module = Path(file).stem
     return ImportPath(module, name, file)

@@ -16,23 +16,23 @@ from typing import Any, Final
 from splitbrain.support.tracebacks import line_of
 
 from .machine.machine import Machine, PowerCut, here
-from .machine.unsupported import refuse
+from .machine.unsupported import unsupported_error
 from .network.names import look_up
 from .network.selector import Selector
 
-LOOPS: Final[Any] = asyncio.SelectorEventLoop.__mro__[1]
+SELECTOR_LOOP: Final[Any] = asyncio.SelectorEventLoop.__mro__[1]
 """`BaseSelectorEventLoop`, the base class of all selector loops."""
-NEW_LOOP: Final = LOOPS.__init__
-CLOSE: Final = LOOPS.close
-RUN: Final = BaseEventLoop.run_forever
-SET_RUNNING: Final = asyncio._set_running_loop
-SET_HOOKS: Final = sys.set_asyncgen_hooks
-NEW_TASK: Final = BaseEventLoop.create_task
-LOG_ERROR: Final = BaseEventLoop.default_exception_handler
+REAL_INIT: Final = SELECTOR_LOOP.__init__
+REAL_CLOSE: Final = SELECTOR_LOOP.close
+REAL_RUN_FOREVER: Final = BaseEventLoop.run_forever
+REAL_SET_RUNNING_LOOP: Final = asyncio._set_running_loop
+REAL_SET_ASYNCGEN_HOOKS: Final = sys.set_asyncgen_hooks
+REAL_CREATE_TASK: Final = BaseEventLoop.create_task
+REAL_EXCEPTION_HANDLER: Final = BaseEventLoop.default_exception_handler
 
 
 def _new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
-    NEW_LOOP(loop, Selector(machine) if selector is None else selector)
+    REAL_INIT(loop, Selector(machine) if selector is None else selector)
     if type(loop).time is BaseEventLoop.time:
         loop.time = machine.scheduler.time
     machine.loops[loop] = loop._selector
@@ -41,24 +41,24 @@ def _new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
 def _run(machine: Machine, loop: Any) -> None:
     if machine.dead:
         raise PowerCut
-    RUN(loop)
+    REAL_RUN_FOREVER(loop)
 
 
 def _close(machine: Machine, loop: Any) -> None:
     """Close the loop's original selector, even if the program has replaced it, as tests with a mock do."""
     if not loop.is_closed():
         loop._selector = machine.loops.get(loop, loop._selector)
-    CLOSE(loop)
+    REAL_CLOSE(loop)
 
 
 def _set_running(machine: Machine, loop: Any) -> None:
-    SET_RUNNING(loop)
+    REAL_SET_RUNNING_LOOP(loop)
     if machine.scheduler.running is machine.scheduler.main:
         machine.interpreter.loop = loop
 
 
 def _set_hooks(machine: Machine, *args: Any, **kwargs: Any) -> None:
-    SET_HOOKS(*args, **kwargs)
+    REAL_SET_ASYNCGEN_HOOKS(*args, **kwargs)
     if machine.scheduler.running is machine.scheduler.main:
         machine.interpreter.hooks = tuple(sys.get_asyncgen_hooks())
 
@@ -68,7 +68,7 @@ def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **opt
     if machine.dead:
         coro.close()
         raise PowerCut
-    task = NEW_TASK(loop, coro, name=name or f"Task-{next(machine.task_numbers)}", **options)
+    task = REAL_CREATE_TASK(loop, coro, name=name or f"Task-{next(machine.task_numbers)}", **options)
     machine.first_task = machine.first_task or weakref.ref(task)
     return task
 
@@ -77,8 +77,8 @@ def _log_error(machine: Machine, loop: Any, context: dict[str, Any]) -> None:
     """Log an error, and record the first unhandled exception. I/O errors are exempt, because faults cause them."""
     error = context.get("exception")
     if isinstance(error, Exception) and not isinstance(error, OSError | EOFError) and not machine.dead:
-        machine.unhandled = machine.unhandled or f"{type(error).__name__} at {line_of(error)}"
-    LOG_ERROR(loop, context)
+        machine.unhandled_error = machine.unhandled_error or f"{type(error).__name__} at {line_of(error)}"
+    REAL_EXCEPTION_HANDLER(loop, context)
 
 
 async def _look_up(machine: Machine, loop: Any, host: Any, port: Any, **options: Any) -> Any:
@@ -104,7 +104,7 @@ def waiting_frames(machine: Machine) -> Iterator[list[FrameType]]:
         yield frames
 
 
-def abandon(machine: Machine) -> None:
+def terminate_tasks(machine: Machine) -> None:
     """Terminate all of a node's suspended tasks, and mark its transports as closed."""
     for loop in machine.loops:
         loop.call_exception_handler = _ignore  # finalizers call it later, when no node runs
@@ -139,7 +139,7 @@ def _unwind(coroutine: Any) -> None:
         pass
 
 
-class _Ended:
+class _CountingEof:
     """A truthy replacement for `StreamReader._eof` that counts reads at EOF, which never reach the kernel."""
 
     def __init__(self, buffer: bytearray) -> None:
@@ -152,19 +152,19 @@ class _Ended:
 
 
 def _feed_eof(machine: Machine, reader: Any) -> None:
-    FEED_EOF(reader)
-    reader._eof = _Ended(reader._buffer)
+    REAL_FEED_EOF(reader)
+    reader._eof = _CountingEof(reader._buffer)
 
 
 def _set_policy(machine: Machine, policy: Any) -> None:
     """Accept the policies whose loops are known to be simulated. Another loop might use the real network."""
     modules = {kind.__module__ for kind in type(policy).__mro__}
     if policy is not None and not modules & {"asyncio.unix_events", "uvloop"}:
-        raise refuse("a custom event loop policy", "derive it from asyncio's default policy")
+        raise unsupported_error("a custom event loop policy", "derive it from asyncio's default policy")
     vars(asyncio.events)["_event_loop_policy"] = policy
 
 
-FEED_EOF: Final = asyncio.StreamReader.feed_eof
+REAL_FEED_EOF: Final = asyncio.StreamReader.feed_eof
 
 FUNCTIONS: Final[dict[Any, dict[str, Any]]] = {
     asyncio.events: {
@@ -175,8 +175,8 @@ FUNCTIONS: Final[dict[Any, dict[str, Any]]] = {
     sys: {"set_asyncgen_hooks": _set_hooks},
 }
 METHODS: Final[dict[tuple[Any, str], Any]] = {
-    (LOOPS, "__init__"): _new_loop,
-    (LOOPS, "close"): _close,
+    (SELECTOR_LOOP, "__init__"): _new_loop,
+    (SELECTOR_LOOP, "close"): _close,
     (BaseEventLoop, "run_forever"): _run,
     (BaseEventLoop, "create_task"): _new_task,
     (BaseEventLoop, "default_exception_handler"): _log_error,

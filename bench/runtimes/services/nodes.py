@@ -16,21 +16,21 @@ from splitbrain.systems.database import Refused, Site, Unknown, outcome_of
 from splitbrain.systems.node import ClientNode, Context, Node
 from splitbrain.systems.services.segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
 
-from ..assertions.files import VARIABLE
+from ..assertions.files import OUTPUT_VARIABLE
 from .cluster import Cluster
 from .import_path import ImportPath
 from .machine.addresses import Addresses
-from .machine.assertion_file import PATH, AssertionFile
+from .machine.assertion_file import ASSERTION_PATH, AssertionFile
 from .machine.hashes import number_objects
 from .machine.machine import Kernel, Machine, outside
 from .network.network import Network
 from .scheduler import Scheduler
-from .session import Session, asked, ended, opened, unready
+from .session import Session, close_session, invoke_session, not_ready_reason, open_session
 from .threads import POOL_THREADS
 
-REST = 0.05
+RECONNECT_DELAY_SECONDS = 0.05
 """After a failed connection, a client backs off, so that it does not use up the other clients' operations."""
-STARTUP = 60
+STARTUP_TIMEOUT_SECONDS = 60
 """Seconds within which all servers must be ready."""
 
 
@@ -56,12 +56,12 @@ class Service(Node):
         """Run the process's main thread."""
         raise NotImplementedError
 
-    def visited(self, ctx: Kernel, src: str) -> None:
+    def note_contact(self, ctx: Kernel, src: str) -> None:
         """Note that another node has connected, accepted a connection, or sent a datagram."""
 
-    def load(self, place: ImportPath) -> Any:
+    def load(self, path: ImportPath) -> Any:
         """Import this node's copy of a function or class."""
-        loaded = place.load()
+        loaded = path.load()
         for module in self.machine.interpreter.modules().values():
             number_objects(module)  # also of modules that another loader has imported, such as pytest's
         return loaded
@@ -69,12 +69,12 @@ class Service(Node):
     def on_Syn(self, ctx: Kernel, src: str, msg: Syn) -> None:
         self.network.receive(src, msg)
         self.scheduler.run()
-        self.visited(ctx, src)
+        self.note_contact(ctx, src)
 
     def on_SynAck(self, ctx: Kernel, src: str, msg: SynAck) -> None:
         self.network.receive(src, msg)
         self.scheduler.run()
-        self.visited(ctx, src)
+        self.note_contact(ctx, src)
 
     def on_Data(self, ctx: Kernel, src: str, msg: Data) -> None:
         self.network.receive(src, msg)
@@ -95,7 +95,7 @@ class Service(Node):
     def on_Datagram(self, ctx: Kernel, src: str, msg: Datagram) -> None:
         self.network.receive_datagram(src, msg)
         self.scheduler.run()
-        self.visited(ctx, src)
+        self.note_contact(ctx, src)
 
     def on_Unreachable(self, ctx: Kernel, src: str, msg: Unreachable) -> None:
         self.network.receive_datagram(src, msg)
@@ -109,7 +109,7 @@ class Service(Node):
 class ServerNode(Service):
     """Runs a service's `main(name, port, peers, directory)`, which must not return."""
 
-    _visited = False
+    _was_contacted = False
     _leads = False
 
     def role(self) -> str:
@@ -118,22 +118,22 @@ class ServerNode(Service):
 
     def _note_role(self, leads: Callable[[], object]) -> None:
         try:
-            self._leads = bool(_unfollowed(leads) if self.machine.is_followed else leads())
+            self._leads = bool(_call_untraced(leads) if self.machine.is_line_traced else leads())
         except Exception as error:
             failure = ContractError(f"`leads` raised {error!r}; return False while the server is starting")
             failure.__cause__ = error
             self.machine.fail(failure)
 
-    def visited(self, ctx: Kernel, src: str) -> None:
+    def note_contact(self, ctx: Kernel, src: str) -> None:
         cluster = self.cluster
         if src in self.network.visitors and src not in self.servers and not cluster.starting:
             cluster.directories.in_use = True
         cluster.linked = cluster.linked or (src in self.servers and src in self.network.visitors)
-        if not self._visited:  # until now there was no request with which another could overlap
-            self._visited = True
+        if not self._was_contacted:  # until now there was no request with which another could overlap
+            self._was_contacted = True
             seed = ctx.random.getrandbits(64)
             if cluster.varies_task_order:
-                self.scheduler.vary(seed)
+                self.scheduler.enable_stalls(seed)
 
     def run(self) -> None:
         machine = self.machine
@@ -141,7 +141,7 @@ class ServerNode(Service):
             machine.files = self.cluster.directories.boot(machine.name, machine.kernel.storage, lambda: machine.date)
         if self.cluster.assertions is not None:
             machine.assertions = AssertionFile(self.cluster.assertions.deliver_from(machine.name))
-            os.environ[VARIABLE] = PATH
+            os.environ[OUTPUT_VARIABLE] = ASSERTION_PATH
         try:
             main: Callable[..., Any] = self.load(self.cluster.service.main)
             if self.cluster.service.leads is not None:
@@ -175,11 +175,11 @@ class SessionNode(Service, ClientNode):
 
     def run(self) -> None:
         """Run the client's event loop. The session is opened on the first operation."""
-        os.environ.pop(VARIABLE, None)  # Clients must not inherit an assertion file from the user's environment.
+        os.environ.pop(OUTPUT_VARIABLE, None)  # Clients must not inherit an assertion file from the user's environment.
         self.loop: Any = asyncio.SelectorEventLoop()
         asyncio.set_event_loop(self.loop)
         service = self.cluster.service
-        self.kind = self.load(service.session)
+        self.session_class = self.load(service.session)
         if service.ready is not None and (self.machine.name, self.machine.epoch) == ("c0", 0):
             self.cluster.starting = True
             self.loop.run_until_complete(self._wait_until_ready(service.ready))
@@ -187,40 +187,42 @@ class SessionNode(Service, ClientNode):
         self.loop.run_forever()
 
     async def _wait_until_ready(self, ready: ImportPath) -> None:
-        deadline = self.loop.time() + STARTUP
+        deadline = self.loop.time() + STARTUP_TIMEOUT_SECONDS
         for server in self.servers:
-            while reason := await unready(self.load(ready), self.kind, self._site(server)):
+            while reason := await not_ready_reason(self.load(ready), self.session_class, self._site(server)):
                 if self.loop.time() > deadline:
                     reason = "; ".join(filter(None, (reason, self.cluster.loopback_advice)))
-                    raise ContractError(f"{server} is not ready after {STARTUP} simulated seconds: {reason}")
-                await asyncio.sleep(REST)
+                    raise ContractError(
+                        f"{server} is not ready after {STARTUP_TIMEOUT_SECONDS} simulated seconds: {reason}"
+                    )
+                await asyncio.sleep(RECONNECT_DELAY_SECONDS)
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
-        self.scheduler.run(lambda: self._take(op))
+        self.scheduler.run(lambda: self._start_operation(op))
 
-    def _take(self, op: Invocation) -> None:
+    def _start_operation(self, op: Invocation) -> None:
         self.task = self.loop.create_task(
-            self._carry_out(op), name=f"{op.f} {op.operation}", context=contextvars.Context()
+            self._execute(op), name=f"{op.f} {op.operation}", context=contextvars.Context()
         )
         self.loop._selector.wake()
 
-    async def _carry_out(self, op: Invocation) -> None:
+    async def _execute(self, op: Invocation) -> None:
         outcome: Any = "ok"
         output, reason = None, None
         try:
             if self.session is None:
                 try:
-                    self.session = await opened(self.kind, self._site())
+                    self.session = await open_session(self.session_class, self._site())
                 except Refused:
-                    await asyncio.sleep(REST)
+                    await asyncio.sleep(RECONNECT_DELAY_SECONDS)
                     raise
-            output = await asked(self.session, op)
+            output = await invoke_session(self.session, op)
         except (Refused, Unknown) as error:
             outcome = outcome_of(op, error, self.cluster.is_read)
             reason = str(error)
             if isinstance(error, Unknown) and self.session is not None:
                 session, self.session = self.session, None
-                await ended(session)
+                await close_session(session)
         except Exception as error:
             self.machine.fail(error)
             return
@@ -235,7 +237,7 @@ class SessionNode(Service, ClientNode):
         return Site(name, addresses, Path("/data"), {}, {}, _dial, 1.0, ports=ports)
 
 
-def _unfollowed(function: Callable[[], object]) -> object:
+def _call_untraced(function: Callable[[], object]) -> object:
     """Call a function without line tracing, so that it does not appear as code that the program ran."""
     trace = sys.gettrace()
     sys.settrace(None)

@@ -19,7 +19,7 @@ from ..assertions.collector import Collector
 from .cluster import Cluster
 from .loop import first_task, waiting_frames
 from .machine import hashes
-from .machine.interpreter import bench
+from .machine.interpreter import bench_interpreter
 from .machine.machine import Machine, here, outside
 from .machine.memory import data_of
 from .machine.native_code import unseeded, with_assertions
@@ -27,7 +27,7 @@ from .machine.write_lines import WriteLines
 from .network.network import Network
 from .nodes import ServerNode, Service
 from .patches import loggers
-from .patches.install import StandIns
+from .patches.install import Patches
 from .patches.sqlite import SQLITE
 from .patches.stdio import Input, Output
 from .scheduler import Scheduler
@@ -62,13 +62,13 @@ class ServicePlatform:
     def __enter__(self) -> None:
         self._entered += 1
         if self._entered == 1:
-            _PROCESS.lend()
+            _PROCESS.patch()
 
     def __exit__(self, *_: object) -> None:
         self._entered -= 1
-        bench.activate()
+        bench_interpreter.activate()
         if not self._entered:
-            _PROCESS.take_back()
+            _PROCESS.restore()
 
     def killed(self, node: Node, context: Context, fault: str) -> None:
         """Close a killed node's connections, which notifies its peers, and release its machine."""
@@ -98,7 +98,7 @@ class ServicePlatform:
     def at_line(self, node: Node, line: str) -> None:
         """See `simulated.programs.Programs`, as for the next two methods."""
         assert isinstance(node, Service)
-        node.machine.is_followed = True
+        node.machine.is_line_traced = True
         if (files := node.machine.files) is not None:
             files.lines = files.lines or WriteLines()
             files.lines.at_line(line, files.open.values())
@@ -137,7 +137,9 @@ class ServicePlatform:
         """End the programs of these nodes and of the killed ones, and return the run's warnings."""
         services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
         blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
-        unhandled = {node.machine.unhandled: node.machine.name for node in services if node.machine.unhandled}
+        unhandled = {
+            node.machine.unhandled_error: node.machine.name for node in services if node.machine.unhandled_error
+        }
         imports = {name for node in services for name in node.machine.imports}
 
         for node in services:
@@ -182,7 +184,7 @@ def _collect(nodes: list[Service]) -> None:
     try:
         for node in nodes:
             vars(node).clear()
-        bench.activate()
+        bench_interpreter.activate()
         gc.collect(0)
     finally:
         here.machine = None
@@ -194,16 +196,16 @@ class _Process:
     """The process-wide state that is patched while nodes run."""
 
     def __init__(self) -> None:
-        self._stand_ins = StandIns()
+        self._patches = Patches()
         self._streams: tuple[Any, ...] = ()
-        self._collects = True
-        self._frozen = False
+        self._was_gc_enabled = True
+        self._was_gc_frozen = False
         self._warnings = warnings.catch_warnings()
 
-    def lend(self) -> None:
+    def patch(self) -> None:
         """Install the patches."""
-        bench.find_modules()
-        self._stand_ins.install()
+        bench_interpreter.find_modules()
+        self._patches.install()
         hashes.install()
         self._streams = sys.stdin, sys.stdout, sys.stderr, sys.argv
         sys.stdin, sys.stdout, sys.stderr = Input(sys.stdin), Output(sys.stdout), Output(sys.stderr)
@@ -217,23 +219,23 @@ class _Process:
         warnings.simplefilter("ignore", ResourceWarning)
 
         # The timing of garbage collection must not affect a node's behaviour.
-        self._collects = gc.isenabled()
+        self._was_gc_enabled = gc.isenabled()
         gc.disable()
-        self._frozen = self._frozen or bool(gc.get_freeze_count())
-        if not self._frozen:
+        self._was_gc_frozen = self._was_gc_frozen or bool(gc.get_freeze_count())
+        if not self._was_gc_frozen:
             gc.freeze()  # If a program calls gc.collect(), it must not find objects from before the run.
 
-    def take_back(self) -> None:
+    def restore(self) -> None:
         """Remove the patches."""
         SQLITE.remove()
         self._warnings.__exit__(None, None, None)
         hashes.remove()
-        self._stand_ins.remove()
+        self._patches.remove()
         sys.stdin, sys.stdout, sys.stderr, sys.argv = self._streams
         loggers.remove()
-        if not self._frozen:
+        if not self._was_gc_frozen:
             gc.unfreeze()
-        if self._collects:
+        if self._was_gc_enabled:
             gc.enable()
 
 

@@ -18,14 +18,14 @@ from typing import Any, Final
 
 import msgspec
 
-from splitbrain.support.standard_output import keep_output
+from splitbrain.support.standard_output import ignore_output_errors
 
 from .import_path import ImportPath
-from .machine.addresses import ANY, OWN
+from .machine.addresses import LOCAL_HOSTS, WILDCARD_HOSTS
 
-LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
-RECEIVE_FROM: Final = socket.socket.recvfrom
-LOOK: Final = 0.05
+REAL_LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
+REAL_RECVFROM: Final = socket.socket.recvfrom
+ROLE_POLL_SECONDS: Final = 0.05
 """Seconds between two calls of `leads`."""
 
 
@@ -50,7 +50,7 @@ def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
 
         return look_up
 
-    return {name: wrap(real) for name, real in LOOKUPS.items()}
+    return {name: wrap(real) for name, real in REAL_LOOKUPS.items()}
 
 
 def udp_marker(directory: str | Path) -> Path:
@@ -63,7 +63,7 @@ def leader_marker(directory: str | Path) -> Path:
     return Path(f"{directory}.leads")
 
 
-def tell_role(leads: Callable[[], object], marker: Path) -> None:
+def publish_role(leads: Callable[[], object], marker: Path) -> None:
     """Keep the marker up to date. `leads` may raise while the server is starting, or is changing its state."""
     was_leader = None
     while True:
@@ -71,13 +71,13 @@ def tell_role(leads: Callable[[], object], marker: Path) -> None:
             if was_leader != (is_leader := bool(leads())):
                 marker.write_text("leader" if is_leader else "")
                 was_leader = is_leader
-        time.sleep(LOOK)
+        time.sleep(ROLE_POLL_SECONDS)
 
 
-def live_at(server: Server) -> None:
+def assume_identity(server: Server) -> None:
     """Give this process the name and the address of the server, by patching the `socket` module."""
     own_address = server.addresses[server.name]
-    addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *ANY), own_address)}
+    addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *WILDCARD_HOSTS), own_address)}
     port_owners = dict(zip(server.ports, server.addresses.values(), strict=False))
 
     def translate(sock: socket.socket, address: Any, *, is_bind: bool) -> Any:
@@ -85,11 +85,11 @@ def live_at(server: Server) -> None:
         if not isinstance(address, tuple):
             return address
         host = address[0]
-        if host in OWN and address[1] in port_owners:
+        if host in LOCAL_HOSTS and address[1] in port_owners:
             host = "" if is_bind else port_owners[address[1]]
         if host not in (*addresses, *port_owners.values()):
             return address
-        if is_bind and host in ANY:
+        if is_bind and host in WILDCARD_HOSTS:
             _share_address(sock)
         ip = addresses.get(host, host)
         return (ip if sock.family == socket.AF_INET else f"::ffff:{ip}"), address[1]
@@ -108,7 +108,7 @@ def live_at(server: Server) -> None:
         return method
 
     def receive_from(sock: socket.socket, *args: Any) -> Any:
-        data, sender = RECEIVE_FROM(sock, *args)
+        data, sender = REAL_RECVFROM(sock, *args)
         is_server = sock.family == socket.AF_INET and sender is not None and port_owners.get(sender[1]) == sender[0]
         return data, ("127.0.0.1", sender[1]) if is_server else sender
 
@@ -129,14 +129,14 @@ def _share_address(sock: socket.socket) -> None:
 
 def main() -> None:
     """Run the server."""
-    keep_output()  # A full log disk must not make the service fail.
+    ignore_output_errors()  # A full log disk must not make the service fail.
     server = msgspec.json.decode(sys.argv.pop(), type=Server)
-    live_at(server)
+    assume_identity(server)
     run = server.main.load()
     if server.leads is not None:
         marker = leader_marker(server.directory)
         marker.write_text("")
-        threading.Thread(target=tell_role, args=(server.leads.load(), marker), daemon=True).start()
+        threading.Thread(target=publish_role, args=(server.leads.load(), marker), daemon=True).start()
     running = run(server.name, server.port, tuple(server.addresses), server.directory)
     if iscoroutine(running):  # else it has called `asyncio.run` itself
         asyncio.run(running)

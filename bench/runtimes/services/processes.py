@@ -20,7 +20,7 @@ from splitbrain.systems.system import Deployment, System
 
 from .cluster import Declaration
 from .process import Server, leader_marker, lookups, udp_marker
-from .session import Session, asked, ended, opened, unready
+from .session import Session, close_session, invoke_session, not_ready_reason, open_session
 
 T = TypeVar("T")
 
@@ -49,7 +49,9 @@ class ServiceProcesses(Database):
                 site.connect(self._with_port(site).port).close()
         else:
             _resolve_names(site)
-            if reason := asyncio.run(unready(service.ready.load(), service.session.load(), self._with_port(site))):
+            if reason := asyncio.run(
+                not_ready_reason(service.ready.load(), service.session.load(), self._with_port(site))
+            ):
                 raise Unknown(reason)
         return True
 
@@ -61,7 +63,7 @@ class ServiceProcesses(Database):
         return replace(site, ports=self.service.ports_of(site.addresses))
 
 
-class LedProcesses(ServiceProcesses):
+class ProcessesWithLeader(ServiceProcesses):
     """The adapter for a service that reports its leader."""
 
     def role(self, site: Site) -> str:
@@ -75,7 +77,7 @@ class Connection:
         self._runner = asyncio.Runner()
         self._site = site
         try:
-            self._session = self._run(opened(kind, site))
+            self._session = self._run(open_session(kind, site))
         except BaseException:
             self._runner.close()
             raise
@@ -83,13 +85,13 @@ class Connection:
     def invoke(self, op: Invocation) -> Value:
         """Execute an operation. Raise Refused if it definitely failed, and Unknown if its outcome is unknown."""
         try:
-            return self._run(asked(self._session, op))
+            return self._run(invoke_session(self._session, op))
         except asyncio.CancelledError:
             raise Unknown("the operation was cancelled") from None
 
     def close(self) -> None:
         with self._runner:
-            self._run(ended(self._session))
+            self._run(close_session(self._session))
 
     def _run(self, step: Awaitable[T]) -> T:
         return self._runner.run(asyncio.wait_for(step, self._site.timeout))
@@ -106,7 +108,7 @@ def as_processes(system: System, service: Declaration) -> System:
     real_system = external(
         system.name,
         system.summary,
-        ServiceProcesses(service) if service.leads is None else LedProcesses(service),
+        ServiceProcesses(service) if service.leads is None else ProcessesWithLeader(service),
         note=model.note,
         workloads=system.workloads,
         tolerance=model.groups["server"],

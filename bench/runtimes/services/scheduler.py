@@ -15,25 +15,25 @@ from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support.units import SECOND
 
 from ..crash import CrashError, origin_of
-from .loop import abandon, forget_loops
-from .machine.machine import BOOTED, Machine, PowerCut, here
+from .loop import forget_loops, terminate_tasks
+from .machine.machine import INITIAL_UPTIME_NS, Machine, PowerCut, here
 from .machine.unsupported import line_of
 from .threads import POOL_THREADS, MainThread, StartedThread, Thread, never
 
-WAKE: Final = "wake"
+WAKE_TIMER: Final = "wake"
 """The name of the node's only timer."""
 
-TURNS: Final = 12
+MEAN_TURNS_BETWEEN_STALLS: Final = 12
 """A turn is a selector call or a thread wake-up."""
-SHORTEST, LONGEST = 0.000_1, 0.01
+MIN_STALL_SECONDS, MAX_STALL_SECONDS = 0.000_1, 0.01
 
-BUSY: Final = 10_000
+MAX_BUSY_MICROSECONDS: Final = 10_000
 """After this many microseconds of polling in one handler, that time passes. Otherwise a busy wait would never end."""
-TURN: Final = 10
+TURN_MICROSECONDS: Final = 10
 """The microseconds of polling that each turn counts as."""
-EMPTY_READS: Final = 100_000
+MAX_EOF_READS: Final = 100_000
 """A thread that reads the end of a stream this often without waiting is in an endless loop."""
-POWER_CUTS: Final = 1000
+MAX_POWER_CUTS: Final = 1000
 """After the run, this many waits per thread raise PowerCut. A thread that survives them stays suspended."""
 
 
@@ -55,7 +55,7 @@ class Scheduler:
         self.running: Thread = self.main
         self._timer: int | None = None
         """The deadline of the node's timer, or None if it is not set."""
-        self._chance: Random | None = None
+        self._stall_random: Random | None = None
         self._turns = 0
         """The turns until the next stall. At 0 or less, there are no stalls."""
         self._busy = self._empty_reads = 0
@@ -70,14 +70,14 @@ class Scheduler:
         Raises the machine's `failure`, if any. This is one long function for speed, because it runs for every message.
         """
         machine, main = self._machine, self.main
-        clock = machine.clock = BOOTED + machine.kernel.uptime
+        clock = machine.clock = INITIAL_UPTIME_NS + machine.kernel.uptime
         here.machine = machine
         try:
             machine.interpreter.activate()
             if machine.folder is not None:
                 machine.enter_folder()
             if machine.files is not None and machine.files.is_new:
-                machine.files.use()
+                machine.files.sync_initial_writes()
             self._busy = self._empty_reads = 0
             if first is not None:
                 first()
@@ -88,17 +88,17 @@ class Scheduler:
                 if self.after_handler is not None:
                     self.after_handler()
                 if machine.files is not None and machine.files.open:
-                    machine.files.written()
+                    machine.files.log_writes()
                 machine.network.flush()
                 if due is not None and (self._timer is None or due < self._timer):
                     self._timer = due
-                    machine.kernel.set_timer(WAKE, max(0, due - clock))
+                    machine.kernel.set_timer(WAKE_TIMER, max(0, due - clock))
         finally:
             here.machine = None
             if machine.saved_folder is not None:
                 machine.leave_folder()
             if machine.assertions is not None:
-                machine.assertions.look()
+                machine.assertions.poll()
         if machine.failure is not None:
             raise machine.failure
 
@@ -107,10 +107,10 @@ class Scheduler:
         self._timer = None
         self.run()
 
-    def vary(self, seed: int) -> None:
+    def enable_stalls(self, seed: int) -> None:
         """Enable random stalls."""
-        self._chance = Random(seed)
-        self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
+        self._stall_random = Random(seed)
+        self._turns = 1 + int(self._stall_random.expovariate(1 / MEAN_TURNS_BETWEEN_STALLS))
 
     def blocked_at(self) -> str:
         """Return the line where the main thread has blocked its event loop without a timeout for a second, or ""."""
@@ -123,12 +123,12 @@ class Scheduler:
         here.machine = self._machine
         self._machine.interpreter.activate()
         try:
-            self._power_cuts = POWER_CUTS
-            self._chance = None
-            abandon(self._machine)
+            self._power_cuts = MAX_POWER_CUTS
+            self._stall_random = None
+            terminate_tasks(self._machine)
             for thread in (self.main, *self.started):
                 if not thread.ended:
-                    self._power_cuts = POWER_CUTS
+                    self._power_cuts = MAX_POWER_CUTS
                     self._resume(thread)
             for thread in self.started:
                 POOL_THREADS.pop(thread.thread, None)
@@ -142,7 +142,7 @@ class Scheduler:
     def time(self) -> float:
         """Return the monotonic clock in seconds. `poll` is inlined, because event loops call this so often."""
         self._busy += 1
-        if self._busy >= BUSY:
+        if self._busy >= MAX_BUSY_MICROSECONDS:
             self.poll()
         return self._machine.clock / SECOND
 
@@ -180,12 +180,14 @@ class Scheduler:
     def turn(self) -> None:
         """Count a turn, and stall the thread if a stall is due."""
         self._turns -= 1
-        self._busy += TURN
-        if not self._turns and self._chance is not None:
-            self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
-            seconds = SHORTEST * (LONGEST / SHORTEST) ** self._chance.random()  # log-uniform
+        self._busy += TURN_MICROSECONDS
+        if not self._turns and self._stall_random is not None:
+            self._turns = 1 + int(self._stall_random.expovariate(1 / MEAN_TURNS_BETWEEN_STALLS))
+            seconds = (
+                MIN_STALL_SECONDS * (MAX_STALL_SECONDS / MIN_STALL_SECONDS) ** self._stall_random.random()
+            )  # log-uniform
             self._block(self.deadline(seconds))
-        elif self._busy >= BUSY:
+        elif self._busy >= MAX_BUSY_MICROSECONDS:
             self.poll()
         elif self.started:
             self._block(0)  # the other threads get their turn
@@ -193,13 +195,13 @@ class Scheduler:
     def poll(self) -> None:
         """Count a microsecond of polling, such as a clock read."""
         self._busy += 1
-        if self._busy >= BUSY:
-            self._block(self._machine.clock + BUSY * 1000)
+        if self._busy >= MAX_BUSY_MICROSECONDS:
+            self._block(self._machine.clock + MAX_BUSY_MICROSECONDS * 1000)
 
     def count_eof_read(self) -> None:
         """Count a read at EOF. After too many, assume an infinite loop and block the thread forever."""
         self._empty_reads += 1
-        if self._empty_reads >= EMPTY_READS:
+        if self._empty_reads >= MAX_EOF_READS:
             self._block(None)
 
     def _block(self, due: int | None, condition: Callable[[], object] = never) -> None:

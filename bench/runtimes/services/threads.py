@@ -16,7 +16,7 @@ from greenlet import getcurrent, greenlet
 
 from .machine.machine import PowerCut, here, outside
 
-ACQUIRE: Final = type(threading.Lock()).acquire
+REAL_ACQUIRE: Final = type(threading.Lock()).acquire
 """The real method. Its replacement waits in simulated time."""
 POOL_THREADS: Final[Any] = _threads_queues
 """The threads of all pools. Python stops and joins them when it exits."""
@@ -89,8 +89,8 @@ class StartedThread(Thread):
         self.suspend = self._suspend
         self._machine = here.machine
         self._resumed, self._suspended = threading.Lock(), threading.Lock()
-        ACQUIRE(self._resumed)
-        ACQUIRE(self._suspended)
+        REAL_ACQUIRE(self._resumed)
+        REAL_ACQUIRE(self._suspended)
         run = thread.run
         daemon = thread.daemon
         thread.run = lambda: self._run(run)
@@ -105,11 +105,11 @@ class StartedThread(Thread):
         self._trace = sys.gettrace()
         try:
             self._resumed.release()
-            while not ACQUIRE(self._suspended, timeout=0.5):
+            while not REAL_ACQUIRE(self._suspended, timeout=0.5):
                 pass  # between two waits, Python raises an interrupt that another thread has requested
         except BaseException:  # Ctrl-C, perhaps because this thread is in an endless loop
             ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(self.thread.ident), ctypes.py_object(PowerCut))
-            if not ACQUIRE(self._suspended, timeout=1):
+            if not REAL_ACQUIRE(self._suspended, timeout=1):
                 self._end()
             raise
         if self.ended:
@@ -121,8 +121,8 @@ class StartedThread(Thread):
         self._wait_for_turn()
 
     def _wait_for_turn(self) -> None:
-        ACQUIRE(self._resumed)
-        if self._machine is not None and self._machine.is_followed:
+        REAL_ACQUIRE(self._resumed)
+        if self._machine is not None and self._machine.is_line_traced:
             sys.settrace(self._trace)  # each thread has its own
 
     def _run(self, run: Callable[[], None]) -> None:

@@ -11,15 +11,15 @@ import msgspec
 from splitbrain.reports.events.values import safe_repr, unavailable
 from splitbrain.reports.trace.steps import ABSENT, Change, FieldTuple
 
-DEEPEST: Final = 8
+MAX_DEPTH: Final = 8
 """The maximum nesting depth at which changes in a node's attributes are detected."""
 
-_REPEATED: Final = "…"
+_ELIDED: Final = "…"
 _SIMPLE: Final = frozenset({int, float, str, bytes, bool, type(None)})
 _PLAIN: Final = (int, float, str, bytes, Enum)
 
 
-def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
+def snapshot_of(value: Any, seen: set[int], depth: int = MAX_DEPTH) -> object:
     """Return a snapshot of a value: dicts for mappings and objects, tuples for sequences, frozensets for sets.
 
     Objects whose IDs are in `seen` are elided, and visited objects are added to it, because nodes refer to each other.
@@ -28,7 +28,7 @@ def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
     if kind in _SIMPLE or issubclass(kind, _PLAIN):
         return value
     if id(value) in seen:
-        return _REPEATED
+        return _ELIDED
 
     is_container = issubclass(kind, dict | list | deque)
     if is_container:
@@ -43,13 +43,13 @@ def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
     return copy
 
 
-def changed(path: tuple[object, ...], before: object, after: object, *, stored: bool = False) -> Iterator[Change]:
+def differences(path: tuple[object, ...], before: object, after: object, *, stored: bool = False) -> Iterator[Change]:
     """Yield the differences between two snapshots, each at the most specific path possible."""
     if _is_equal(before, after):
         return
     if isinstance(before, dict) and isinstance(after, dict):
         for key in (*before, *(key for key in after if key not in before)):
-            yield from changed((*path, key), before.get(key, ABSENT), after.get(key, ABSENT), stored=stored)
+            yield from differences((*path, key), before.get(key, ABSENT), after.get(key, ABSENT), stored=stored)
     elif type(before) is tuple and type(after) is tuple and _is_equal(after[: len(before)], before):
         yield Change(path, ABSENT, after[len(before) :], added=True, stored=stored)
     elif isinstance(before, frozenset) and isinstance(after, frozenset) and before < after:
@@ -69,21 +69,21 @@ def _copy(value: Any, seen: set[int], depth: int) -> object:
         value = value.data
     if isinstance(value, dict | MappingProxyType):
         entries = dict.items(value) if isinstance(value, dict) else value.items()
-        return {key: item if type(item) in _SIMPLE else frozen(item, seen, depth - 1) for key, item in entries}
+        return {key: item if type(item) in _SIMPLE else snapshot_of(item, seen, depth - 1) for key, item in entries}
     if isinstance(value, tuple | list | deque):
-        items = [item if type(item) in _SIMPLE else frozen(item, seen, depth - 1) for item in value]
+        items = [item if type(item) in _SIMPLE else snapshot_of(item, seen, depth - 1) for item in value]
         return FieldTuple(items, names) if (names := getattr(value, "_fields", ())) else tuple(items)
     if isinstance(value, set | frozenset):
         return frozenset(value)
     if hasattr(value, "__dict__"):
         seen.add(id(value))
-        return {name: frozen(item, seen, depth - 1) for name, item in vars(value).items()}
+        return {name: snapshot_of(item, seen, depth - 1) for name, item in vars(value).items()}
     return safe_repr(value)
 
 
 def _refers_back(copy: object) -> bool:
     items = tuple(copy.values()) if isinstance(copy, dict) else copy
-    return isinstance(items, tuple) and id(_REPEATED) in map(id, items)
+    return isinstance(items, tuple) and id(_ELIDED) in map(id, items)
 
 
 def _is_equal(before: object, after: object) -> bool:

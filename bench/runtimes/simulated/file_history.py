@@ -7,7 +7,7 @@ from typing import Final
 from splitbrain.reports.trace.steps import FileWrite
 from splitbrain.systems.file_tree import FILE, GONE, Names, Tree
 
-LARGEST_TEXT: Final = 20_000
+MAX_TEXT_BYTES: Final = 20_000
 
 
 class FileHistory:
@@ -37,13 +37,13 @@ class FileHistory:
         for key in keys:
             change = disk[str(key)]
             if isinstance(change, Names) and all(needed in self.operations for needed in change.needs):
-                self.operations[key] = self._name(change)
+                self.operations[key] = self._apply_entries(change)
             elif isinstance(change, bytes):
                 number, start, size = map(int, str(key).split()[1:])
-                self.operations[key] = self._write(number, start, change, size)
+                self.operations[key] = self._apply_write(number, start, change, size)
         return [key for key in keys if key in self.operations]
 
-    def _write(self, number: int, start: int, data: bytes, size: int) -> FileWrite:
+    def _apply_write(self, number: int, start: int, data: bytes, size: int) -> FileWrite:
         content = self._contents[number]
         is_truncation = size < len(content) and content[start : start + len(data)] == data
         content += bytes(max(0, start - len(content)))
@@ -54,7 +54,7 @@ class FileHistory:
             return FileWrite("truncate", name, offset=size)
         return FileWrite("write", name, offset=start, data=data)
 
-    def _name(self, names: Names) -> FileWrite:
+    def _apply_entries(self, names: Names) -> FileWrite:
         first, last = names.entries[0], names.entries[-1]
         source = self._paths.get(last.number, first.name)
         replaced = self._tree.find(last.directory, last.name)
@@ -68,6 +68,6 @@ class FileHistory:
 
 
 def _lines_or_size(content: bytes) -> object:
-    if len(content) > LARGEST_TEXT or b"\0" in content:
+    if len(content) > MAX_TEXT_BYTES or b"\0" in content:
         return {"bytes": len(content)}
     return tuple(content.decode(errors="backslashreplace").splitlines())

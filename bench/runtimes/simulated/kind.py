@@ -8,7 +8,7 @@ from splitbrain.systems.system import System
 from ...definition.test import Test
 from ..capabilities import Capabilities
 from ..kind import RuntimeConfig, RuntimeKind
-from ..provenance import KERNEL, Provenance, provenance
+from ..provenance import KERNEL_VERSION, Provenance, provenance
 from .runtime import Simulation
 
 
@@ -20,7 +20,7 @@ def _fit(system: System, test: Test) -> System:
 
 
 def _provenance(system: System, test: Test) -> Provenance:
-    return provenance(system.deploy.__module__, {}, 0 if system.processes is None else KERNEL)
+    return provenance(system.deploy.__module__, {}, 0 if system.processes is None else KERNEL_VERSION)
 
 
 def _open(config: RuntimeConfig) -> Simulation:
@@ -39,10 +39,10 @@ def _open(config: RuntimeConfig) -> Simulation:
 
 
 KIND: Final = RuntimeKind(
-    fit=_fit,
-    abilities=lambda test: Capabilities(name="simulated mode"),
+    adapt_system=_fit,
+    capabilities=lambda test: Capabilities(name="simulated mode"),
     provenance=_provenance,
     open=_open,
-    repeatable=True,
+    is_deterministic=True,
     inspect=_open,
 )

@@ -15,15 +15,15 @@ from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.trace.steps import Call
 from splitbrain.support.tracebacks import file_of
 
-_ROUTINE: Final = (StopIteration, StopAsyncIteration, CancelledError, BlockingIOError)
+_CONTROL_FLOW_EXCEPTIONS: Final = (StopIteration, StopAsyncIteration, CancelledError, BlockingIOError)
 """Exceptions that iterators and event loops use for normal control flow."""
 
 
-_LEAVING: Final = ("RETURN_VALUE", "RETURN_CONST", "YIELD_VALUE", "RESUME")
+_NORMAL_EXIT_OPCODES: Final = ("RETURN_VALUE", "RETURN_CONST", "YIELD_VALUE", "RESUME")
 """A frame that exits without an exception is at one of these instructions."""
 
 
-class Followed(NamedTuple):
+class TracedCode(NamedTuple):
     """The code that one handler ran; `Step` describes the fields."""
 
     calls: tuple[Call, ...] = ()
@@ -51,38 +51,38 @@ class LineTracer:
         self._handlers: dict[str, _Handler] = {}
         self._current: _Handler | None = None
 
-    def following(self, node: str, at_line: Callable[[str], None] | None) -> AbstractContextManager[None]:
+    def tracing(self, node: str, at_line: Callable[[str], None] | None) -> AbstractContextManager[None]:
         """Trace a node. `at_line` receives each line before it runs, and "" when control leaves the node's code."""
         return _Tracing(self, self._handlers.setdefault(node, _Handler(at_line)))
 
-    def resting(self) -> AbstractContextManager[None]:
+    def suspended(self) -> AbstractContextManager[None]:
         """Suspend tracing while Splitbrain does its own work in the middle of a handler."""
         return nullcontext() if self._current is None else _Tracing(self, None)
 
-    def has_followed(self, node: str) -> bool:
+    def has_record(self, node: str) -> bool:
         """Return whether the node has a record that `take` has not removed yet."""
         return node in self._handlers
 
-    def take(self, node: str) -> Followed:
+    def take(self, node: str) -> TracedCode:
         """Remove and return the calls and exceptions recorded for the node."""
         handler = self._handlers.pop(node, None)
         if handler is None:
-            return Followed()
+            return TracedCode()
         calls = (
             Call(file, code, entry, depth, tuple(sorted(handler.lines.get(code) or {entry})))
             for code, (file, entry, depth) in handler.entries.items()
             if not code.co_name.startswith("<") and code.co_flags & CO_OPTIMIZED  # not a module or class body
         )
-        return Followed(tuple(calls), tuple(dict.fromkeys(handler.errors.values())), handler.uncaught)
+        return TracedCode(tuple(calls), tuple(dict.fromkeys(handler.errors.values())), handler.uncaught)
 
-    def _enter(self, frame: FrameType, event: str, argument: Any) -> Any:
-        return self._step(frame, event, argument) if self._is_own(frame.f_code.co_filename) else None
+    def _on_call(self, frame: FrameType, event: str, argument: Any) -> Any:
+        return self._on_event(frame, event, argument) if self._is_own(frame.f_code.co_filename) else None
 
-    def _step(self, frame: FrameType, event: str, argument: Any) -> Any:
+    def _on_event(self, frame: FrameType, event: str, argument: Any) -> Any:
         handler = self._current
         code = frame.f_code
         if handler is None:
-            return self._step
+            return self._on_event
 
         if code not in handler.entries:
             handler.entries[code] = file_of(frame), frame.f_lineno or code.co_firstlineno, self._depth(frame, handler)
@@ -91,14 +91,14 @@ class LineTracer:
         elif event == "exception":
             kind, error = argument[:2]
             handler.last_error = ""
-            if issubclass(kind, Exception) and not issubclass(kind, _ROUTINE):
-                description = f"{_in_words(error)} at {_line(frame)}"
+            if issubclass(kind, Exception) and not issubclass(kind, _CONTROL_FLOW_EXCEPTIONS):
+                description = f"{_format_error(error)} at {_line(frame)}"
                 handler.last_error = handler.errors.setdefault((kind, id(error)), description)
         elif event == "return" and handler.last_error and not handler.uncaught and self._ends_task(frame):
             handler.uncaught = f"{handler.last_error}, which ends {code.co_name}"
         if handler.at_line is not None:
             handler.at_line(_line(self._caller(frame) if event == "return" else frame))
-        return self._step
+        return self._on_event
 
     def _depth(self, frame: FrameType, handler: _Handler) -> int:
         caller = self._caller(frame)
@@ -107,7 +107,7 @@ class LineTracer:
 
     def _ends_task(self, frame: FrameType) -> bool:
         """Return whether an exception is leaving the outermost frame of the system's own code."""
-        return opname[frame.f_code.co_code[frame.f_lasti]] not in _LEAVING and self._caller(frame) is None
+        return opname[frame.f_code.co_code[frame.f_lasti]] not in _NORMAL_EXIT_OPCODES and self._caller(frame) is None
 
     def _caller(self, frame: FrameType) -> FrameType | None:
         caller = frame.f_back
@@ -130,7 +130,7 @@ class _Tracing:
         self._previous_handler = self.tracer._current
         self._previous_trace = sys.gettrace()
         self.tracer._current = self.handler
-        sys.settrace(None if self.handler is None else self.tracer._enter)
+        sys.settrace(None if self.handler is None else self.tracer._on_call)
 
     def __exit__(self, *exception: object) -> None:
         sys.settrace(self._previous_trace)
@@ -141,7 +141,7 @@ def _line(frame: FrameType | None) -> str:
     return "" if frame is None else f"{file_of(frame)}:{frame.f_lineno}"
 
 
-def _in_words(error: BaseException) -> str:
+def _format_error(error: BaseException) -> str:
     """Format an exception's class and simple argument, without calling its `__str__`, which may be user code."""
     argument = error.args[0] if len(error.args) == 1 and type(error.args[0]) in (str, int) else ""
     return type(error).__name__ + (f" ({sanitize_text(str(argument), 60)})" if argument != "" else "")

@@ -32,10 +32,10 @@ from splitbrain.systems.system import Monitor, Platform
 
 from ..actions import Completed, RuntimeEventQueue
 from ..crash import CrashError, NodeError, handler_error
-from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, NodeContext, Outputs
-from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
-from .livelock import Pace
-from .log import CHUNK, EventLog
+from ..nodes.host import SEND, SET_TIMER, Handler, HandlerError, Held, Host, NodeContext, Outputs
+from ..nodes.links import JITTER_MASK, QUANTILE_MASK, Link, NetworkProfile, log_uniform, pick
+from .livelock import LivelockDetector
+from .log import CHUNK_EVENTS, EventLog
 from .monitors import Monitors
 from .programs import Programs
 
@@ -53,7 +53,7 @@ except ImportError:
     NATIVE = False
 else:
     add_methods(NativeContext)
-    NATIVE = native.WANTED
+    NATIVE = native.ENABLED
 """Whether native code is used."""
 
 MESSAGE: Final = 0
@@ -61,7 +61,7 @@ TIMER: Final = 1
 SYNC: Final = 2
 CALL: Final = 3
 
-AT_OUTPUTS: Final = ("before_send", "after_send", "complete")
+OUTPUT_TRIGGERS: Final = ("before_send", "after_send", "complete")
 """The trigger events that can stop a node between two outputs of one handler."""
 
 
@@ -118,11 +118,11 @@ class Loop:
         """Connect the injector that receives trigger events."""
         self._faults = faults
         self._armed = faults.armed
-        self._triggers = faults.moments
+        self._triggers = faults.armed_events
         clients = sum(host.is_client for host in self._hosts.values())
-        self._pace = Pace(len(self._hosts) - clients, clients)
+        self._livelock = LivelockDetector(len(self._hosts) - clients, clients)
 
-    def redraw(self, root: int) -> None:
+    def reseed(self, root: int) -> None:
         """Reseed the draws for delays, message faults and disk faults."""
         self._root = root
 
@@ -153,7 +153,7 @@ class Loop:
                 self._synced(*event[3:])
             else:
                 event[3](*event[4])
-            if len(pending) >= CHUNK:
+            if len(pending) >= CHUNK_EVENTS:
                 self._flush()
             if reports:
                 return
@@ -185,7 +185,7 @@ class Loop:
             host.backlog.append((self._expire, (host, name, ticket)))
             return
         del host.timers[name]
-        self._note("timer", host, name)
+        self._log_event("timer", host, name)
         _, part, function, arguments = timer
         self._handle(host, function, part.instance, part.context, *arguments)
         self._settle(host, name)
@@ -194,7 +194,7 @@ class Loop:
         if host.epoch != epoch or not host.parts:
             return
         host.disk.finish(mark)
-        self._note("sync", host, mark)
+        self._log_event("sync", host, mark)
         for entry in host.held:
             if entry.waiting:
                 break
@@ -218,7 +218,7 @@ class Loop:
             self._watch(host, event)
         if host.mark is not None or host.held or host.blocked:
             self._hold(host, event)
-        elif not self._triggers.isdisjoint(AT_OUTPUTS):
+        elif not self._triggers.isdisjoint(OUTPUT_TRIGGERS):
             self._release(host, host.outputs)
         elif host.outputs:
             self._emit(host, host.outputs)
@@ -230,7 +230,7 @@ class Loop:
             host.restore()
         if host.is_client:
             return
-        self._monitors.look(host, event)
+        self._monitors.notify(host, event)
         for hook in self._hooks:
             hook(host, event)
         if self._armed and host.parts and (role := host.believes()) != host.role:
@@ -251,7 +251,7 @@ class Loop:
                 key[1] = n + 1
                 # A keyed draw: removing a fault does not change the delays of the remaining messages.
                 draw = hash((identity, n, root))
-                due = now + delays[draw & STEPS] + (draw >> 12 & JITTER)
+                due = now + delays[draw & QUANTILE_MASK] + (draw >> 12 & JITTER_MASK)
                 if self.codec is not None:
                     message = self._copied(host, message)
                 if link.faulty or link.ordered:
@@ -259,7 +259,7 @@ class Loop:
                 else:
                     self._sequence += 1
                     self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, now))
-            elif kind == SET:
+            elif kind == SET_TIMER:
                 _, name, ticket, delay = output
                 if host.wrong is not None:
                     delay = host.wrong.takes(delay)
@@ -345,9 +345,9 @@ class Loop:
         if op.operation != host.open:
             return None  # Already completed, or abandoned by the runner.
         host.open = None
-        self._note("complete", host, (op.operation, outcome, output, error))
+        self._log_event("complete", host, (op.operation, outcome, output, error))
         if op.operation < 0:
-            return self._faults.administered(op, outcome, output, error)
+            return self._faults.record_admin_outcome(op, outcome, output, error)
         self.reports.append(Completed(op.operation, outcome, output, error))
         if self._armed:
             self._faults.fire("complete", op.f, host)
@@ -374,17 +374,17 @@ class Loop:
         if trigger in self._triggers:
             self._faults.fire(trigger, _type_of(event), host)
 
-    def _note(self, kind: str, host: Host, subject: object) -> None:
+    def _log_event(self, kind: str, host: Host, subject: object) -> None:
         self._pending.append((self.now, kind, host.name, None, subject, self.now))
 
     def _flush(self) -> None:
         """Check for livelock, and hash the pending events."""
-        self._check_pace()
+        self._check_livelock()
         self._log.flush()
 
-    def _check_pace(self) -> None:
+    def _check_livelock(self) -> None:
         """On livelock, raise a ContractError that names the busy handler."""
-        culprit = self._pace.culprit(self._pending, len(self._heap))
+        culprit = self._livelock.culprit(self._pending, len(self._heap))
         if culprit is None:
             return
         (time, kind, node, src, subject, _), pace = culprit

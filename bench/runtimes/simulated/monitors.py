@@ -31,7 +31,7 @@ class Monitors:
             for event_type in watch.events:
                 self._watches[event_type] = (*self._watches.get(event_type, ()), watch)
 
-    def look(self, host: Host, event: object) -> None:
+    def notify(self, host: Host, event: object) -> None:
         """Pass a running server to each monitor that subscribes to this event's type."""
         watches = self._watches.get(type(event))
         if watches is None:
@@ -65,10 +65,10 @@ class _Watch:
         self.name = monitor.name
         self.events = monitor.events
         self.observe = monitor.observe
-        self.state = own(monitor.initial)
+        self.state = copy_initial_state(monitor.initial)
 
 
-def own(initial: object) -> object:
+def copy_initial_state(initial: object) -> object:
     """Copy a monitor's initial state for one run, because the monitor may mutate it.
 
     Stateless sentinels, which may be compared by identity, and objects that cannot be copied are returned as they are.

@@ -26,10 +26,10 @@ def contents(value: Any) -> Contents:
 
 def same(before: Contents, now: Contents) -> bool:
     """Return whether two snapshots match. Plain values are compared by equality, other objects by identity."""
-    return len(before) == len(now) and all(map(_one, before, now))
+    return len(before) == len(now) and all(map(_is_same_item, before, now))
 
 
-def _one(before: object, now: object) -> bool:
+def _is_same_item(before: object, now: object) -> bool:
     return before is now or (type(before) is type(now) and isinstance(before, _PLAIN) and before == now)
 
 

@@ -24,10 +24,10 @@ from splitbrain.support.tracebacks import is_own
 from splitbrain.systems.node import Message, Node
 
 from ..actions import InvariantBroken
-from ..nodes.host import SEND, SET, Handler, Host
-from .changes import changed, frozen
+from ..nodes.host import SEND, SET_TIMER, Handler, Host
+from .changes import differences, snapshot_of
 from .file_history import FileHistory
-from .line_tracer import Followed, LineTracer
+from .line_tracer import LineTracer, TracedCode
 from .loop import MESSAGE
 from .programs import Programs
 from .records import Record
@@ -49,7 +49,7 @@ class Observation(msgspec.Struct, frozen=True, gc=False):
     files: tuple[FileWrite, ...] = ()
     output_lines: tuple[str, ...] = ()
     logged: tuple[str, ...] = ()
-    code: Followed = Followed()
+    code: TracedCode = TracedCode()
 
 
 NOTHING: Final = Observation()
@@ -70,7 +70,7 @@ class ObservedSimulator(Simulator):
         """Called before each message delivery and timer event. It may raise to end the run."""
         self._programs = self._platform if isinstance(self._platform, Programs) else None
         self._tracer = LineTracer(is_own if self._programs is None else self._programs.is_own)
-        self._known: dict[str, State] = {}
+        self._last_states: dict[str, State] = {}
         """The state of each node after its last handler in the current window. A kill leaves the memory here."""
         self._snapshots: dict[Window, dict[str, State]] = {}
         self._positions: dict[tuple[str, object], int] = {}
@@ -78,13 +78,13 @@ class ObservedSimulator(Simulator):
         """For each program, the file operations that were observed, by the keys of its storage."""
         self._histories: defaultdict[str, FileHistory] = defaultdict(FileHistory)
         self._write_lines: defaultdict[str, WriteLines] = defaultdict(WriteLines)
-        self._logged: defaultdict[str, int] = defaultdict(int)
-        self._begun: dict[str, int] = {}
+        self._log_line_counts: defaultdict[str, int] = defaultdict(int)
+        self._handler_positions: dict[str, int] = {}
         """For each node whose handler continues after `let_go`, the log position of that handler's event."""
 
     @property
     def observed(self) -> RecordedSteps:
-        return RecordedSteps(_steps_of(tuple(self._log.kept), self.observations), self._snapshots, self._positions)
+        return RecordedSteps(_steps_of(tuple(self._log.retained), self.observations), self._snapshots, self._positions)
 
     def limit_to(self, windows: Sequence[Window]) -> None:
         """Observe only these disjoint windows. The nodes have booted by now, which was observed in any case."""
@@ -93,9 +93,9 @@ class ObservedSimulator(Simulator):
         self._windows = (initial, *(window for window in windows if window[0] > self.now))
         self._snapshots = {initial: self._snapshots[_WHOLE_RUN]}
 
-    def mark(self, what: str, unit: int | None) -> None:
+    def record_position(self, action: str, unit: int | None) -> None:
         """Record the log position of a nemesis action. Adding it to the log itself would change the hash."""
-        self._positions.setdefault((what, unit), len(self._log))
+        self._positions.setdefault((action, unit), len(self._log))
 
     def last_state(self, name: str) -> FinalState:
         """Return a node's pending timers, number of incoming messages and waiting tasks."""
@@ -107,13 +107,13 @@ class ObservedSimulator(Simulator):
         return FinalState(name, True, tuple(host.timers), coming, waits)
 
     def start(self, name: str) -> None:
-        self._is_watching()  # A window's snapshot must not see the new memory.
+        self._is_in_window()  # A window's snapshot must not see the new memory.
         super().start(name)
 
     def kill(self, name: str, family: Family = "kill") -> None:
         """Kill a node, and record the writes that its disk loses."""
         host = self._hosts[name]
-        is_watching = self._is_watching()
+        is_watching = self._is_in_window()
         disk = self._disk(host)
         operations = self._histories[name].operations | self._files[name]
         written = dict(host.disk.visible)
@@ -122,26 +122,26 @@ class ObservedSimulator(Simulator):
         self._histories[name] = FileHistory()
         disk_after = self._disk(host)
         if is_watching:
-            disk = self._known[name].disk
-            self._known[name] = replace(self._known[name], disk=disk_after)
+            disk = self._last_states[name].disk
+            self._last_states[name] = replace(self._last_states[name], disk=disk_after)
 
         intact = {
             key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))
         }
         self._files[name] = {key: file for key, file in self._files[name].items() if key in intact}
         self.observations[len(self._log) - 1] = Observation(
-            changes=tuple(self._write_lines[name].added_to(changed((), disk, disk_after, stored=True))),
+            changes=tuple(self._write_lines[name].added_to(differences((), disk, disk_after, stored=True))),
             files=tuple(file for key, file in operations.items() if key not in intact),
         )
 
     def let_go(self, host: Host) -> None:
-        position = self._begun.setdefault(host.name, len(self._log) - 1)
+        position = self._handler_positions.setdefault(host.name, len(self._log) - 1)
         super().let_go(host)
-        self._begun[host.name] = position
+        self._handler_positions[host.name] = position
 
     def _deliver(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
         self.check()
-        with self._following(host):
+        with self._tracing(host):
             super()._deliver(host, src, message, path, sent)
 
     def _expire(self, host: Host, name: str, ticket: int) -> None:
@@ -149,19 +149,19 @@ class ObservedSimulator(Simulator):
         super()._expire(host, name, ticket)
 
     def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
-        with self._following(host):
+        with self._tracing(host):
             super()._handle(host, function, *arguments)
 
     def _fire(self, *arguments: Any) -> None:
-        with self._tracer.resting():
+        with self._tracer.suspended():
             super()._fire(*arguments)
 
     def _settle(self, host: Host, event: object) -> None:
-        position = self._begun.pop(host.name, len(self._log) - 1)
-        with self._tracer.resting():
+        position = self._handler_positions.pop(host.name, len(self._log) - 1)
+        with self._tracer.suspended():
             if host.parts:
                 self._observe(host, position, "" if host.is_client else host.believes())
-            if not self._letting_go:
+            if not self._is_mid_handler:
                 self._take_lines(host, position)
             super()._settle(host, event)
         for report in self.reports:
@@ -170,32 +170,32 @@ class ObservedSimulator(Simulator):
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
         """Record the handler's changes up to its exception. Its buffered messages are never sent."""
-        position = self._begun.pop(host.name, len(self._log) - 1)
-        with self._tracer.resting():
-            if host.parts and self._tracer.has_followed(host.name):
+        position = self._handler_positions.pop(host.name, len(self._log) - 1)
+        with self._tracer.suspended():
+            if host.parts and self._tracer.has_record(host.name):
                 host.outputs = []
                 host.mark = None
                 self._observe(host, position, "")
                 self._take_lines(host, position)
             return super()._failed(host, function, error)
 
-    def _is_watching(self) -> bool:
+    def _is_in_window(self) -> bool:
         """Whether the time is in a window. The first call in a window takes its snapshot."""
         for window in self._windows:
             if window[0] <= self.now <= window[1]:
                 if window not in self._snapshots:
-                    self._known = {
+                    self._last_states = {
                         name: State(self._frozen_memory(host), self._disk(host)) for name, host in self._hosts.items()
                     }
-                    self._snapshots[window] = dict(self._known)
+                    self._snapshots[window] = dict(self._last_states)
                 return True
         return False
 
-    def _following(self, host: Host) -> AbstractContextManager[None]:
-        if not self._is_watching() or not host.up:
+    def _tracing(self, host: Host) -> AbstractContextManager[None]:
+        if not self._is_in_window() or not host.up:
             return nullcontext()
         if self._programs is None:
-            return self._tracer.following(host.name, partial(self._write_lines[host.name].at_line, host))
+            return self._tracer.tracing(host.name, partial(self._write_lines[host.name].at_line, host))
         return self._tracer.following(host.name, partial(self._programs.at_line, host.node))
 
     def _take_lines(self, host: Host, position: int) -> None:
@@ -206,11 +206,11 @@ class ObservedSimulator(Simulator):
     def _observe(self, host: Host, position: int, role: str) -> None:
         """Add the handler's effects to its observation. A service's handler is observed again after each sync."""
         before = self.observations.get(position, NOTHING)
-        is_watching = self._is_watching()
+        is_watching = self._is_in_window()
         files = self._new_files(host) if is_watching else ()
         changes = self._changes(host, has_new_files=bool(files)) if is_watching else ()
-        logged = host.lines[self._logged[host.name] :] if is_watching else []
-        self._logged[host.name] = len(host.lines)
+        logged = host.lines[self._log_line_counts[host.name] :] if is_watching else []
+        self._log_line_counts[host.name] = len(host.lines)
         has_synced = host.mark is not None and self._programs is None
         self.observations[position] = Observation(
             role=role,
@@ -226,13 +226,13 @@ class ObservedSimulator(Simulator):
 
     def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
         """Return the changes to memory and disk since the node's previous handler."""
-        known = self._known[host.name]
+        known = self._last_states[host.name]
         # In the middle of a handler a program's variables cannot be seen, because its coroutines are running.
-        memory = known.memory if self._letting_go and self._programs else self._frozen_memory(host)
+        memory = known.memory if self._is_mid_handler and self._programs else self._frozen_memory(host)
         disk = self._disk(host) if self._programs is None or has_new_files else known.disk
-        self._known[host.name] = State(memory, disk)
-        stored = self._write_lines[host.name].added_to(changed((), known.disk, disk, stored=True))
-        return (*changed((), known.memory, memory), *stored)
+        self._last_states[host.name] = State(memory, disk)
+        stored = self._write_lines[host.name].added_to(differences((), known.disk, disk, stored=True))
+        return (*differences((), known.memory, memory), *stored)
 
     def _disk(self, host: Host) -> Mapping[str, object]:
         if self._programs is None:
@@ -265,7 +265,7 @@ class ObservedSimulator(Simulator):
     def _frozen_memory(self, host: Host) -> dict[str, object]:
         seen = {id(part.instance) for part in host.parts.values()}
         return {
-            f"{path}/{name}" if path else name: frozen(value, seen)
+            f"{path}/{name}" if path else name: snapshot_of(value, seen)
             for path, part in host.parts.items()
             for name, value in self._memory(part.instance).items()
             if name != "subnodes"
@@ -279,20 +279,20 @@ class ObservedInjector(FaultInjector):
     """Marks the position of each start and end of a fault, before its effects on nodes."""
 
     def begin(self, unit: Unit) -> None:
-        self._mark("start", unit.fault.unit)
+        self._record_position("start", unit.fault.unit)
         super().begin(unit)
 
     def undo(self, unit: int) -> None:
-        self._mark("stop", unit)
+        self._record_position("stop", unit)
         super().undo(unit)
 
     def heal(self) -> None:
-        self._mark("heal", None)
+        self._record_position("heal", None)
         super().heal()
 
-    def _mark(self, action: str, unit: int | None) -> None:
+    def _record_position(self, action: str, unit: int | None) -> None:
         assert isinstance(self._time, ObservedSimulator)
-        self._time.mark(action, unit)
+        self._time.record_position(action, unit)
 
 
 def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
@@ -313,7 +313,7 @@ def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]
             if output[0] == SEND:
                 _, link, message, _, _ = output
                 senders[id(message), node, link.dst].append(position)
-            elif output[0] == SET:
+            elif output[0] == SET_TIMER:
                 setters[node, output[1]] = position
         with_lines = zip(outputs, observation.output_lines, strict=True)
         steps.append(

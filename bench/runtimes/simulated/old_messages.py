@@ -17,13 +17,13 @@ from splitbrain.systems.services.segments import Datagram
 from ..nodes.host import SEND, Host
 from ..nodes.links import chance
 
-RARE = 8
+RARE_THRESHOLD = 8
 """A message class is rare on a link until this many have been sent there."""
-BURST = 4
+MAX_BURST = 4
 """The maximum number of messages of one class to redeliver together: enough for a majority of responses."""
-WITHIN = MILLISECOND
+MAX_DELAY_NS = MILLISECOND
 """The maximum redelivery delay. Most old messages arrive before the first real response."""
-ECHOES = 1 / 4
+ECHO_PROBABILITY = 1 / 4
 """The probability that a service's datagram triggers a redelivery, at fault rate 1."""
 
 
@@ -35,7 +35,7 @@ class Received(NamedTuple):
     sent: int
 
 
-class Repeat(NamedTuple):
+class Replay(NamedTuple):
     """Messages to redeliver to the nested node at `path`, with delays. `lost` is the request to drop, if any."""
 
     path: str
@@ -51,38 +51,38 @@ class OldMessages:
         self._fault = fault
         self._effect = effect
         self._received: defaultdict[str, dict[type[Message], list[Received]]] = defaultdict(dict)
-        self._known: set[tuple[int, str]] = set()
-        self._asked: dict[tuple[str, str], type[Message]] = {}
+        self._seen: set[tuple[int, str]] = set()
+        self._pending_requests: dict[tuple[str, str], type[Message]] = {}
         """The class of the last rare message on each link, until a response arrives."""
-        self._answers: dict[type[Message], type[Message]] = {}
+        self._response_classes: dict[type[Message], type[Message]] = {}
         """For each rare message class, the class of its latest response."""
 
-    def after(self, host: Host, received: Received | None, root: int) -> Repeat | None:
+    def after(self, host: Host, received: Received | None, root: int) -> Replay | None:
         """Choose messages to redeliver after a handler, unless `received`, its message, was itself a redelivery."""
-        if received is not None and not self._remember(host.name, received):
+        if received is not None and not self._store(host.name, received):
             return None
         for output in host.outputs:
             if output[0] != SEND:
                 continue
             _, link, message, _, (identity, sent_count) = output
-            if sent_count < RARE and (link.dst, host.name) in self.links:
-                self._asked[host.name, link.dst] = type(message)
-                return self._draw(host, output, partial(chance, identity, sent_count, root, self._fault.unit))
+            if sent_count < RARE_THRESHOLD and (link.dst, host.name) in self.links:
+                self._pending_requests[host.name, link.dst] = type(message)
+                return self._choose(host, output, partial(chance, identity, sent_count, root, self._fault.unit))
         return None
 
-    def _remember(self, server: str, received: Received) -> bool:
+    def _store(self, server: str, received: Received) -> bool:
         """Keep a message for later. Returns False if the server has had it before."""
         if (received.src, server) not in self.links:
             return True
-        if (id(received.message), server) in self._known:
+        if (id(received.message), server) in self._seen:
             return False
-        self._known.add((id(received.message), server))
+        self._seen.add((id(received.message), server))
         self._received[server].setdefault(type(received.message), []).append(received)
-        if request_class := self._asked.pop((server, received.src), None):
-            self._answers[request_class] = type(received.message)
+        if request_class := self._pending_requests.pop((server, received.src), None):
+            self._response_classes[request_class] = type(received.message)
         return True
 
-    def _draw(self, host: Host, output: tuple[Any, ...], draw: Callable[..., float]) -> Repeat | None:
+    def _choose(self, host: Host, output: tuple[Any, ...], draw: Callable[..., float]) -> Replay | None:
         """Choose old messages of one class: half the time the rare message's response class, otherwise any."""
         classes = self._received[host.name]
         if not classes or draw(0) >= self._fault.rate:
@@ -90,18 +90,18 @@ class OldMessages:
 
         # `draw(i)` is a fixed random fraction for each i, so one choice does not shift the others.
         _, link, request, _, _ = output
-        response = self._answers.get(type(request))
+        response = self._response_classes.get(type(request))
         kind = response if response in classes and draw(1) < 0.5 else [*classes][int(draw(2) * len(classes))]
         paths = [path for path, part in host.parts.items() if kind in part.handlers]
         if len(paths) != 1 or self._fault.type not in ("", kind.__name__):
             return None
 
         first = int(draw(3) * len(classes[kind]))
-        old = classes[kind][first : first + BURST]
+        old = classes[kind][first : first + MAX_BURST]
         self._effect.count += len(old)
         loses = kind is response and (host.name, link.dst) in self.links and draw(4) < 0.5
-        delays = (int(draw(5, number) * WITHIN) for number in range(BURST))
-        return Repeat(paths[0], [*zip(old, delays, strict=False)], output if loses else None)
+        delays = (int(draw(5, number) * MAX_DELAY_NS) for number in range(MAX_BURST))
+        return Replay(paths[0], [*zip(old, delays, strict=False)], output if loses else None)
 
 
 class OldDatagrams:
@@ -115,14 +115,14 @@ class OldDatagrams:
         self._fault = fault
         self._effect = effect
         self._received: defaultdict[tuple[str, str], list[Received]] = defaultdict(list)
-        self._known: set[int] = set()
+        self._seen: set[int] = set()
 
-    def after(self, host: Host, received: Received | None, root: int) -> Repeat | None:
+    def after(self, host: Host, received: Received | None, root: int) -> Replay | None:
         """As in `OldMessages`."""
         if received is not None and type(received.message) is Datagram and (received.src, host.name) in self.links:
-            if id(received.message) in self._known:
+            if id(received.message) in self._seen:
                 return None
-            self._known.add(id(received.message))
+            self._seen.add(id(received.message))
             self._received[received.src, host.name].append(received)
         replays = []
         for output in host.outputs:
@@ -131,8 +131,8 @@ class OldDatagrams:
             _, link, _, _, key = output
             earlier = self._received[link.dst, host.name]
             draw = partial(chance, *key, root)
-            if earlier and draw(self._fault.unit, 0) < ECHOES * self._fault.rate:
+            if earlier and draw(self._fault.unit, 0) < ECHO_PROBABILITY * self._fault.rate:
                 age = int((len(earlier) + 1) ** draw(self._fault.unit, 1))
-                replays.append((earlier[-age], int(draw(self._fault.unit, 2) * WITHIN)))
+                replays.append((earlier[-age], int(draw(self._fault.unit, 2) * MAX_DELAY_NS)))
         self._effect.count += len(replays)
-        return Repeat("", replays, None) if replays else None
+        return Replay("", replays, None) if replays else None

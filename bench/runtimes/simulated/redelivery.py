@@ -21,7 +21,7 @@ from ..nodes.links import Link, chance
 
 ROUNDS_PER_PHASE: Final = 48
 """The role and the message classes are chosen again after this many rounds."""
-CLASS_SHARE: Final = 0.75
+CLASS_PROBABILITY: Final = 0.75
 """The probability that a class is chosen for a phase."""
 
 
@@ -52,7 +52,7 @@ class Redelivery:
         self._responses: set[tuple[Link, type[Message]]] = set()
         """The responses that have not left their senders yet, because they may wait for a sync."""
 
-    def remember(self, sent: Sent) -> None:
+    def store(self, sent: Sent) -> None:
         """Keep a message for later, whether or not it arrives now."""
         name = type(sent.message).__name__
         if self._fault.type in ("", name) and not self._hosts[sent.link.dst].is_client:
@@ -74,7 +74,7 @@ class Redelivery:
 
         for name, by_link in self._sent[self._role].items():
             draw = partial(self._draw, root, name)
-            is_chosen = self._fault.type or draw(phase, 0) < CLASS_SHARE
+            is_chosen = self._fault.type or draw(phase, 0) < CLASS_PROBABILITY
             if not is_chosen or draw(self._round, 1) >= self._fault.rate:
                 continue
             links = [link for link in by_link if link.cuts] or list(by_link)

@@ -15,7 +15,7 @@ from splitbrain.nemesis.injection.primitives import FaultPrimitives
 from splitbrain.reports.events.schema import FinalState
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import role_spans
-from splitbrain.reports.trace.steps import MOST, RecordedSteps
+from splitbrain.reports.trace.steps import MAX_UNCOMPRESSED_EVENTS, RecordedSteps
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.codec import Codec
@@ -28,25 +28,25 @@ from ..actions import Action, Arm, Healed, RuntimeEvent
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..nodes.determinism_guard import Guard, hold, release
-from ..nodes.host import Host, nested
+from ..nodes.host import Host, nested_nodes
 from ..nodes.links import Link, NetworkProfile
 from ..runtime import RuntimeLog, RuntimeRecord
-from .changes import frozen
+from .changes import snapshot_of
 from .log import EventLog
 from .observer import ObservedInjector, ObservedSimulator
 from .programs import Programs
-from .shared_state import Shared
+from .shared_state import SharedState
 from .simulator import SimulatedClient, Simulator
-from .steering import Steering
+from .steering import SteeredSimulator
 
 _NEVER = 1 << 63
-_OURS = __name__.partition(".")[0]
+_SPLITBRAIN_PACKAGE = __name__.partition(".")[0]
 """Bundled systems skip the shared-state check, because a test verifies that they share nothing."""
 
-_DEFAULT = NetworkProfile()
+_DEFAULT_NETWORK = NetworkProfile()
 
 
-class _ObservedSteering(ObservedSimulator, Steering):
+class _ObservedSteering(ObservedSimulator, SteeredSimulator):
     """Follows a trace, and records the effects of each handler."""
 
 
@@ -76,7 +76,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         *,
         model: FaultModel,
         monitors: Sequence[Monitor] = (),
-        network: NetworkProfile = _DEFAULT,
+        network: NetworkProfile = _DEFAULT_NETWORK,
         codec: bool = False,
         trace: bool = True,
         beyond_tolerance: bool = False,
@@ -84,14 +84,14 @@ class Simulation(BaseRuntime[FaultInjector]):
         observed: bool = False,
         moves: Sequence[str] = (),
     ) -> None:
-        self._log = EventLog(trace, inf if observed else MOST)
+        self._log = EventLog(trace, inf if observed else MAX_UNCOMPRESSED_EVENTS)
         self._platform = deployment.platform
         self._remarks = Remarks()
         self._guard: AbstractContextManager[object] = self._platform or Guard()
         self._collections = rare_collections()
 
         self._hosts: dict[str, Host] = {}
-        kinds = (Steering, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
+        kinds = (SteeredSimulator, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
         self._simulator = simulator = kinds[observed](
             self._hosts,
             derive(seed, "network"),
@@ -134,16 +134,18 @@ class Simulation(BaseRuntime[FaultInjector]):
         )
         simulator.attach(self._injector)
         if codec:
-            self._simulator.codec = Codec({type(node) for make in factories.values() for _, node in nested("", make())})
+            self._simulator.codec = Codec(
+                {type(node) for make in factories.values() for _, node in nested_nodes("", make())}
+            )
 
         self._boot()
-        if isinstance(self._simulator, Steering):
+        if isinstance(self._simulator, SteeredSimulator):
             self._simulator.follow(parse(moves))
 
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
-        self._shared = Shared(factories.values(), nodes, trusted=[_OURS])
+        self._shared = SharedState(factories.values(), nodes, trusted=[_SPLITBRAIN_PACKAGE])
         self._check_every = min(4 + self._shared.size // 16, 50)
-        self._unseen = 0
+        self._steps_since_check = 0
 
     def __enter__(self) -> Self:
         """Install the determinism guard for the whole run, which is faster than installing it at each step."""
@@ -188,9 +190,9 @@ class Simulation(BaseRuntime[FaultInjector]):
         Returns [] on reaching the time `until` (nanoseconds), or if nothing is left to simulate.
         """
         simulator = self._simulator
-        self._unseen += 1
-        if self._unseen > self._check_every:
-            self._unseen = 0
+        self._steps_since_check += 1
+        if self._steps_since_check > self._check_every:
+            self._steps_since_check = 0
             self._shared.check()
         if not simulator.reports:
             with self._guard:
@@ -201,9 +203,9 @@ class Simulation(BaseRuntime[FaultInjector]):
             simulator.now = max(simulator.now, until)
         return simulator.reports.take()
 
-    def redraw(self, seed: int) -> None:
+    def reseed(self, seed: int) -> None:
         """Reseed the message delays, sync durations and the nodes' random generators."""
-        self._simulator.redraw(derive(seed, "network"))
+        self._simulator.reseed(derive(seed, "network"))
         for host in self._hosts.values():
             host.random.seed(derive(seed, "node", host.name))
 
@@ -214,7 +216,7 @@ class Simulation(BaseRuntime[FaultInjector]):
 
     def record(self) -> RuntimeRecord:
         """Return the record, with the platform's warnings and one more if the trace could not be replayed."""
-        skipped = self._simulator.skipped if isinstance(self._simulator, Steering) else ()
+        skipped = self._simulator.skipped if isinstance(self._simulator, SteeredSimulator) else ()
         reason = (
             "because the nodes now send different messages or set different timers; explore again to find a new trace"
         )
@@ -300,7 +302,7 @@ class Simulation(BaseRuntime[FaultInjector]):
     def size(self, name: str) -> int:
         """Estimate a running node's size as the length of the `repr` of its memory and disk."""
         host = self._hosts[name]
-        memory = frozen(host.node, set(), 20) if self._platform is None else self._platform.memory(host.node)
+        memory = snapshot_of(host.node, set(), 20) if self._platform is None else self._platform.memory(host.node)
         return len(repr((memory, host.disk.visible)))
 
     def epoch(self, name: str) -> int:
@@ -337,7 +339,7 @@ class Simulation(BaseRuntime[FaultInjector]):
             except BaseException as error:
                 if platform is not None:
                     platform.close(self.nodes.values())
-                self._explain(error)
+                self._note_failed_assertion(error)
                 raise
             if platform is not None:
                 # Stay entered until `__exit__`, or the garbage collector could close nodes' sockets between steps.

@@ -24,9 +24,9 @@ from splitbrain.systems.node import Message, Node
 
 from .object_contents import Contents, contents, same
 
-_FIXED: Final = (type(None), int, float, complex, str, bytes, range, Enum, Message)
+_IMMUTABLE: Final = (type(None), int, float, complex, str, bytes, range, Enum, Message)
 
-_HOLDERS: Final = (Node, Collection, ContextVar, random.Random, types.SimpleNamespace, Queue, local)
+_STATEFUL: Final = (Node, Collection, ContextVar, random.Random, types.SimpleNamespace, Queue, local)
 """Types that may hold state even though the user did not define them."""
 
 _WRAPPERS: Final = (staticmethod, classmethod, property, functools.cached_property, functools.partial, types.MethodType)
@@ -35,7 +35,7 @@ _CACHED: Final = type(functools.cache(len))
 _CODE: Final = (types.FunctionType, type, _CACHED, *_WRAPPERS)
 
 
-class Shared:
+class SharedState:
     """A snapshot of the state that nodes can reach outside their own instances.
 
     The code of the top-level packages in `trusted` is not inspected.
@@ -43,81 +43,83 @@ class Shared:
 
     def __init__(self, makers: Iterable[Callable[[], Node]], nodes: Iterable[Node], trusted: Iterable[str]) -> None:
         roots = (*makers, *map(type, nodes))
-        self._packages = dict.fromkeys((str(getattr(root, "__module__", "")).partition(".")[0] for root in roots), True)
-        self._packages |= dict.fromkeys(trusted, False)
-        self._places: list[tuple[str, Callable[[], Contents], Contents]] = []
+        self._is_user_package = dict.fromkeys(
+            (str(getattr(root, "__module__", "")).partition(".")[0] for root in roots), True
+        )
+        self._is_user_package |= dict.fromkeys(trusted, False)
+        self._snapshots: list[tuple[str, Callable[[], Contents], Contents]] = []
         """For each piece of state: its description, a function that reads it, and its initial contents."""
         self._caches: list[tuple[str, Any]] = []
         self._seen: dict[object, object] = {}
-        self._waiting: list[tuple[str, Any]] = [("a node's constructor", root) for root in roots]
-        self._look()
-        self.size = sum(len(before) for _, _, before in self._places)
+        self._queue: list[tuple[str, Any]] = [("a node's constructor", root) for root in roots]
+        self._scan()
+        self.size = sum(len(before) for _, _, before in self._snapshots)
         """The number of objects that `check` compares."""
 
     def check(self) -> None:
         """Raise a ContractError that names the shared state, if any has changed."""
         for name, cache in self._caches:
-            self._waiting += [(f"the cache of {name}", result) for result in _cached(cache)]
-        self._look()
-        for name, read, before in self._places:
+            self._queue += [(f"the cache of {name}", result) for result in _cached_results(cache)]
+        self._scan()
+        for name, read, before in self._snapshots:
             if not same(before, read()):
                 raise ContractError(
                     f"{name} was changed by a node, but all servers, restarts and runs share it: store it on self, "
                     "and set it in __init__ or start"
                 )
 
-    def _look(self) -> None:
+    def _scan(self) -> None:
         """Snapshot the mutable state of all queued objects, and of everything reachable from them."""
-        while self._waiting:
-            name, value = self._waiting.pop()
-            if isinstance(value, _FIXED) or id(value) in self._seen:
+        while self._queue:
+            name, value = self._queue.pop()
+            if isinstance(value, _IMMUTABLE) or id(value) in self._seen:
                 continue
             self._seen[id(value)] = value  # Keep it alive, so that its ID is not reused.
             if isinstance(value, types.FunctionType):
-                self._function(value)
+                self._scan_function(value)
             elif isinstance(value, type):
-                self._class(value)
+                self._scan_class(value)
             elif isinstance(value, _CACHED):
                 self._caches.append((name, value))
-                self._waiting.append((name, value.__wrapped__))
+                self._queue.append((name, value.__wrapped__))
             elif isinstance(value, _WRAPPERS):
-                self._waiting += [(name, getattr(value, part, None)) for part in _WRAPPED]
+                self._queue += [(name, getattr(value, part, None)) for part in _WRAPPED]
             elif type(value) in (tuple, frozenset):
-                self._waiting += [(name, item) for item in value]
+                self._queue += [(name, item) for item in value]
             elif isinstance(value, random.SystemRandom):
                 raise ContractError(f"{name} would make the run nondeterministic: use ctx.random, which is seeded")
             elif isinstance(value, Iterator) and type(value).__module__ in ("builtins", "itertools"):
                 raise ContractError(f"{name} changes when it is read, and all nodes would share it: store it on self")
-            elif isinstance(value, _HOLDERS) or self._ours(type(value).__module__):
-                self._note(name, functools.partial(contents, value))
+            elif isinstance(value, _STATEFUL) or self._is_user_code(type(value).__module__):
+                self._snapshot(name, functools.partial(contents, value))
 
-    def _note(self, name: str, read: Callable[[], Contents]) -> None:
+    def _snapshot(self, name: str, read: Callable[[], Contents]) -> None:
         snapshot = read()
-        self._places.append((name, read, snapshot))
-        self._waiting += [(name, item) for item in snapshot]
+        self._snapshots.append((name, read, snapshot))
+        self._queue += [(name, item) for item in snapshot]
 
-    def _function(self, function: types.FunctionType) -> None:
+    def _scan_function(self, function: types.FunctionType) -> None:
         name = function.__qualname__
         namespace = function.__globals__
         if namespace.get("__name__") in sys.stdlib_module_names and hasattr(function, "__wrapped__"):
-            self._waiting.append((name, function.__wrapped__))  # Skip the internal state of a stdlib wrapper.
+            self._queue.append((name, function.__wrapped__))  # Skip the internal state of a stdlib wrapper.
             return
-        if self._ours(function.__module__):
-            for dotted in _names(function.__code__):
+        if self._is_user_code(function.__module__):
+            for dotted in _global_names(function.__code__):
                 self._follow(namespace, dotted)
         defaults = (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values())
-        self._waiting += [(f"a default argument of {name}", default) for default in defaults]
+        self._queue += [(f"a default argument of {name}", default) for default in defaults]
         if vars(function):
-            self._waiting.append((f"an attribute of {name}", vars(function)))
+            self._queue.append((f"an attribute of {name}", vars(function)))
         for variable, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-            self._note(f"{variable} (captured by {name})", functools.partial(_in_cell, cell))
+            self._snapshot(f"{variable} (captured by {name})", functools.partial(_in_cell, cell))
 
-    def _class(self, kind: type) -> None:
-        self._waiting += [(base.__qualname__, base) for base in kind.__bases__]
-        if self._ours(kind.__module__) and not issubclass(kind, Enum):
-            self._note(f"an attribute of {kind.__qualname__}", functools.partial(_declared, kind))
+    def _scan_class(self, kind: type) -> None:
+        self._queue += [(base.__qualname__, base) for base in kind.__bases__]
+        if self._is_user_code(kind.__module__) and not issubclass(kind, Enum):
+            self._snapshot(f"an attribute of {kind.__qualname__}", functools.partial(_declared, kind))
             for attribute in vars(kind):
-                self._name(f"{kind.__qualname__}.{attribute}", vars(kind), attribute)
+                self._track_variable(f"{kind.__qualname__}.{attribute}", vars(kind), attribute)
 
     def _follow(self, namespace: dict[str, Any], dotted: tuple[str, ...]) -> None:
         """Resolve a dotted name through the user's modules, and track the first part that is not a module."""
@@ -126,28 +128,28 @@ class Shared:
             if not isinstance(value, types.ModuleType):
                 if (id(namespace), part) not in self._seen:
                     self._seen[id(namespace), part] = namespace
-                    self._name(f"{namespace.get('__name__')}.{part}", namespace, part)
+                    self._track_variable(f"{namespace.get('__name__')}.{part}", namespace, part)
                 return
-            if not self._ours(value.__name__):
+            if not self._is_user_code(value.__name__):
                 return
             namespace = vars(value)
 
-    def _name(self, name: str, namespace: Mapping[str, Any], key: str) -> None:
+    def _track_variable(self, name: str, namespace: Mapping[str, Any], key: str) -> None:
         """Track a variable, which a node could rebind. Code is scanned instead; dunders and builtins are skipped."""
         value = namespace.get(key)
         if isinstance(value, _CODE):
-            self._waiting.append((name, value))
+            self._queue.append((name, value))
         elif not key.startswith("__") and (key in namespace or not hasattr(builtins, key)):
-            self._note(name, lambda: (namespace.get(key),))
+            self._snapshot(name, lambda: (namespace.get(key),))
 
-    def _ours(self, module: str | None) -> bool:
+    def _is_user_code(self, module: str | None) -> bool:
         """Return whether a module is user code, rather than the standard library or an installed package."""
         package = str(module).partition(".")[0]
-        if package not in self._packages:
+        if package not in self._is_user_package:
             path = str(getattr(sys.modules.get(package), "__file__", None))
             library = "site-packages" in path or "dist-packages" in path
-            self._packages[package] = not library and package not in sys.stdlib_module_names
-        return self._packages[package]
+            self._is_user_package[package] = not library and package not in sys.stdlib_module_names
+        return self._is_user_package[package]
 
 
 def _declared(kind: type) -> Contents:
@@ -161,7 +163,7 @@ def _in_cell(cell: types.CellType) -> Contents:
         return ()
 
 
-def _cached(function: Any) -> Iterator[object]:
+def _cached_results(function: Any) -> Iterator[object]:
     """Yield a function's cached results. Only `gc.get_referents` exposes them: LRU entries, then the cache dict."""
     parts = [part for part in gc.get_referents(function) if part is not vars(function)]
     last = max(index for index, part in enumerate(parts) if type(part) is dict)
@@ -171,7 +173,7 @@ def _cached(function: Any) -> Iterator[object]:
 
 
 @functools.cache
-def _names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
+def _global_names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
     """Return the global names in code, with their attribute chains: `TABLE`, `config.TABLE`."""
     names: set[tuple[str, ...]] = set()
     dotted: tuple[str, ...] = ()
@@ -186,5 +188,5 @@ def _names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
             names.add(dotted)
     for constant in code.co_consts:
         if isinstance(constant, types.CodeType):
-            names.update(_names(constant))
+            names.update(_global_names(constant))
     return tuple(sorted(names))

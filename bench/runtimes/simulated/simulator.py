@@ -19,15 +19,15 @@ from splitbrain.systems.storage import Disk, kind_of_write
 
 from ..actions import PacketArrived
 from ..nodes.host import SEND, Host
-from ..nodes.links import Link, Parcel, chance, pick, place
+from ..nodes.links import Link, Parcel, chance, pick, send_order
 from .loop import CALL, MESSAGE, TIMER, Loop
 from .old_messages import OldDatagrams, OldMessages, Received
 from .redelivery import Redelivery, Sent
 from .write_watch import Writes, WriteWatch
 
-POWER_FAILURES = 3 / 4
+POWER_FAILURE_PROBABILITY = 3 / 4
 """The fraction of a service's kills that also stop its machine. Otherwise, its kernel still sends buffered data."""
-_UNSENT = -2
+_POWER_FAILURE_KEY = -2
 """The key that separates the power failure draw from the draws for lost writes."""
 
 
@@ -42,11 +42,11 @@ class Simulator(Loop):
     _write_watch: WriteWatch | None = None
     _writes: Writes | None = None
     """The writes of the handler that is ending, while a trigger may fire in them."""
-    _letting_go = False
+    _is_mid_handler = False
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self._old: dict[int, OldMessages | OldDatagrams] = {}
+        self._old_message_faults: dict[int, OldMessages | OldDatagrams] = {}
         self._redeliveries: dict[int, Redelivery] = {}
 
     def watch_writes(self) -> None:
@@ -54,15 +54,15 @@ class Simulator(Loop):
         if self._write_watch is None:
             describe = kind_of_write if self._platform is None else self._platform.kind_of_write
             self._write_watch = WriteWatch(self._hosts.values(), describe)
-            self._hooks.append(self._aim_at_writes)
+            self._hooks.append(self._trigger_between_writes)
 
     def listen(self, count: PacketCount) -> None:
         """Report each message between servers to `count` from now on, with the messages that its handler sends."""
-        count.servers = self.seen
+        count.servers = self.states
         self._hooks.append(partial(self._count_message, count))
 
     @property
-    def seen(self) -> Mapping[str, Host]:
+    def states(self) -> Mapping[str, Host]:
         return {name: host for name, host in self._hosts.items() if not host.is_client}
 
     def standstill(self) -> AbstractContextManager[None]:
@@ -74,7 +74,7 @@ class Simulator(Loop):
         host.open = op.operation
         if self._armed and op.operation >= 0:
             self._faults.fire("invoke", op.f, host)
-        self._note("invoke", host, op)
+        self._log_event("invoke", host, op)
         node = host.node
         assert isinstance(node, ClientNode)
         self._handle(host, type(node).on_invoke, node, host.parts[""].context, op)
@@ -84,7 +84,7 @@ class Simulator(Loop):
         """Boot a node, nested nodes first, as one handler."""
         host = self._hosts[name]
         parts = host.boot()
-        self._note("start", host, host.epoch)
+        self._log_event("start", host, host.epoch)
         for part in parts:
             self._handle(host, type(part.instance).start, part.instance, part.context)
         self._settle(host, "start")
@@ -102,33 +102,36 @@ class Simulator(Loop):
         """
         host = self._hosts[name]
         unsynced = host.disk.unsynced
-        self._damage(host, family)
-        if self.loses_unsent and chance(host.key, host.epoch, self._root, _UNSENT) < POWER_FAILURES:
+        self._damage_disk(host, family)
+        if (
+            self.loses_unsent
+            and chance(host.key, host.epoch, self._root, _POWER_FAILURE_KEY) < POWER_FAILURE_PROBABILITY
+        ):
             for link in host.links.values():
                 link.lose_unsent()
         self._stop(host, family)
-        self._note("kill", host, unsynced)
+        self._log_event("kill", host, unsynced)
 
     def drift(self, name: str, gain: int) -> None:
         """Make a node's clock run fast by `gain` parts per billion, and reschedule its timers accordingly."""
         host = self._hosts[name]
-        clock = host.go_wrong()
+        clock = host.use_faulty_clock()
         others = [event for event in self._heap if event[3] is not host or event[2] != TIMER]
         timers = [event for event in self._heap if event[3] is host and event[2] == TIMER]
         remaining = [clock.passes(event[0] - self.now) for event in timers]
-        clock.run(gain)
+        clock.set_drift(gain)
         self._heap.clear()
         for event in others:
             self._heappush(self._heap, event)
         for event, time in zip(timers, remaining, strict=True):
             self._heappush(self._heap, (self.now + clock.takes(time), *event[1:]))
-        self._note("clock", host, gain)
+        self._log_event("clock", host, gain)
 
     def jump(self, name: str, step: int) -> None:
         """Make a node's clock jump. Its timers are unaffected."""
         host = self._hosts[name]
-        host.go_wrong().step += step
-        self._note("clock", host, step)
+        host.use_faulty_clock().step += step
+        self._log_event("clock", host, step)
 
     def cut(self, src: str, dst: str, effect: Effect) -> None:
         self._hosts[src].links[dst].cut(effect)
@@ -140,23 +143,25 @@ class Simulator(Loop):
         if fault.delay and self._platform is None:
             self._start_redelivery(self._hosts[src].links[dst], fault, effect)
             return
-        if not self._old:
-            self._hooks.insert(0, self._repeat_old)
-        if fault.unit not in self._old:
-            self._old[fault.unit] = (OldMessages if self._platform is None else OldDatagrams)(fault, effect)
-        self._old[fault.unit].links.add((src, dst))
+        if not self._old_message_faults:
+            self._hooks.insert(0, self._replay_old_messages)
+        if fault.unit not in self._old_message_faults:
+            self._old_message_faults[fault.unit] = (OldMessages if self._platform is None else OldDatagrams)(
+                fault, effect
+            )
+        self._old_message_faults[fault.unit].links.add((src, dst))
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         """End a fault on a link, and send the messages that it held. After `links.hold`, they arrive in order."""
-        if self._old.pop(unit, None) and not self._old:
-            self._hooks.remove(self._repeat_old)
+        if self._old_message_faults.pop(unit, None) and not self._old_message_faults:
+            self._hooks.remove(self._replay_old_messages)
         if redelivery := self._redeliveries.pop(unit, None):
             self._hooks.remove(redelivery.note_responses)
 
         link = self._hosts[src].links[dst]
-        if link.ordered and unit in link.kept and link.latest >= self.now:
-            self._call_back(link, link.kept[unit])
-        if not (parcels := link.mend(unit)):
+        if link.ordered and unit in link.held and link.latest >= self.now:
+            self._recall_overtakers(link, link.held[unit])
+        if not (parcels := link.restore(unit)):
             return
 
         is_in_order = self._faults.effects[unit].family == "links.hold"
@@ -179,23 +184,23 @@ class Simulator(Loop):
 
     def let_go(self, host: Host) -> None:
         """Process the current handler's outputs so far, as if it had returned."""
-        self._letting_go = True
+        self._is_mid_handler = True
         try:
             self._settle(host, "write")
         finally:
-            self._letting_go = False
+            self._is_mid_handler = False
 
     def pause(self, name: str) -> None:
         """Pause a node. Its messages and timers queue up."""
         host = self._hosts[name]
         host.blocked = True
-        self._note("pause", host, None)
+        self._log_event("pause", host, None)
 
     def resume(self, name: str) -> None:
         """Resume a node: release its held outputs, then process its queued events in order."""
         host = self._hosts[name]
         host.blocked = False
-        self._note("resume", host, None)
+        self._log_event("resume", host, None)
         self._drain(host)
         while host.backlog and not host.blocked:
             waiting = len(host.backlog)
@@ -204,27 +209,27 @@ class Simulator(Loop):
             if host.blocked and len(host.backlog) == waiting:
                 host.backlog.rotate(1)  # Paused again before it was handled: it is still the first.
 
-    def _call_back(self, link: Link, held: list[Parcel]) -> None:
+    def _recall_overtakers(self, link: Link, held: list[Parcel]) -> None:
         """Move in-flight messages into `held` if they were sent after a held message and would overtake it."""
-        first = min(map(place, held))
+        first = min(map(send_order, held))
         events = [*self._heap]
         self._heap.clear()
         for event in events:
-            if event[2] == MESSAGE and event[3] is link and place(parcel := (event[1], *event[4:])) > first:
+            if event[2] == MESSAGE and event[3] is link and send_order(parcel := (event[1], *event[4:])) > first:
                 held.append(parcel)
             else:
                 self._heappush(self._heap, event)
 
-    def _damage(self, host: Host, family: Family) -> None:
+    def _damage_disk(self, host: Host, family: Family) -> None:
         draw = partial(chance, host.key, host.epoch, self._root)
         if self._writes is not None and self._writes.host is host and family == "kill":
             host.disk.crash(host.disk.unsynced - self._writes.lost(draw))
         else:
             host.disk = after_kill(host.disk, family, draw)
 
-    def _aim_at_writes(self, host: Host, event: object) -> None:
+    def _trigger_between_writes(self, host: Host, event: object) -> None:
         """Let a kill occur between two writes of a handler. A service's handler continues after each of its syncs."""
-        if self._write_watch is None or self._letting_go:
+        if self._write_watch is None or self._is_mid_handler:
             return
         writes = self._write_watch.written(host)
         if writes is not None and "writes" in self._triggers:
@@ -241,13 +246,13 @@ class Simulator(Loop):
             return
         if sends.keys() == {src} and (reply := type(sends[src]).__name__) not in count.replies:
             count.replies.append(reply)
-        if count.hear(src, host.name, sent, sends):
+        if count.record_delivery(src, host.name, sent, sends):
             self.reports.append(PacketArrived())
 
-    def _repeat_old(self, host: Host, event: object) -> None:
+    def _replay_old_messages(self, host: Host, event: object) -> None:
         _, _, _, src, subject, sent = self._pending[-1]
         received = Received(src, event, sent) if subject is event and src and isinstance(event, Message) else None
-        for fault in self._old.values():
+        for fault in self._old_message_faults.values():
             if (replay := fault.after(host, received, self._root)) is None:
                 continue
             for old, delay in replay.messages:
@@ -280,7 +285,7 @@ class Simulator(Loop):
             if unit not in link.taps:
                 continue
             sent = Sent(link, message, path, self.now)
-            redelivery.remember(sent)
+            redelivery.store(sent)
             if redelivery.take_response(sent) and link.cuts:
                 self.call(due - self.now, self._deliver_across_cuts, sent)
                 return

@@ -14,14 +14,14 @@ from splitbrain.nemesis.family import Family
 from splitbrain.systems.node import Message
 
 from ...definition.moves import Move, times
-from ..nodes.host import SEND, SET, Handler, Host, Outputs
+from ..nodes.host import SEND, SET_TIMER, Handler, Host, Outputs
 from ..nodes.links import Link
 from .loop import TIMER
 from .simulator import Simulator
 
 FRACTIONS: Final = 1024
 """The number of different results of `ctx.random.random()`."""
-MOST_DRAWS: Final = 8
+MAX_DRAWS: Final = 8
 """The number of draws of one handler that can be steered. Further draws come from a fixed seed."""
 
 
@@ -40,33 +40,33 @@ class Envelope(Struct, eq=False):
 class SteeredClock:
     """The clock shared by all nodes. It records whether a handler has read it."""
 
-    shows = 0
-    read = False
+    time = 0
+    was_read = False
 
     @property
     def now(self) -> int:
-        self.read = True
-        return self.shows
+        self.was_read = True
+        return self.time
 
 
-class Draws(random.Random):
+class ScriptedRandom(random.Random):
     """A `ctx.random` that returns `script`, then `choose(n)` in [0, n). `taken` records each (result, n)."""
 
     def __init__(self) -> None:
         super().__init__(0)
-        self.given: Sequence[int] = ()
+        self.script: Sequence[int] = ()
         self.taken: list[tuple[int, int]] = []
         self.choose: Callable[[int], int] = lambda _: 0
-        self._further = random.Random(0)
+        self._fallback = random.Random(0)
 
     def _randbelow(self, n: int) -> int:
         count = len(self.taken)
-        if count == MOST_DRAWS:
-            return self._further.randrange(n)
-        result = self.given[count] % n if count < len(self.given) else self.choose(n)
+        if count == MAX_DRAWS:
+            return self._fallback.randrange(n)
+        result = self.script[count] % n if count < len(self.script) else self.choose(n)
         self.taken.append((result, n))
-        if count + 1 == MOST_DRAWS:
-            self._further.seed(0)
+        if count + 1 == MAX_DRAWS:
+            self._fallback.seed(0)
         return result
 
     def getrandbits(self, k: int, /) -> int:
@@ -76,7 +76,7 @@ class Draws(random.Random):
         return (self._randbelow(FRACTIONS) + 0.5) / FRACTIONS
 
 
-class Steering(Simulator):
+class SteeredSimulator(Simulator):
     """Holds messages and timers until a move selects them. A sync finishes with its handler, unless the move stalls.
 
     `sent` lists all messages in send order. `skipped` lists the steps of a trace that could not be replayed.
@@ -89,7 +89,7 @@ class Steering(Simulator):
         self._armed = []
         self._triggers = set()
         self.clock = SteeredClock()
-        self.draws = Draws()
+        self.draws = ScriptedRandom()
         self.step = 0
         self.sent: list[Envelope] = []
         self.skipped: list[int] = []
@@ -114,15 +114,15 @@ class Steering(Simulator):
             if move.node not in self._hosts:
                 raise UsageError(f"the trace names the node {move.node}, but there are only {', '.join(self._hosts)}")
             self.call(time, self._follow, move)
-        self.call(end, self._hand_back)
+        self.call(end, self._end_trace)
 
     def begin(self, move: Move) -> None:
         """Begin the next step. Handlers now see the clock and the draws of this move."""
         self.step += 1
         self._move = move
-        self.clock.shows = move.clock
-        self.clock.read = False
-        self.draws.given = move.draws
+        self.clock.time = move.clock
+        self.clock.was_read = False
+        self.draws.script = move.draws
         self.draws.taken = []
 
     def forget(self) -> None:
@@ -166,11 +166,11 @@ class Steering(Simulator):
         self.stalled.discard(name)
         super().kill(name, family)
 
-    def _damage(self, host: Host, family: Family) -> None:
+    def _damage_disk(self, host: Host, family: Family) -> None:
         if self._steered:
             host.disk.crash(self._move.keeps)
         else:
-            super()._damage(host, family)
+            super()._damage_disk(host, family)
 
     def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
         *others, last = arguments
@@ -188,9 +188,9 @@ class Steering(Simulator):
                 same_origin = self._by_origin[self.step, link.src, link.dst, type(message).__name__]
                 same_origin.append(Envelope(link, path, message, self.step, len(same_origin), self.now))
                 self.sent.append(same_origin[-1])
-            elif output[0] == SET:
+            elif output[0] == SET_TIMER:
                 _, name, _, delay = output
-                self.alarms[host.name, name] = (delay, self.clock.shows + delay)
+                self.alarms[host.name, name] = (delay, self.clock.time + delay)
             else:
                 self._complete(host, *output[1:])
         outputs.clear()
@@ -207,7 +207,7 @@ class Steering(Simulator):
         mark, host.mark = host.mark, None
         assert mark is not None
         host.disk.finish(mark)
-        self._note("sync", host, mark)
+        self._log_event("sync", host, mark)
         self._emit(host, host.outputs)
 
     def _follow(self, move: Move) -> None:
@@ -224,7 +224,7 @@ class Steering(Simulator):
         else:
             self.skipped.append(self.step)
 
-    def _hand_back(self) -> None:
+    def _end_trace(self) -> None:
         """End the trace: deliver the remaining messages now, and schedule timers normally."""
         for name in sorted(self.stalled):
             self._finish_sync(self._hosts[name])

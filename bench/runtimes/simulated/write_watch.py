@@ -6,7 +6,7 @@ from itertools import pairwise
 
 from ..nodes.host import Host
 
-MOST_NAMED = 4
+MAX_KINDS_IN_NAME = 4
 """The maximum number of write kinds in a sequence's name."""
 
 
@@ -33,7 +33,7 @@ class WriteWatch:
         kinds = [self._describe(key, value) for key, value in disk.changes_after(last)]
         if len(kinds) < 2:
             return None
-        name = ", ".join(list(dict.fromkeys(kinds))[:MOST_NAMED])
+        name = ", ".join(list(dict.fromkeys(kinds))[:MAX_KINDS_IN_NAME])
         self._seen[name] += 1
         return Writes(host, name, kinds, self._seen[name])
 

@@ -29,17 +29,17 @@ import zipfile
 from types import FrameType
 from typing import Any
 
-OLDEST = (3, 11)
-NEEDED = ("msgspec",)
-SILENCE = 30.0
+MIN_PYTHON = (3, 11)
+REQUIRED_PACKAGES = ("msgspec",)
+IDLE_TIMEOUT_SECONDS = 30.0
 """The agent exits after this many seconds without input. Splitbrain sends a heartbeat every two seconds."""
-FORGOTTEN = 600.0
+STALE_AFTER_SECONDS = 600.0
 """The age in seconds at which a dead agent's directory is removed."""
-AT_ONCE = 1 << 16
+MAX_READ_BYTES = 1 << 16
 CODE, ARCHIVE, LOCK = "code", "code.zip", "lock"
 BUNDLE, BUNDLE_ARCHIVE = "bundle", "bundle.zip"
-CACHED_BUNDLES = 4
-PATIENCE = 10.0
+MAX_CACHED_BUNDLES = 4
+TIMEOUT_SECONDS = 10.0
 """Seconds to wait for nft, which normally takes milliseconds, or for a child to clean up."""
 
 
@@ -60,20 +60,20 @@ class Agent:
         self.children: dict[str, Child] = {}
         self.selector = selectors.DefaultSelector()
         self.selector.register(0, selectors.EVENT_READ, None)
-        self.arrived = bytearray()
+        self.buffer = bytearray()
         self.firewall: Firewall | None = None
         self.import_path = [os.path.abspath(CODE)]
-        self.spoken = time.monotonic()
+        self.last_input_at = time.monotonic()
 
     def run(self) -> None:
         """Serve commands until stdin closes or stays silent for too long."""
-        while time.monotonic() - self.spoken < SILENCE:
+        while time.monotonic() - self.last_input_at < IDLE_TIMEOUT_SECONDS:
             for key, events in self.selector.select(1.0):
                 if key.data is None:
-                    data = os.read(0, AT_ONCE)
+                    data = os.read(0, MAX_READ_BYTES)
                     if not data:
                         return
-                    self.obey(data)
+                    self.handle_input(data)
                 elif key.data in self.children:
                     self.serve(key.data, events)
 
@@ -83,16 +83,16 @@ class Agent:
             if child.tidies:
                 child.line.close()
                 with contextlib.suppress(subprocess.TimeoutExpired):
-                    child.process.wait(PATIENCE)
-            end(child.process)
+                    child.process.wait(TIMEOUT_SECONDS)
+            kill_group(child.process)
         if self.firewall is not None:
             self.firewall.close()
 
-    def obey(self, data: bytes) -> None:
-        self.spoken = time.monotonic()
-        self.arrived += data
-        *lines, rest = self.arrived.split(b"\n")
-        self.arrived = bytearray(rest)
+    def handle_input(self, data: bytes) -> None:
+        self.last_input_at = time.monotonic()
+        self.buffer += data
+        *lines, rest = self.buffer.split(b"\n")
+        self.buffer = bytearray(rest)
         for line in lines:
             command = json.loads(line.decode())
             verb, number = command.pop("do"), command.pop("n", None)
@@ -101,7 +101,7 @@ class Agent:
             except OSError as error:
                 value = {"error": str(error)}
             if number is not None:
-                say({"n": number, "value": value})
+                send({"n": number, "value": value})
 
     def serve(self, name: str, events: int) -> None:
         """Send a server its queued input, and forward its output."""
@@ -110,13 +110,13 @@ class Agent:
             self.flush(name, child)
         if events & selectors.EVENT_READ:
             try:
-                data = child.line.recv(AT_ONCE)
+                data = child.line.recv(MAX_READ_BYTES)
             except OSError:
                 data = b""
             if data:
-                say({"id": name, "data": base64.b64encode(data).decode()})
+                send({"id": name, "data": base64.b64encode(data).decode()})
             else:
-                self.ended(name)
+                self.end_child(name)
 
     def flush(self, name: str, child: Child) -> None:
         try:
@@ -129,13 +129,13 @@ class Agent:
         events = selectors.EVENT_READ | (selectors.EVENT_WRITE if child.unsent else 0)
         self.selector.modify(child.line, events, name)
 
-    def ended(self, name: str) -> None:
+    def end_child(self, name: str) -> None:
         """Close a server's socket, kill its process group, and report its exit code."""
         child = self.children.pop(name, None)
         if child is not None:
             self.selector.unregister(child.line)
             child.line.close()
-            say({"id": name, "code": end(child.process)})
+            send({"id": name, "code": kill_group(child.process)})
 
     # Commands
 
@@ -160,7 +160,7 @@ class Agent:
         with contextlib.suppress(OSError):  # Another agent may be removing them too.
             os.utime(cached)
             oldest_first = sorted(glob.glob(os.path.join(bundle_cache(), "*.zip")), key=os.path.getmtime)
-            for old in oldest_first[:-CACHED_BUNDLES]:
+            for old in oldest_first[:-MAX_CACHED_BUNDLES]:
                 os.unlink(old)
 
         directory = os.path.abspath(os.path.join(BUNDLE, directory))
@@ -194,7 +194,7 @@ class Agent:
             self.flush(id, child)
 
     def do_kill(self, id: str) -> None:
-        self.ended(id)
+        self.end_child(id)
 
     def do_pause(self, id: str) -> None:
         child = self.children.get(id)
@@ -225,10 +225,10 @@ class Firewall:
     The nft process owns their table, so the kernel removes them however that process exits.
     """
 
-    def __init__(self, ssh: str) -> None:
-        self.ssh = ssh
+    def __init__(self, ssh_port: str) -> None:
+        self.ssh_port = ssh_port
         self.table = f"inet splitbrain{os.getpid()}"
-        self.arrived = bytearray()
+        self.buffer = bytearray()
         nft = shutil.which("nft", path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
         if nft is None:
             raise OSError("nft is not installed (Debian: nftables)")
@@ -243,35 +243,35 @@ class Firewall:
             stderr=subprocess.STDOUT,
             env=dict(os.environ, TERM="dumb"),  # sudo would set a type that nft complains about
         )
-        self.say(f"add table {self.table} {{ flags owner; }}")
-        self.say(f"add chain {self.table} cuts {{ type filter hook input priority -10; policy accept; }}")
+        self.send(f"add table {self.table} {{ flags owner; }}")
+        self.send(f"add chain {self.table} cuts {{ type filter hook input priority -10; policy accept; }}")
         self.counts()
 
     def cut(self, cuts: list[list[str]]) -> None:
         """Replace the rules with one for each [fault id, source address] in `cuts`."""
         commands = [f"add counter {self.table} u{unit}" for unit, _ in cuts] + [f"flush chain {self.table} cuts"]
         # Two rules, because nft 1.0.6 merges `dport != 22 sport != 22` into one comparison, which SSH matches too.
-        commands += [f"add rule {self.table} cuts tcp {end} {self.ssh} accept" for end in ("dport", "sport")]
+        commands += [f"add rule {self.table} cuts tcp {end} {self.ssh_port} accept" for end in ("dport", "sport")]
         for unit, address in cuts:
             match = f"ip saddr {address} meta l4proto tcp"
             commands.append(f"add rule {self.table} cuts {match} counter name u{unit} drop")
-        self.say("; ".join(commands))
+        self.send("; ".join(commands))
         self.counts()
 
     def counts(self) -> dict[str, int]:
         """Return the dropped packets per fault id. Raises OSError if this or an earlier nft command failed."""
-        self.say(f"list counters table {self.table}")
+        self.send(f"list counters table {self.table}")
         assert self.nft.stdout is not None
         errors: list[str] = []
         while True:
-            while b"\n" not in self.arrived:
-                if not select.select([self.nft.stdout], [], [], PATIENCE)[0]:
+            while b"\n" not in self.buffer:
+                if not select.select([self.nft.stdout], [], [], TIMEOUT_SECONDS)[0]:
                     raise OSError("nft is not responding")
-                data = os.read(self.nft.stdout.fileno(), AT_ONCE)
+                data = os.read(self.nft.stdout.fileno(), MAX_READ_BYTES)
                 if not data:
                     raise OSError(f"nft exited: {' '.join(errors)}")
-                self.arrived += data
-            line, _, self.arrived = self.arrived.partition(b"\n")
+                self.buffer += data
+            line, _, self.buffer = self.buffer.partition(b"\n")
             if line.startswith(b"{"):
                 break
             errors.append(line.decode(errors="replace").strip())
@@ -280,7 +280,7 @@ class Firewall:
         counters = [entry["counter"] for entry in json.loads(line.decode())["nftables"] if "counter" in entry]
         return {entry["name"][1:]: entry["packets"] for entry in counters}
 
-    def say(self, command: str) -> None:
+    def send(self, command: str) -> None:
         assert self.nft.stdin is not None
         self.nft.stdin.write(command.encode() + b"\n")
         self.nft.stdin.flush()
@@ -288,29 +288,29 @@ class Firewall:
     def close(self) -> None:
         """Remove the rules."""
         with contextlib.suppress(OSError, subprocess.TimeoutExpired):
-            self.nft.communicate(timeout=PATIENCE)  # it ends with its input; under sudo it cannot be killed
+            self.nft.communicate(timeout=TIMEOUT_SECONDS)  # it ends with its input; under sudo it cannot be killed
 
 
-def end(process: subprocess.Popen[bytes]) -> int:
+def kill_group(process: subprocess.Popen[bytes]) -> int:
     """Kill a process with all that it started, and wait for it; returns its code."""
     with contextlib.suppress(OSError):
         os.killpg(process.pid, signal.SIGKILL)
     return process.wait()
 
 
-def say(message: dict[str, Any]) -> None:
+def send(message: dict[str, Any]) -> None:
     """Send a line to the bench."""
     data = memoryview(json.dumps(message).encode() + b"\n")
     while data:
         data = data[os.write(1, data) :]
 
 
-def lacks() -> str:
+def missing_requirement() -> str:
     """Describe a missing requirement of this host and its fix, or return ""."""
-    if sys.version_info < OLDEST:
-        version, oldest = ".".join(map(str, sys.version_info[:3])), ".".join(map(str, OLDEST))
+    if sys.version_info < MIN_PYTHON:
+        version, oldest = ".".join(map(str, sys.version_info[:3])), ".".join(map(str, MIN_PYTHON))
         return f"{sys.executable} is Python {version}: select {oldest} or later with --remote-python"
-    absent = [name for name in NEEDED if importlib.util.find_spec(name) is None]
+    absent = [name for name in REQUIRED_PACKAGES if importlib.util.find_spec(name) is None]
     if absent:
         names = " ".join(absent)
         return f"{sys.executable} is missing {names}: on that host, run {sys.executable} -m pip install {names}"
@@ -326,12 +326,16 @@ def bundle_cache() -> str:
     return path if status.st_uid == os.getuid() and not status.st_mode & 0o077 else os.getcwd()
 
 
-def forget(mine: str) -> None:
+def remove_stale_directories(own_directory: str) -> None:
     """Remove the directories of killed agents."""
-    for other in glob.glob(os.path.join(os.path.dirname(mine), "splitbrain-agent-*")):
+    for other in glob.glob(os.path.join(os.path.dirname(own_directory), "splitbrain-agent-*")):
         try:
             status = os.lstat(other)
-            if other == mine or status.st_uid != os.getuid() or time.time() - status.st_mtime < FORGOTTEN:
+            if (
+                other == own_directory
+                or status.st_uid != os.getuid()
+                or time.time() - status.st_mtime < STALE_AFTER_SECONDS
+            ):
                 continue
             with open(os.path.join(other, LOCK), "a") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -354,17 +358,17 @@ def main() -> None:
     agent = Agent()
     lock = os.open(LOCK, os.O_RDWR | os.O_CREAT, 0o600)
     try:
-        reason = lacks()
+        reason = missing_requirement()
         if reason:
-            say({"lacks": reason})
+            send({"lacks": reason})
             return
         fcntl.flock(lock, fcntl.LOCK_EX)
-        forget(directory)
+        remove_stale_directories(directory)
         with zipfile.ZipFile(ARCHIVE) as archive:
             archive.extractall(CODE)
         os.unlink(ARCHIVE)
         address = os.environ.get("SSH_CONNECTION", "").split()[2:] or ["", "0"]
-        say({"pid": os.getpid(), "address": address[0], "port": int(address[-1])})
+        send({"pid": os.getpid(), "address": address[0], "port": int(address[-1])})
         agent.run()
     except BrokenPipeError:
         pass  # the bench is gone

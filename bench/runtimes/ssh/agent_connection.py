@@ -23,28 +23,28 @@ from splitbrain.systems.database import dial
 
 from ...definition.hosts import Host, Remote
 from ..bundle import Bundle
-from ..processes.networks.channel import GarbledError, LostError
+from ..processes.networks.channel import HostLostError, InvalidFrameError
 from . import agent
-from .server_connection import Line
-from .ssh import CONNECT, connect
+from .server_connection import ServerConnection
+from .ssh import CONNECT_TIMEOUT_SECONDS, connect
 from .tunnel import tunnel
 from .upload import Upload
 
-ANSWER: Final = 30.0
+RESPONSE_TIMEOUT_SECONDS: Final = 30.0
 """The timeout for an agent's startup and for each response, in seconds."""
-SILENCE: Final = 10.0
+IDLE_TIMEOUT_SECONDS: Final = 10.0
 """A host counts as lost after this many seconds without a message from its agent."""
-BEAT: Final = 2.0
+HEARTBEAT_SECONDS: Final = 2.0
 """Seconds between heartbeats."""
-UNASKED: Final = -1
+HEARTBEAT_REQUEST: Final = -1
 """The request number of heartbeats, whose responses are ignored."""
-AT_ONCE: Final = 1 << 16
-LONGEST: Final = 1 << 20
+MAX_READ_BYTES: Final = 1 << 16
+MESSAGE_LIMIT_BYTES: Final = 1 << 20
 """The limit on the length of an agent's message, in bytes."""
-PLACE: Final = "/tmp/splitbrain-agent-"
+DIRECTORY_PREFIX: Final = "/tmp/splitbrain-agent-"
 
 
-class Said(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class AgentMessage(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A message from an agent.
 
     The greeting has `pid` and the SSH `address` and `port`, or a missing requirement in `lacks`. Later messages hold
@@ -62,7 +62,7 @@ class Said(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     code: int | None = None
 
 
-_DECODER: Final = msgspec.json.Decoder(Said)
+_DECODER: Final = msgspec.json.Decoder(AgentMessage)
 
 
 class RemoteAgent:
@@ -77,10 +77,10 @@ class RemoteAgent:
         self.project = "."
         """The working directory in the unpacked bundle, relative to the agent's own."""
         self.lost = ""
-        self.silence = SILENCE
-        self._lines: dict[str, Line] = {}
+        self.idle_timeout = IDLE_TIMEOUT_SECONDS
+        self._lines: dict[str, ServerConnection] = {}
         self._codes: dict[str, int] = {}
-        self._answers: dict[int, queue.Queue[Any]] = {}
+        self._responses: dict[int, queue.Queue[Any]] = {}
         self._numbers = count()
         self._lock = threading.Lock()
         self._closing = threading.Event()
@@ -88,19 +88,19 @@ class RemoteAgent:
         try:
             transport = self._transport = self._client.get_transport()
             assert transport is not None
-            self.address = self.seen_from = ""
+            self.address = self.local_address = ""
             """The host's address and this machine's, if SSH reaches the host directly."""
             if isinstance(transport.sock, socket.socket):
                 self.address = transport.sock.getpeername()[0]
-                self.seen_from = transport.sock.getsockname()[0]
-            self.directory = PLACE + secrets.token_hex(8)
+                self.local_address = transport.sock.getsockname()[0]
+            self.directory = DIRECTORY_PREFIX + secrets.token_hex(8)
             self._upload(upload.installed)
-            self._channel = transport.open_session(timeout=CONNECT)
-            self._channel.settimeout(ANSWER)
+            self._channel = transport.open_session(timeout=CONNECT_TIMEOUT_SECONDS)
+            self._channel.settimeout(RESPONSE_TIMEOUT_SECONDS)
             self._arrived = bytearray()
             with self._deadline():
                 self._channel.exec_command(f"exec {shlex.quote(remote.python)} {self.directory}/agent.py")
-                self.told = self._greeting(remote)
+                self.greeting = self._receive_greeting(remote)
         except (OSError, EOFError, paramiko.SSHException) as error:
             self._client.close()
             raise UsageError(f"{host}: the agent cannot be started: {str(error) or type(error).__name__}") from None
@@ -108,70 +108,70 @@ class RemoteAgent:
             self._client.close()
             raise
 
-        self._heard = time.monotonic()
-        self._threads = [threading.Thread(target=task, daemon=True) for task in (self._read, self._watch)]
+        self._last_message_at = time.monotonic()
+        self._threads = [threading.Thread(target=task, daemon=True) for task in (self._read, self._send_heartbeats)]
         for thread in self._threads:
             thread.start()
 
         try:
-            self.offset = self._measure()
+            self.clock_offset = self._measure_clock_offset()
             if upload.bundle.manifest.files:
                 self._install(upload.bundle)
-        except LostError as error:
+        except HostLostError as error:
             self.close()
             raise UsageError(str(error)) from None
 
     @property
-    def listens(self) -> str:
+    def listen_address(self) -> str:
         """The address at which the host accepted the SSH connection, as the host itself sees it."""
-        return self.told.address or self.address
+        return self.greeting.address or self.address
 
     @property
     def pid(self) -> int:
         """The agent's pid on its host."""
-        return self.told.pid
+        return self.greeting.pid
 
     def dial(self, port: int, timeout: float) -> socket.socket:
         """Connect to a port of the host; through SSH if it is behind a jump host or a translated address."""
-        if self.address == self.listens:
+        if self.address == self.listen_address:
             return dial(self.address, port, timeout)
         assert self._transport is not None
-        return tunnel(self._transport, self.listens, port, timeout)
+        return tunnel(self._transport, self.listen_address, port, timeout)
 
     def find_direct_route(self) -> None:
         """Find the addresses of a host that SSH reaches through another. Raises OSError if there is no direct route."""
         if not self.address:
-            with dial(self.listens, self.told.port, CONNECT) as end:
-                self.address = self.listens
-                self.seen_from = end.getsockname()[0]
+            with dial(self.listen_address, self.greeting.port, CONNECT_TIMEOUT_SECONDS) as end:
+                self.address = self.listen_address
+                self.local_address = end.getsockname()[0]
 
-    def ask(self, verb: str, kind: Any = Any, **more: object) -> Any:
+    def request(self, verb: str, kind: Any = Any, **more: object) -> Any:
         """Send a request, and return its response as the type `kind`.
 
         Raises LostError if the host is lost or the response is invalid.
         """
         number = next(self._numbers)
-        responses = self._answers[number] = queue.Queue()
+        responses = self._responses[number] = queue.Queue()
         try:
-            self.tell(verb, n=number, **more)
+            self.send(verb, n=number, **more)
             if self.lost:
-                raise LostError(self.lost)
-            value = responses.get(timeout=ANSWER)
+                raise HostLostError(self.lost)
+            value = responses.get(timeout=RESPONSE_TIMEOUT_SECONDS)
         except queue.Empty:
-            self._lose(f"no response for {ANSWER:g} s")
-            raise LostError(self.lost) from None
+            self._mark_lost(f"no response for {RESPONSE_TIMEOUT_SECONDS:g} s")
+            raise HostLostError(self.lost) from None
         finally:
-            del self._answers[number]
+            del self._responses[number]
         if value is self:  # The sentinel for a lost connection.
-            raise LostError(self.lost)
+            raise HostLostError(self.lost)
 
         try:
             return msgspec.convert(value, kind)
         except msgspec.ValidationError as error:
-            self._lose(f"invalid response from the agent: {error}")
-            raise LostError(self.lost) from None
+            self._mark_lost(f"invalid response from the agent: {error}")
+            raise HostLostError(self.lost) from None
 
-    def tell(self, verb: str, **more: object) -> None:
+    def send(self, verb: str, **more: object) -> None:
         """Send a command without waiting for a response. Does nothing if the host is lost."""
         if not self.lost:
             data = json.dumps({"do": verb, **more}).encode() + b"\n"
@@ -179,45 +179,47 @@ class RemoteAgent:
                 with self._lock:
                     self._channel.sendall(data)
             except (OSError, EOFError, paramiko.SSHException) as error:
-                self._lose(str(error) or "the connection was closed")
+                self._mark_lost(str(error) or "the connection was closed")
 
-    def line(self, name: str) -> Line:
+    def line(self, name: str) -> ServerConnection:
         """The line to a process that is about to be started under this name."""
-        line = self._lines[name] = Line(lambda data: self.tell("data", id=name, data=base64.b64encode(data).decode()))
+        line = self._lines[name] = ServerConnection(
+            lambda data: self.send("data", id=name, data=base64.b64encode(data).decode())
+        )
         return line
 
-    def code(self, name: str) -> int | None:
+    def exit_code(self, name: str) -> int | None:
         """The code that a process has ended with."""
         return self._codes.get(name)
 
     def fetch(self, logs: Mapping[str, Path]) -> None:
         """Copy logs from the host, skipping missing ones. Raises LostError if the transfer fails."""
         try:
-            with self._files() as files:
+            with self._open_sftp() as files:
                 for name, path in logs.items():
                     with suppress(FileNotFoundError):
                         files.get(f"{self.directory}/logs/{name}", str(path))
         except (OSError, EOFError, paramiko.SSHException) as error:
-            raise LostError(self.lost or f"its logs cannot be copied: {error}") from None
+            raise HostLostError(self.lost or f"its logs cannot be copied: {error}") from None
 
     def close(self) -> None:
         """End the agent, and with it all that it has started, and wait until it has removed its directory."""
         if not self.lost:
             with suppress(OSError, EOFError, paramiko.SSHException):
                 self._channel.shutdown_write()
-                self._threads[0].join(ANSWER)
+                self._threads[0].join(RESPONSE_TIMEOUT_SECONDS)
         self._closing.set()
         self._client.close()
         for thread in (*self._threads, self._transport):
             if thread is not None:
-                thread.join(ANSWER)
+                thread.join(RESPONSE_TIMEOUT_SECONDS)
 
     @contextmanager
     def _deadline(self) -> Iterator[None]:
         """Disconnect and raise TimeoutError if the block takes too long. Paramiko's requests have no timeout."""
-        reason = f"no response for {ANSWER:g} s"
-        timer = threading.Timer(ANSWER, self._lose, [reason])
-        expires = time.monotonic() + ANSWER
+        reason = f"no response for {RESPONSE_TIMEOUT_SECONDS:g} s"
+        timer = threading.Timer(RESPONSE_TIMEOUT_SECONDS, self._mark_lost, [reason])
+        expires = time.monotonic() + RESPONSE_TIMEOUT_SECONDS
         timer.start()
         try:
             yield
@@ -227,16 +229,16 @@ class RemoteAgent:
             if time.monotonic() >= expires:
                 raise TimeoutError(reason)
 
-    def _files(self) -> paramiko.SFTPClient:
+    def _open_sftp(self) -> paramiko.SFTPClient:
         with self._deadline():
             files = self._client.open_sftp()
         channel = files.get_channel()
         assert channel is not None
-        channel.settimeout(ANSWER)
+        channel.settimeout(RESPONSE_TIMEOUT_SECONDS)
         return files
 
     def _upload(self, archive: bytes) -> None:
-        with self._files() as files:
+        with self._open_sftp() as files:
             files.mkdir(self.directory, 0o700)
             for name, data in (("agent.py", Path(agent.__file__).read_bytes()), (agent.ARCHIVE, archive)):
                 with files.open(f"{self.directory}/{name}", "wb") as file:
@@ -251,31 +253,31 @@ class RemoteAgent:
             "directory": manifest.working_directory,
             "import_path": manifest.import_path,
         }
-        self.silence = ANSWER  # The agent is silent while it unpacks.
-        response = self.ask("unpack", bool | dict[str, str], **arguments)
+        self.idle_timeout = RESPONSE_TIMEOUT_SECONDS  # The agent is silent while it unpacks.
+        response = self.request("unpack", bool | dict[str, str], **arguments)
         if response is False:
             try:
-                with self._files() as files:
+                with self._open_sftp() as files:
                     files.putfo(io.BytesIO(bundle.archive), f"{self.directory}/{agent.BUNDLE_ARCHIVE}")
             except (OSError, EOFError, paramiko.SSHException) as error:
-                raise LostError(f"{self.host}: the bundle cannot be uploaded: {error}") from None
-            response = self.ask("unpack", bool | dict[str, str], **arguments)
+                raise HostLostError(f"{self.host}: the bundle cannot be uploaded: {error}") from None
+            response = self.request("unpack", bool | dict[str, str], **arguments)
         if response is not True:
             reason = response.get("error") if response else "it was corrupted in transit"
-            raise LostError(f"{self.host}: the bundle cannot be unpacked: {reason}")
-        self.silence = SILENCE
+            raise HostLostError(f"{self.host}: the bundle cannot be unpacked: {reason}")
+        self.idle_timeout = IDLE_TIMEOUT_SECONDS
         self.project = f"{agent.BUNDLE}/{manifest.working_directory}"
 
-    def _greeting(self, remote: Remote) -> Said:
+    def _receive_greeting(self, remote: Remote) -> AgentMessage:
         """Wait for the agent's first message. Raises UsageError if the agent cannot run."""
-        lines: list[Said] | None = []
+        lines: list[AgentMessage] | None = []
         try:
             while lines is not None and not lines:
-                lines = self._more_lines()
-        except GarbledError as error:
+                lines = self._receive_messages()
+        except InvalidFrameError as error:
             raise UsageError(f"{self.host}: {error}: the user's shell startup files must print nothing") from None
         if lines is None:
-            stderr_lines = self._channel.recv_stderr(AT_ONCE).decode(errors="replace").strip().splitlines()
+            stderr_lines = self._channel.recv_stderr(MAX_READ_BYTES).decode(errors="replace").strip().splitlines()
             self._remove()
             reason = stderr_lines[-1] if stderr_lines else f"it exited with code {self._channel.recv_exit_status()}"
             raise UsageError(f"{self.host}: {remote.python} does not run: {reason}: see --remote-python")
@@ -285,17 +287,17 @@ class RemoteAgent:
 
     def _remove(self) -> None:
         """Remove what was uploaded for an agent that does not run."""
-        with self._files() as files:
+        with self._open_sftp() as files:
             for name in ("agent.py", agent.ARCHIVE):
                 files.remove(f"{self.directory}/{name}")
             files.rmdir(self.directory)
 
-    def _measure(self) -> int:
+    def _measure_clock_offset(self) -> int:
         """Estimate how far the host's monotonic clock is ahead (nanoseconds), from the fastest of ten round trips."""
         samples = []
         for _ in range(10):
             before = time.monotonic_ns()
-            remote_time: int = self.ask("clock", int)
+            remote_time: int = self.request("clock", int)
             after = time.monotonic_ns()
             midpoint = (before + after) // 2
             samples.append((after - before, remote_time - midpoint))
@@ -309,36 +311,36 @@ class RemoteAgent:
         reason = "the connection was closed"
         while not self.lost:
             try:
-                lines = self._more_lines()
-            except (OSError, EOFError, GarbledError) as error:
+                lines = self._receive_messages()
+            except (OSError, EOFError, InvalidFrameError) as error:
                 reason = str(error) or reason
                 break
             if lines is None:
                 break
-            self._heard = time.monotonic()
+            self._last_message_at = time.monotonic()
             for message in lines:
-                self._take_in(message)
-        self._lose(reason)
+                self._dispatch(message)
+        self._mark_lost(reason)
 
-    def _more_lines(self) -> list[Said] | None:
+    def _receive_messages(self) -> list[AgentMessage] | None:
         """Wait for data, and return the complete messages; None at EOF. Raises GarbledError for invalid output."""
-        data = self._channel.recv(AT_ONCE)
+        data = self._channel.recv(MAX_READ_BYTES)
         if not data:
             return None
         self._arrived += data
         *lines, rest = self._arrived.split(b"\n")
         self._arrived = bytearray(rest)
         try:
-            if len(rest) >= LONGEST:
-                raise GarbledError(f"received a line of more than {LONGEST:,} bytes")
+            if len(rest) >= MESSAGE_LIMIT_BYTES:
+                raise InvalidFrameError(f"received a line of more than {MESSAGE_LIMIT_BYTES:,} bytes")
             return [_DECODER.decode(line) for line in lines]
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-            raise GarbledError(f"unexpected output instead of an agent message: {error}") from None
+            raise InvalidFrameError(f"unexpected output instead of an agent message: {error}") from None
 
-    def _take_in(self, message: Said) -> None:
+    def _dispatch(self, message: AgentMessage) -> None:
         if message.n is not None:
-            if message.n in self._answers:
-                self._answers[message.n].put(message.value)
+            if message.n in self._responses:
+                self._responses[message.n].put(message.value)
         elif message.data is not None:
             if message.id in self._lines:
                 self._lines[message.id].put(message.data)
@@ -347,19 +349,19 @@ class RemoteAgent:
             if message.id in self._lines:
                 self._lines.pop(message.id).put(b"")
 
-    def _watch(self) -> None:
+    def _send_heartbeats(self) -> None:
         """Send heartbeats, so that each side notices when the other is gone."""
-        while not self._closing.wait(BEAT) and not self.lost:
-            self.tell("clock", n=UNASKED)
-            if time.monotonic() - self._heard > self.silence:
-                self._lose(f"no contact for {self.silence:g} s")
+        while not self._closing.wait(HEARTBEAT_SECONDS) and not self.lost:
+            self.send("clock", n=HEARTBEAT_REQUEST)
+            if time.monotonic() - self._last_message_at > self.idle_timeout:
+                self._mark_lost(f"no contact for {self.idle_timeout:g} s")
 
-    def _lose(self, reason: str) -> None:
+    def _mark_lost(self, reason: str) -> None:
         self.lost = self.lost or f"{self.host}: {reason}"
         self._closing.set()
         for name in list(self._lines):
             if (line := self._lines.pop(name, None)) is not None:
                 line.put(b"")
-        for responses in list(self._answers.values()):
+        for responses in list(self._responses.values()):
             responses.put(self)
         self._client.close()

@@ -3,15 +3,15 @@
 import socket
 from collections.abc import Iterator, Mapping, Sequence
 
-from splitbrain.errors import WorldError
+from splitbrain.errors import BenchError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 
-from ..processes.networks.channel import LostError
+from ..processes.networks.channel import HostLostError
 from ..processes.networks.framing import SocketAddress, new_socket
 from .agent_connection import RemoteAgent
 
-_ANSWER = dict[str, int | str] | None
+_RESPONSE_TYPE = dict[str, int | str] | None
 
 
 class HostNetwork:
@@ -20,18 +20,18 @@ class HostNetwork:
     With `inner`, servers use the addresses that their hosts have, and not those at which the bench reaches them.
     """
 
-    wire: frozenset[Family] = frozenset()
+    packet_faults: frozenset[Family] = frozenset()
 
-    def __init__(self, agents: Mapping[str, RemoteAgent], own: str, inner: bool = False) -> None:
+    def __init__(self, agents: Mapping[str, RemoteAgent], local_address: str, inner: bool = False) -> None:
         self._agents = agents
-        self._own = own
-        self._addresses = {node: agent.listens if inner else agent.address for node, agent in agents.items()}
+        self._local_address = local_address
+        self._addresses = {node: agent.listen_address if inner else agent.address for node, agent in agents.items()}
 
     def prefix(self, node: str) -> Sequence[str]:
         return ()
 
     def address(self, node: str) -> str:
-        return self._addresses.get(node, self._own)
+        return self._addresses.get(node, self._local_address)
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
         return new_socket(kind)
@@ -45,10 +45,10 @@ class HostNetwork:
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         raise NotImplementedError("packets between hosts are not ours to disturb")
 
-    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
-        return place
+    def route(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
+        return endpoint
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         pass
 
     def take_counts(self) -> Mapping[int, int]:
@@ -62,9 +62,9 @@ def firewall_problems(agents: Sequence[RemoteAgent], advice: str) -> Iterator[st
     """Start nftables on the hosts. Yields a sentence for each host on which that fails."""
     for agent in agents:
         try:
-            if error := (agent.ask("firewall", _ANSWER) or {}).get("error"):
+            if error := (agent.request("firewall", _RESPONSE_TYPE) or {}).get("error"):
                 yield f"{agent.host}: cannot use nftables for partitions: {error}, or {advice}"
-        except LostError as lost:
+        except HostLostError as lost:
             yield str(lost)
 
 
@@ -74,13 +74,13 @@ class Firewalls(HostNetwork):
     `firewall_problems` must have prepared the hosts. Links to and from clients cannot be cut.
     """
 
-    wire: frozenset[Family] = frozenset({"partition"})
+    packet_faults: frozenset[Family] = frozenset({"partition"})
 
-    def __init__(self, agents: Mapping[str, RemoteAgent], own: str, inner: bool = False) -> None:
-        super().__init__(agents, own, inner)
+    def __init__(self, agents: Mapping[str, RemoteAgent], local_address: str, inner: bool = False) -> None:
+        super().__init__(agents, local_address, inner)
         self._cuts: dict[str, list[tuple[int, str]]] = {server: [] for server in agents}
-        self._counted: dict[tuple[str, str], int] = {}
-        self._used: set[str] = set()
+        self._last_counters: dict[tuple[str, str], int] = {}
+        self._servers_with_counters: set[str] = set()
 
     def carries(self, src: str, dst: str) -> bool:
         return src in self._agents and dst in self._agents
@@ -88,37 +88,37 @@ class Firewalls(HostNetwork):
     def cut(self, src: str, dst: str, unit: int) -> None:
         if self.carries(src, dst):
             self._cuts[dst].append((unit, src))
-            self._used.add(dst)
-            self._tell(dst)
+            self._servers_with_counters.add(dst)
+            self._update_rules(dst)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         if (unit, src) in self._cuts.get(dst, ()):
             self._cuts[dst].remove((unit, src))
-            self._tell(dst)
+            self._update_rules(dst)
 
     def take_counts(self) -> Mapping[int, int]:
         counts: dict[int, int] = {}
-        for server in sorted(self._used):
-            for unit, packets in self._ask(server, "counts").items():
-                new = packets - self._counted.get((server, unit), 0)
-                self._counted[server, unit] = packets
+        for server in sorted(self._servers_with_counters):
+            for unit, packets in self._request(server, "counts").items():
+                new = packets - self._last_counters.get((server, unit), 0)
+                self._last_counters[server, unit] = packets
                 if new:
                     counts[int(unit)] = counts.get(int(unit), 0) + new
             if not self._cuts[server]:
-                self._used.discard(server)
+                self._servers_with_counters.discard(server)
         return counts
 
-    def _tell(self, server: str) -> None:
+    def _update_rules(self, server: str) -> None:
         rules = [[str(unit), self.address(src)] for unit, src in self._cuts[server]]
-        self._ask(server, "cut", cuts=rules)
+        self._request(server, "cut", cuts=rules)
 
-    def _ask(self, server: str, verb: str, **more: object) -> Mapping[str, int]:
+    def _request(self, server: str, verb: str, **more: object) -> Mapping[str, int]:
         """Send a firewall request, and return the response. A lost host drops everything anyway, so return {}."""
         agent = self._agents[server]
         try:
-            value: Mapping[str, object] = agent.ask(verb, _ANSWER, **more) or {}
-        except LostError:
+            value: Mapping[str, object] = agent.request(verb, _RESPONSE_TYPE, **more) or {}
+        except HostLostError:
             return {}
         if "error" in value:
-            raise WorldError(f"{agent.host}: {value['error']}")
+            raise BenchError(f"{agent.host}: {value['error']}")
         return value  # type: ignore[return-value]

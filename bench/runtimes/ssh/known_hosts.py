@@ -99,11 +99,11 @@ def _entries(name: str, lines: Iterable[str]) -> Iterator[tuple[str, str, bytes]
         words = line.split()
         with suppress(ValueError):
             marker, hosts, kind, key, *_ = words if line.lstrip().startswith("@") else ("", *words)
-            if not hosts.startswith("#") and _names(hosts, name):
+            if not hosts.startswith("#") and _matches_host(hosts, name):
                 yield marker, kind, b64decode(key, validate=True)
 
 
-def _names(hosts: str, name: str) -> bool:
+def _matches_host(hosts: str, name: str) -> bool:
     if not hosts.startswith("|1|"):
         return matches(name.lower(), hosts.lower().split(","))
     salt, hashed = map(b64decode, hosts.split("|")[2:])

@@ -51,7 +51,7 @@ class Login:
 
         default_certificates = (f"{_private_file(file)}-cert.pub" for file in files)
         for certificate in (*self._route.certificates, *default_certificates):
-            if owner := _owner(certificate, [*keys, *in_agent]):
+            if owner := _matching_key(certificate, [*keys, *in_agent]):
                 original_blob = owner.public_blob
                 owner.public_blob = PublicBlob.from_file(certificate)  # Attached for this attempt only.
                 yield owner
@@ -60,7 +60,7 @@ class Login:
 
     def _key_in(self, file: str, in_agent: Sequence[paramiko.PKey]) -> paramiko.PKey | None:
         """The file may hold only the public half of a key in the agent."""
-        if key := _owner(file, in_agent) or _owner(f"{file}.pub", in_agent):
+        if key := _matching_key(file, in_agent) or _matching_key(f"{file}.pub", in_agent):
             return key
         try:
             key = paramiko.PKey.from_path(_private_file(file))
@@ -84,7 +84,7 @@ def _agent_keys(path: str | None, stack: ExitStack) -> Sequence[paramiko.PKey]:
     return tuple(agent.get_keys())
 
 
-def _owner(file: str, keys: Sequence[paramiko.PKey]) -> paramiko.PKey | None:
+def _matching_key(file: str, keys: Sequence[paramiko.PKey]) -> paramiko.PKey | None:
     """The key that belongs to the public key or the certificate in a file."""
     try:
         with open(file, "rb") as opened:

@@ -14,13 +14,13 @@ import paramiko
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import dial
 
-from ...definition.hosts import SSH, Host, Remote
+from ...definition.hosts import SSH_PORT, Host, Remote
 from .known_hosts import KnownHost, UntrustedError
 from .login import Login
 from .ssh_config import Route, route_to
 
-MOST_JUMPS: Final = 8
-CONNECT: Final = 10.0
+MAX_JUMPS: Final = 8
+CONNECT_TIMEOUT_SECONDS: Final = 10.0
 """Seconds that each step of a connection may take."""
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
@@ -47,11 +47,11 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
     """A connection to a host, through `jumps` or as `~/.ssh/config` says. Raises UsageError."""
     route = route_to(host)
     client = Connection()
-    known = _known(remote, route) if remote.check else None
-    client.set_missing_host_key_policy(known or _Anybody())
+    known = _host_key_policy(remote, route) if remote.check else None
+    client.set_missing_host_key_policy(known or _AcceptAnyKey())
     try:
         if jumps := jumps or route.jumps:
-            if depth > MOST_JUMPS or jumps[-1] == host:
+            if depth > MAX_JUMPS or jumps[-1] == host:
                 raise UsageError("ProxyJump in ~/.ssh/config forms a cycle")
             client.jump = connect(jumps[-1], remote, jumps[:-1], depth + 1)
         end = _open(route, client)
@@ -70,10 +70,10 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
             sock=end,
             transport_factory=None if known is None else known.transport,
             auth_strategy=login,
-            timeout=CONNECT,
-            banner_timeout=CONNECT,
-            auth_timeout=CONNECT,
-            channel_timeout=CONNECT,
+            timeout=CONNECT_TIMEOUT_SECONDS,
+            banner_timeout=CONNECT_TIMEOUT_SECONDS,
+            auth_timeout=CONNECT_TIMEOUT_SECONDS,
+            channel_timeout=CONNECT_TIMEOUT_SECONDS,
         )
     except Exception as error:  # paramiko raises many exception types for bad keys, files and hosts.
         transport = client.get_transport()
@@ -87,9 +87,11 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
 
 def _open(route: Route, client: Connection) -> socket.socket | paramiko.Channel:
     if client.jump is not None and (transport := client.jump.get_transport()):
-        return transport.open_channel("direct-tcpip", (route.name, route.port), ("127.0.0.1", 0), timeout=CONNECT)
+        return transport.open_channel(
+            "direct-tcpip", (route.name, route.port), ("127.0.0.1", 0), timeout=CONNECT_TIMEOUT_SECONDS
+        )
     if not route.command:
-        return dial(route.name, route.port, CONNECT)
+        return dial(route.name, route.port, CONNECT_TIMEOUT_SECONDS)
     parent_end, child_end = socket.socketpair()
     with child_end:  # as ssh does, by the user's shell
         command = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {route.command}"]
@@ -99,7 +101,7 @@ def _open(route: Route, client: Connection) -> socket.socket | paramiko.Channel:
     return parent_end
 
 
-def _known(remote: Remote, route: Route) -> KnownHost:
+def _host_key_policy(remote: Remote, route: Route) -> KnownHost:
     """The keys that the files of known hosts have for a host."""
     files = route.known_hosts if remote.known_hosts is None else [remote.known_hosts]
     lines = []
@@ -110,13 +112,13 @@ def _known(remote: Remote, route: Route) -> KnownHost:
             if remote.known_hosts is not None:
                 raise UsageError(f"--known-hosts {file}: cannot be read: {error.strerror or error}") from None
     principal = route.key_alias or route.name
-    name = principal if route.key_alias or route.port == SSH else f"[{route.name}]:{route.port}"
+    name = principal if route.key_alias or route.port == SSH_PORT else f"[{route.name}]:{route.port}"
     if remote.known_hosts is not None:
         return KnownHost(name, principal, lines, files[0])
     return KnownHost(name, principal, lines, files[0], route.accepts_new_keys, route.accepts_changed_keys)
 
 
-class _Anybody(paramiko.MissingHostKeyPolicy):
+class _AcceptAnyKey(paramiko.MissingHostKeyPolicy):
     """Accepts any host key."""
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
@@ -132,7 +134,7 @@ def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) ->
         case FileNotFoundError():
             return f"--identity {remote.identity}: no such file"
         case TimeoutError() | EOFError() if not route.command:
-            return f"no SSH response within {CONNECT:g} s"
+            return f"no SSH response within {CONNECT_TIMEOUT_SECONDS:g} s"
         case _ if logging_in or isinstance(error, paramiko.AuthenticationException):
             return f"all keys were rejected for {route.user}: use ssh-add, --identity, or another user"
         case _ if route.command:

@@ -21,14 +21,14 @@ from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
 
-from ...definition.hosts import SSH, Host, parse_host
+from ...definition.hosts import SSH_PORT, Host, parse_host
 
 CONFIG: Final = "~/.ssh/config"
-PATIENCE: Final = 30.0
+TIMEOUT_SECONDS: Final = 30.0
 """Seconds that `ssh -G` may take. It runs the commands of `Match exec`."""
-NEED_SSH: Final = ("include", "match", "canonicalizehostname")
+SSH_ONLY_KEYWORDS: Final = ("include", "match", "canonicalizehostname")
 """The keywords that only ssh can follow."""
-PROXIES: Final = {"proxycommand", "proxyjump"}
+PROXY_KEYWORDS: Final = {"proxycommand", "proxyjump"}
 """The first of them that applies to a host counts, even if it is `none`."""
 
 Settings = dict[str, list[str]]
@@ -61,7 +61,7 @@ def route_to(host: Host) -> Route:
     settings = _from_ssh(host) if shutil.which("ssh") else _from_file(host)
     first = {keyword: values[0] for keyword, values in settings.items() if values[0] != "none"}
     name = first.get("hostname", "%h").replace("%h", host.name).lower()
-    port = first.get("port", str(SSH))
+    port = first.get("port", str(SSH_PORT))
     user = first.get("user") or getpass.getuser()
     if not port.isdecimal():
         raise UsageError(f"{CONFIG} cannot be used: the port of {host.name} is {port!r}, not a number")
@@ -134,7 +134,7 @@ def _from_ssh(host: Host) -> Settings:
 
     try:
         done = subprocess.run(
-            [*command, "--", host.name], stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE
+            [*command, "--", host.name], stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_SECONDS
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise UsageError(f"{CONFIG} cannot be used: {error}") from None
@@ -167,7 +167,7 @@ def _from_file(host: Host) -> Settings:
     for keyword, words in _lines():
         if keyword == "host":
             applies = matches(host.name, words)
-        elif applies and not (keyword in PROXIES and PROXIES & settings.keys()):
+        elif applies and not (keyword in PROXY_KEYWORDS and PROXY_KEYWORDS & settings.keys()):
             settings.setdefault(keyword, []).append(" ".join(words))
     return settings
 
@@ -185,7 +185,7 @@ def _lines() -> Iterator[tuple[str, list[str]]]:
         # The groups are the keyword, the rest of the line, and that rest without its comment.
         parts = re.fullmatch(r"""(\w+)(?:\s*=\s*|\s+)(((?:[^"'\\]|"[^"\\]*"|'[^'\\]*')+?)(?:\s+#.*)?)""", line.strip())
         keyword = parts[1].lower() if parts else ""
-        if parts is None or keyword in NEED_SSH:
+        if parts is None or keyword in SSH_ONLY_KEYWORDS:
             raise UsageError(f"{CONFIG}:{number}: only ssh can read this line: install it (Debian: openssh-client)")
         yield keyword, [parts[2]] if keyword == "proxycommand" else shlex.split(parts[3])
 

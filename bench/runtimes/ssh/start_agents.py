@@ -10,12 +10,12 @@ from .agent_connection import RemoteAgent
 from .upload import Upload
 
 
-def reach(hosts: Sequence[Host], remote: Remote, code: Upload) -> tuple[list[RemoteAgent], list[str]]:
+def start_agents(hosts: Sequence[Host], remote: Remote, upload: Upload) -> tuple[list[RemoteAgent], list[str]]:
     """Start an agent on all hosts at once. Returns the agents that run, and the problems of the other hosts."""
 
     def start(host: Host) -> RemoteAgent | str:
         try:
-            return RemoteAgent(host, remote, code)
+            return RemoteAgent(host, remote, upload)
         except UsageError as error:
             return str(error)
 
@@ -26,7 +26,7 @@ def reach(hosts: Sequence[Host], remote: Remote, code: Upload) -> tuple[list[Rem
     return agents, problems
 
 
-def require_none(problems: Sequence[str]) -> None:
+def raise_host_problems(problems: Sequence[str]) -> None:
     """Raise UsageError with all problems, each of the form `host: reason`. Hosts with one reason are named together."""
     hosts: dict[str, list[str]] = {}
     for problem in dict.fromkeys(problems):

@@ -8,7 +8,7 @@ from contextlib import closing, suppress
 import paramiko
 from paramiko.common import OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
-ENTERS_WITHIN = 5.0
+ACCEPT_TIMEOUT_SECONDS = 5.0
 
 
 def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: float) -> socket.socket:
@@ -25,10 +25,10 @@ def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: floa
     return near
 
 
-def entrance(end: socket.socket) -> tuple[str, int]:
+def forward_local_port(end: socket.socket) -> tuple[str, int]:
     """Return a local endpoint that accepts one connection within the timeout, and relays it to `end`."""
     listener = socket.create_server(("127.0.0.1", 0))
-    listener.settimeout(ENTERS_WITHIN)
+    listener.settimeout(ACCEPT_TIMEOUT_SECONDS)
     endpoint: tuple[str, int] = listener.getsockname()
 
     def join() -> None:

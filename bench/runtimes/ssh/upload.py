@@ -18,7 +18,7 @@ from ...definition.user_files import UserFile, is_in_project
 from ..bundle import Bundle, bundle_of
 
 PACKAGE: Final = __package__.partition(".")[0]
-PARTS: Final = ("support", "compat", "histories", "checkers", "systems", "nemesis", "bench", "reports")
+SUBPACKAGES: Final = ("support", "compat", "histories", "checkers", "systems", "nemesis", "bench", "reports")
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ def upload_for(test: Test, tested: System) -> Upload:
     """Packages are sent with all their modules, because they may import each other dynamically."""
     user_sources = [source for package in _user_packages(test, tested) for source in _sources(package)]
     installed = list(_sources(PACKAGE, "*.py"))
-    installed += [source for part in PARTS for source in _sources(f"{PACKAGE}.{part}")]
+    installed += [source for part in SUBPACKAGES for source in _sources(f"{PACKAGE}.{part}")]
     installed += [(name, path) for name, path in user_sources if not is_in_project(path)]
 
     buffer = io.BytesIO()

@@ -16,5 +16,5 @@ def traced_files(server: str, simulation: Simulation, rules: CompatFlags, delive
 
 
 class _NoFiles(AssertionFiles):
-    def new(self) -> dict[str, str]:
+    def assign_file(self) -> dict[str, str]:
         return {}

@@ -19,13 +19,13 @@ import msgspec
 FORMAT: Final = 1
 ADAPTER: Final = "the adapter"
 """The name of the machine that runs the adapter and its clients."""
-HASHED: Final = 1 << 20
+HASHED_BYTES: Final = 1 << 20
 """The number of leading bytes hashed per file. They include a library's build id."""
 
 _ENTRY: Final = Struct("=qIHHi")
-_OF_SERVER: Final = "+"
-_SIMULATED: Final = ("/sys/", "/proc/", "/dev/", "/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf")
-_NUMBERED: Final = """
+_SERVER_PREFIX: Final = "+"
+_SIMULATED_PATHS: Final = ("/sys/", "/proc/", "/dev/", "/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf")
+_SYSCALL_TABLE: Final = """
     1=write 7=poll 20=writev 23=select 24=sched_yield 26=msync 34=pause 35=nanosleep 36=getitimer 37=alarm
     38=setitimer 40=sendfile 41=socket 42=connect 43=accept 44=sendto 46=sendmsg 48=shutdown 49=bind 50=listen
     51=getsockname 52=getpeername 54=setsockopt 55=getsockopt 61=wait4 62=kill 65=semop 66=semctl 73=flock 74=fsync
@@ -39,7 +39,7 @@ _NUMBERED: Final = """
     299=recvmmsg 306=syncfs 307=sendmmsg 309=getcpu 318=getrandom 333=io_pgetevents 424=pidfd_send_signal
     441=epoll_pwait2 449=futex_waitv
 """
-NAMES: Final = {int(number): name for number, name in (entry.split("=") for entry in _NUMBERED.split())}
+SYSCALL_NAMES: Final = {int(number): name for number, name in (entry.split("=") for entry in _SYSCALL_TABLE.split())}
 """The calls of _native/calls/table.hpp that take time, by their numbers on x86-64."""
 
 
@@ -79,18 +79,18 @@ class TracerFiles:
     @classmethod
     def take(cls, workspace: Path) -> "TracerFiles":
         """Read and remove the files of a tracer that has ended."""
-        return cls(_take(workspace / ".calls"), _take(workspace / ".paths"))
+        return cls(_read_and_remove(workspace / ".calls"), _read_and_remove(workspace / ".paths"))
 
     def packed(self, machines: Sequence[str], origin: int, causes: Sequence[str] = ()) -> bytes:
         """Return the compressed call log that is stored with the run."""
-        files = {path: digest for path in self._opened() if (digest := _hash(path))}
+        files = {path: digest for path in self._opened_paths() if (digest := _hash(path))}
         head = msgspec.json.encode(Head(machines=machines, origin=origin, files=files, causes=causes))
         return gzip.compress(head + b"\n" + self.entries, compresslevel=1, mtime=0)
 
     def files_read(self, started_ns: int) -> tuple[str, ...]:
         """Return the opened files that have not changed since the run started. The others are outputs, such as logs."""
         files = []
-        for path in self._opened():
+        for path in self._opened_paths():
             with suppress(OSError):
                 if os.stat(path).st_ctime_ns < started_ns:
                     files.append(path)
@@ -99,11 +99,11 @@ class TracerFiles:
     def server_files(self) -> list[str]:
         """Return the paths that the servers have executed or tried to read, in order."""
         entries = os.fsdecode(self.paths).split("\0")
-        return [_source_of(entry[1:]) for entry in entries if entry.startswith(_OF_SERVER)]
+        return [_source_of(entry[1:]) for entry in entries if entry.startswith(_SERVER_PREFIX)]
 
-    def _opened(self) -> list[str]:
-        entries = (entry.removeprefix(_OF_SERVER) for entry in os.fsdecode(self.paths).split("\0"))
-        paths = {_source_of(path) for path in entries if not path.startswith(_SIMULATED)}
+    def _opened_paths(self) -> list[str]:
+        entries = (entry.removeprefix(_SERVER_PREFIX) for entry in os.fsdecode(self.paths).split("\0"))
+        paths = {_source_of(path) for path in entries if not path.startswith(_SIMULATED_PATHS)}
         paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # It contains its own path.
         return sorted(filter(str.isprintable, paths))
 
@@ -114,7 +114,7 @@ class CallLog:
     entries: bytes
 
     @classmethod
-    def of(cls, packed: bytes) -> "CallLog | None":
+    def decode(cls, packed: bytes) -> "CallLog | None":
         """Decode a stored log. Return None if it is damaged or has a different format."""
         try:
             line, _, entries = gzip.decompress(packed).partition(b"\n")
@@ -137,11 +137,11 @@ class CallLog:
             machine = machines.get(node, "?")
             has_begun |= machine != ADAPTER
             if has_begun:
-                name = NAMES.get(number) or f"call {number}"
+                name = SYSCALL_NAMES.get(number) or f"call {number}"
                 yield Call(time, machine, thread, name, 0 if machine == ADAPTER else data)
 
 
-def _take(path: Path) -> bytes:
+def _read_and_remove(path: Path) -> bytes:
     data = b""
     with suppress(OSError):  # The run does not depend on its log.
         data = path.read_bytes()
@@ -160,5 +160,5 @@ def _hash(path: str) -> str:
     with suppress(OSError):
         if os.path.isfile(path):
             with open(path, "rb") as file:
-                return f"{os.path.getsize(path)}-{zlib.crc32(file.read(HASHED)):08x}"
+                return f"{os.path.getsize(path)}-{zlib.crc32(file.read(HASHED_BYTES)):08x}"
     return ""

@@ -14,7 +14,7 @@ _RECORD: Final = Struct("=8Q")
 _WRITE, _ENTRY, _SYNC, _UNWRITTEN = range(4)
 
 
-class Naming(IntEnum):
+class SyncScope(IntEnum):
     """Selects which directory entry changes a sync makes durable."""
 
     DIRECTORY = 0

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 if TYPE_CHECKING:
     from ._native._tracer import Loop
 
-LOOPBACK_SIX: Final = "127.255.255.6"
+IPV6_LOOPBACK_ALIAS: Final = "127.255.255.6"
 """The IPv4 address that represents `::1` (_native/calls/addresses.hpp)."""
 
 
@@ -21,7 +21,7 @@ class Route(NamedTuple):
 
     @property
     def endpoint(self) -> str:
-        return f"{'[::1]' if self.address == LOOPBACK_SIX else self.address}:{self.port}"
+        return f"{'[::1]' if self.address == IPV6_LOOPBACK_ALIAS else self.address}:{self.port}"
 
 
 class Contacts:
@@ -32,10 +32,10 @@ class Contacts:
         self._hosts = hosts
         self._last_datagrams: defaultdict[str, dict[Route, int]] = defaultdict(dict)
 
-    def tried(self, node: str, route: Route) -> None:
+    def record_attempt(self, node: str, route: Route) -> None:
         self._last_datagrams[node].setdefault(route, -1)
 
-    def delivered_datagram(self, node: str, route: Route) -> None:
+    def record_datagram(self, node: str, route: Route) -> None:
         self._last_datagrams[node][route] = self._loop.now()
 
     def routes(self, node: str) -> Iterator[tuple[Route, int]]:
@@ -45,7 +45,7 @@ class Contacts:
             last_packet = self._loop.last_contact(route.machine, self._hosts[node], far_host, route.port)
             yield route, max(last_datagram, last_packet)
 
-    def partners(self, node: str, since: int) -> list[str]:
+    def recent_peers(self, node: str, since: int) -> list[str]:
         """Return the targets of the node's routes that have had traffic at or after `since`, most recent last."""
         recent = sorted((time, route.target) for route, time in self.routes(node) if time >= since)
         return [target for _, target in recent]

@@ -12,7 +12,7 @@ from typing import Final
 from ..runtime import StoppedProcess
 
 _PT_NOTE: Final = 4
-_PLACE_OF_ID: Final = {1: 32, 3: 24}
+_PID_OFFSETS: Final = {1: 32, 3: 24}
 """The offset of `pr_pid` in the NT_PRSTATUS and NT_PRPSINFO notes (sys/procfs.h)."""
 
 
@@ -26,8 +26,8 @@ def renumber_threads(core: Path, process: StoppedProcess) -> None:
     """Rewrite the core file's thread ids in place. The process must still exist."""
     with core.open("r+b") as file, mmap.mmap(file.fileno(), 0) as data:
         for kind, start in _notes(data):
-            if kind in _PLACE_OF_ID:
-                offset = start + _PLACE_OF_ID[kind]
+            if kind in _PID_OFFSETS:
+                offset = start + _PID_OFFSETS[kind]
                 thread = inner_id(*struct.unpack_from("i", data, offset))
                 struct.pack_into("i", data, offset, process.virtual_ids.get(thread, thread))
 

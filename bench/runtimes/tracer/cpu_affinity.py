@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-_PROCESSOR: Final = 36
+_PROCESSOR_FIELD: Final = 36
 """The index of the `processor` field in /proc/*/stat, counted after the command name."""
 
 
@@ -21,7 +21,7 @@ class SharedProcessor:
     def __init__(self) -> None:
         self._thread = threading.get_native_id()
         self._allowed = os.sched_getaffinity(0)
-        self._number = min(self._allowed)
+        self._cpu = min(self._allowed)
 
     def choose(self) -> int:
         """Let the kernel choose a CPU, pin the bench to it, and return its number for the next tracer requests."""
@@ -29,9 +29,9 @@ class SharedProcessor:
         time.sleep(1e-5)
         with suppress(OSError):  # An unpinned run is only slower.
             fields = Path(f"/proc/self/task/{self._thread}/stat").read_text().rpartition(")")[2].split()
-            self._number = int(fields[_PROCESSOR])
-            os.sched_setaffinity(self._thread, {self._number})
-        return self._number
+            self._cpu = int(fields[_PROCESSOR_FIELD])
+            os.sched_setaffinity(self._thread, {self._cpu})
+        return self._cpu
 
     def release(self) -> None:
         """Unpin the bench."""

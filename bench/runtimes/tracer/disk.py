@@ -12,14 +12,14 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import derive
 
 from ..processes.shims.disk import Syncs, Writes
-from .changes import Naming
+from .changes import SyncScope
 from .power_cut import cut_power
 from .simulation import Simulation
-from .surviving_writes import ONLY_NAMES, Survivors, Unsynced
+from .surviving_writes import ONLY_NAMES_TURN, Survivors, Unsynced
 
-REMOVED: Final = ".removed"
+REMOVED_FOLDER: Final = ".removed"
 """The folder of the workspace in which the tracer keeps removed files (_native/disk.hpp)."""
-WRITE_BACK: Final = 65 * SECOND
+WRITE_BACK_NS: Final = 65 * SECOND
 """By this age Linux has made a change durable. It writes data after 30 to 35 s (`vm.dirty_expire_centisecs`). The
 file's new size may then wait for 30 s in the journal of XFS (`fs.xfs.xfssyncd_centisecs`) or Btrfs (`commit`)."""
 
@@ -27,22 +27,22 @@ file's new size may then wait for 30 s in the journal of XFS (`fs.xfs.xfssyncd_c
 class TracedDisk:
     """The disk of machine `number`, backed by the workspace folder `name`."""
 
-    def __init__(self, simulation: Simulation, number: int, name: str, naming: Naming) -> None:
+    def __init__(self, simulation: Simulation, number: int, name: str, naming: SyncScope) -> None:
         self._simulation = simulation
         self._tracer = simulation.tracer
         self._number = number
         self._name = name
         self.naming = naming
-        self.leaves_zeros = not simulation.is_former
+        self.leaves_zeros = not simulation.is_legacy
         """See `Tolerance.zeros`."""
-        self._stalled: int | None = None
+        self._stalled_at: int | None = None
         """The machine time at which the disk stalled, if it has."""
-        self._mounts = 0
+        self._mount_count = 0
         self._turn = self._seed("turn")
         """Selects the next loss pattern. It starts at a seeded number, and counts faults that found unsynced changes.
         """
         self._is_mounted = False
-        self._failing = (0.0, 0.0)
+        self._failure_rates = (0.0, 0.0)
 
     @property
     def directory(self) -> Path:
@@ -50,25 +50,25 @@ class TracedDisk:
 
     def mount(self) -> None:
         """Start recording changes. The directory's current contents count as durable."""
-        self._mounts += 1
+        self._mount_count += 1
         self._is_mounted = True
-        self._stalled = None
+        self._stalled_at = None
         self._tracer.mount(self._number, self._name, self._seed("syncs"), self.naming)
 
     def stall(self) -> None:
         """Block all syncs until the next mount."""
-        self._stalled = self._simulation.loop.time_of(self._number)
-        self._tracer.stall(self._number)
+        self._stalled_at = self._simulation.loop.time_of(self._number)
+        self._tracer.block_syncs(self._number)
 
     def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None:
         """Fail a fraction `rate` of syncs (EIO) and writes (ENOSPC). The value "well" exempts that type of call."""
-        self._failing = (0.0 if syncs == "well" else rate, 0.0 if writes == "well" else rate)
-        self._tracer.fail(self._number, *self._failing)
+        self._failure_rates = (0.0 if syncs == "well" else rate, 0.0 if writes == "well" else rate)
+        self._tracer.set_failure_rates(self._number, *self._failure_rates)
 
     @property
     def count(self) -> int:
         """How many calls have failed so far."""
-        return self._tracer.fail(self._number, *self._failing)
+        return self._tracer.set_failure_rates(self._number, *self._failure_rates)
 
     def lose_unsynced(self, family: Family) -> list[Loss]:
         """Discard unsynced changes according to the fault type, and return the losses. The machine must be down."""
@@ -78,20 +78,20 @@ class TracedDisk:
         if family != "disk.loss":
             self._simulation.mapped.update(self._mapped_files())
         now = self._simulation.loop.time_of(self._number)
-        is_former = self._simulation.is_former
-        written_back_until = 0 if is_former else (self._stalled or now) - WRITE_BACK
+        is_former = self._simulation.is_legacy
+        written_back_until = 0 if is_former else (self._stalled_at or now) - WRITE_BACK_NS
         changes = self._tracer.unsynced(self._number, since=written_back_until)
-        removed = self._simulation.workspace / REMOVED
-        turn = ONLY_NAMES if self._name in self._simulation.losing_all else self._turn
+        removed = self._simulation.workspace / REMOVED_FOLDER
+        turn = ONLY_NAMES_TURN if self._name in self._simulation.losing_all else self._turn
         self._simulation.losing_all.discard(self._name)
         self._turn += bool(changes)
 
         def choose(unsynced: Unsynced) -> Survivors:
             if family == "power":
                 return unsynced.after_power_failure(
-                    Random(self._draw()), turn, leaves_zeros=self.leaves_zeros, is_former=is_former
+                    Random(self._random_fraction()), turn, leaves_zeros=self.leaves_zeros, is_legacy=is_former
                 )
-            return unsynced.after_kill(family, self._draw)
+            return unsynced.after_kill(family, self._random_fraction)
 
         losses = cut_power(self.directory, removed, changes, self.naming, choose, now)
         return losses if family == "power" else [replace(loss, what="") for loss in losses]
@@ -102,7 +102,7 @@ class TracedDisk:
         return [str(path.relative_to(self.directory)) for path in paths if path.lstat().st_ino in inodes]
 
     def _seed(self, *names: object) -> int:
-        return derive(self._simulation.seed, "disk", self._name, *map(str, (self._mounts, *names)))
+        return derive(self._simulation.seed, "disk", self._name, *map(str, (self._mount_count, *names)))
 
-    def _draw(self, *numbers: int) -> float:
+    def _random_fraction(self, *numbers: int) -> float:
         return (self._seed("loss", *numbers) >> 11) / (1 << 53)

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
-FIXED: Final[Mapping[str, str]] = {
+FIXED_VARIABLES: Final[Mapping[str, str]] = {
     "LANG": "C.UTF-8",
     "TZ": "UTC",
     # A first run would compile modules that later runs only load.
@@ -20,7 +20,7 @@ FIXED: Final[Mapping[str, str]] = {
     "JAVA_TOOL_OPTIONS": "-XX:-UsePerfData -Duser.name=user -Duser.home=/sys/caller/home",
 }
 
-LINKED: Final[Mapping[str, str]] = {
+LINKED_PATHS: Final[Mapping[str, str]] = {
     "PATH": "/sys/caller/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "HOME": "/sys/caller/home",
 }
@@ -42,11 +42,11 @@ SEARCH_PATHS: Final[Mapping[bytes, Sequence[str]]] = {
 """Each runtime's library search variables, keyed by a pattern found in executables that load or start it."""
 
 SHELLS: Final = ("sh", "bash", "dash", "zsh")
-_NOTE_OF_GO: Final = b"\4\0\0\0Go\0\0"
+_GO_ELF_NOTE: Final = b"\4\0\0\0Go\0\0"
 """Go's linker puts it near the start of a program."""
 
 
-def of_program(caller: Mapping[str, str], command: Sequence[str]) -> dict[str, str]:
+def program_environment(caller: Mapping[str, str], command: Sequence[str]) -> dict[str, str]:
     """Return the environment for a server or node, given the bench's environment `caller`.
 
     A search path is passed on only if a program in the command may need it: `redis-server` gets no PYTHONPATH, but
@@ -56,10 +56,10 @@ def of_program(caller: Mapping[str, str], command: Sequence[str]) -> dict[str, s
     programs = [path for word in command if candidates and (path := shutil.which(word, path=caller.get("PATH")))]
     needed = [pattern for pattern in candidates if any(_may_need(program, pattern) for program in programs)]
     paths = {name: caller[name] for pattern in needed for name in SEARCH_PATHS[pattern] if name in caller}
-    return {**LINKED, **paths, **FIXED}
+    return {**LINKED_PATHS, **paths, **FIXED_VARIABLES}
 
 
-def of_adapter(caller: Mapping[str, str]) -> dict[str, str]:
+def adapter_environment(caller: Mapping[str, str]) -> dict[str, str]:
     """Return the environment for an adapter, which may read any of the caller's variables.
 
     Variables that configure Python or its libraries are omitted: the locale, proxies, TMPDIR, and options such as
@@ -71,19 +71,19 @@ def of_adapter(caller: Mapping[str, str]) -> dict[str, str]:
             return name not in ("PYTHONHOME", "PYTHONUSERBASE", "PYTHONPYCACHEPREFIX")
         return name.startswith("LC_") or name in ("LANGUAGE", "TMPDIR") or name.lower().endswith("_proxy")
 
-    return {name: value for name, value in caller.items() if not configures_python(name)} | dict(FIXED)
+    return {name: value for name, value in caller.items() if not configures_python(name)} | dict(FIXED_VARIABLES)
 
 
-def of_tracer(caller: Mapping[str, str]) -> dict[str, str]:
+def tracer_environment(caller: Mapping[str, str]) -> dict[str, str]:
     """Return the tracer's environment. PATH is made absolute, because the tracer runs in a different directory."""
     folders = (os.path.abspath(folder) for folder in caller.get("PATH", os.defpath).split(os.pathsep))
     inherited = {name: caller[name] for name in ("HOME", "LD_LIBRARY_PATH") if name in caller}
-    return {**inherited, **FIXED, "PATH": os.pathsep.join(folders)}
+    return {**inherited, **FIXED_VARIABLES, "PATH": os.pathsep.join(folders)}
 
 
-def located(command: Sequence[str], variables: Mapping[str, str]) -> list[str]:
+def resolve_command(command: Sequence[str], variables: Mapping[str, str]) -> list[str]:
     """Resolve the command's program in the caller's PATH, unless `variables` sets a custom PATH."""
-    is_searched = "/" not in command[0] and variables["PATH"] == LINKED["PATH"]
+    is_searched = "/" not in command[0] and variables["PATH"] == LINKED_PATHS["PATH"]
     executable = shutil.which(command[0]) if is_searched else None
     return [os.path.abspath(executable) if executable else command[0], *command[1:]]
 
@@ -101,5 +101,5 @@ def _may_need(program: str, pattern: bytes) -> bool:
     ):
         if text[:4] == b"\x7fELF" and os.path.basename(program) not in SHELLS:
             start = text[:8192]
-            return re.search(pattern, start if _NOTE_OF_GO in start else text) is not None
+            return re.search(pattern, start if _GO_ELF_NOTE in start else text) is not None
     return True

@@ -19,10 +19,10 @@ class FileCalls:
         self._simulation = simulation
         self._name = name
         self._numbers = count(1)
-        self._asked: FileCall | None = None
+        self._pending_sync: FileCall | None = None
         """The latest call, if it is a sync that has not started yet."""
-        self._syncs = 0
-        self._only_sync: int | None = None
+        self._active_syncs = 0
+        self._sole_sync_index: int | None = None
         """The index in `calls` of the sync in progress, unless another sync has overlapped it."""
 
     def add(self, details: bytes, time: int, *, is_stopped: bool) -> None:
@@ -30,35 +30,35 @@ class FileCalls:
         step, extent = step_of(details)
         start = extent.start
         size = extent.size
-        data = self._simulation.kept("write", extent.data)
+        data = self._simulation.truncate_for_report("write", extent.data)
         call = FileCall(self._name, time, step.call, step.path, step.new_path, start, size, data, is_stopped)
         self.calls.append(replace(call, number=next(self._numbers)))
-        self._asked = self.calls[-1] if step.call == "sync" else None
+        self._pending_sync = self.calls[-1] if step.call == "sync" else None
 
-    def end_slice(self, moment: TriggerEvent | None, time: int) -> None:
+    def end_slice(self, event: TriggerEvent | None, time: int) -> None:
         """Record the sync start or completion that ended a slice, if any. The slice's data is sent at that time too."""
-        if moment == "sync_start":
-            pending, self._asked = self._asked, None
+        if event == "sync_start":
+            pending, self._pending_sync = self._pending_sync, None
             if pending is not None and not pending.is_stopped:
                 self.calls.pop()
-            self._only_sync = None if self._syncs else len(self.calls)
-            self._syncs += 1
+            self._sole_sync_index = None if self._active_syncs else len(self.calls)
+            self._active_syncs += 1
             path, number = (pending.path, pending.number) if pending else ("", 0)
             self.calls.append(FileCall(self._name, time, "sync", path, number=number))
-        elif moment == "sync_done":
-            self._syncs -= 1
+        elif event == "sync_done":
+            self._active_syncs -= 1
             self._end_sync(ended=time)
-        if self._asked is not None and not self._asked.is_stopped:  # It has failed, or is asynchronous.
-            self._asked = None
+        if self._pending_sync is not None and not self._pending_sync.is_stopped:  # It has failed, or is asynchronous.
+            self._pending_sync = None
 
     def kill(self) -> None:
-        self._syncs = 0
-        self._asked = None
+        self._active_syncs = 0
+        self._pending_sync = None
         self._end_sync(is_cut_short=True)
 
     def _end_sync(self, ended: int | None = None, *, is_cut_short: bool = False) -> None:
-        if (index := self._only_sync) is not None:
+        if (index := self._sole_sync_index) is not None:
             call = self.calls[index]
             duration = None if ended is None else ended - call.time
             self.calls[index] = replace(call, takes=duration, is_cut_short=is_cut_short)
-            self._only_sync = None
+            self._sole_sync_index = None

@@ -12,13 +12,13 @@ from splitbrain.support.units import SECOND
 
 from .call_log import ADAPTER
 from .relay import Relay
-from .simulated_clock import UPTIME
+from .simulated_clock import UPTIME_NS
 from .simulation import Simulation
 
 NEVER: Final = (1 << 63) - 1
-SEND_BUFFER: Final = 104 << 10
+SEND_BUFFER_BYTES: Final = 104 << 10
 """In bytes, as for traced programs (_native/handover.hpp). The default varies by host, which would change runs."""
-SEND_AGAIN: Final = 500_000
+SEND_RETRY_NS: Final = 500_000
 """Nanoseconds between attempts to write to a full socket. The loop does not say when it has made room."""
 
 
@@ -83,12 +83,12 @@ class InlineMachine:
             self.wait(until)
 
     def monotonic_ns(self) -> int:
-        return UPTIME + self.now()
+        return UPTIME_NS + self.now()
 
     def dial(self, address: str, port: int, timeout: float) -> "InlineSocket":
         local_end, loop_end = socket.socketpair()
         for sock in (local_end, loop_end):
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER)
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER_BYTES)
         end = self._relay.dial(self._number, self._address, (address, port), loop_end.detach())
         link = self.sockets[end] = InlineSocket(self, end, local_end, timeout)
         link.await_handshake()
@@ -141,7 +141,7 @@ class InlineSocket:
         deadline = self._machine.now() + self._timeout
         try:
             while not self.is_established:
-                if self._take(1) is not None:
+                if self._try_receive(1) is not None:
                     raise _os_error(errno.ECONNREFUSED)
                 self._wait(deadline)
         except OSError:
@@ -154,11 +154,11 @@ class InlineSocket:
             try:
                 data = data[self._local.send(data, socket.MSG_NOSIGNAL) :]
             except BlockingIOError:
-                self._wait(deadline, self._machine.now() + SEND_AGAIN)
+                self._wait(deadline, self._machine.now() + SEND_RETRY_NS)
 
     def recv(self, size: int) -> bytes:
         deadline = self._machine.now() + self._timeout
-        while (data := self._take(size)) is None:
+        while (data := self._try_receive(size)) is None:
             self._wait(deadline)
         return data
 
@@ -166,7 +166,7 @@ class InlineSocket:
         self._machine.sockets.pop(self._end, None)
         self._local.close()
 
-    def _take(self, size: int) -> bytes | None:
+    def _try_receive(self, size: int) -> bytes | None:
         try:
             data = self._local.recv(size)
         except BlockingIOError:

@@ -16,7 +16,7 @@ from splitbrain.systems.database import Dial
 
 from ..processes.clients.launcher import Worker
 from ..processes.clients.session import Session
-from ..processes.clients.worker import Adapter, Call, Raised, Sending, WorkerLocation, answer_to
+from ..processes.clients.worker import Adapter, Call, Raised, Sending, WorkerLocation, execute_request
 from .inline_machine import InlineMachine
 from .relay import Relay
 from .simulated_clock import SimulatedClock
@@ -30,8 +30,8 @@ class InlineLauncher:
         self._arguments = adapter, simulation, clock, relay
         self._machines: list[InlineMachine] = []
 
-    def start(self, place: WorkerLocation) -> Worker:
-        worker = InlineWorker(*self._arguments, place.address)
+    def start(self, location: WorkerLocation) -> Worker:
+        worker = InlineWorker(*self._arguments, location.address)
         self._machines.append(worker.machine)
         return Worker(worker, worker.close)
 
@@ -46,8 +46,8 @@ class InlineWorker:
     def __init__(
         self, adapter: Adapter, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str
     ) -> None:
-        self.machine = InlineMachine(simulation, relay, address, self._serve, self._announce)
-        self.heard: Callable[[], None] | None = None
+        self.machine = InlineMachine(simulation, relay, address, self._serve, self._notify)
+        self.on_message: Callable[[], None] | None = None
         self.closed = False
         self._adapter = adapter
         self._clock = clock
@@ -79,9 +79,9 @@ class InlineWorker:
             self.closed = True
             self.machine.kill()
 
-    def _announce(self) -> None:
-        while self._messages and self.heard is not None:
-            self.heard()
+    def _notify(self) -> None:
+        while self._messages and self.on_message is not None:
+            self.on_message()
         if self._messages and self._alarm is not None:
             self._alarm()
 
@@ -89,7 +89,7 @@ class InlineWorker:
         """The counterpart of `serve` in processes/clients/worker.py."""
         reply = self._messages.append
         session = Session(*self._adapter, lambda server: reply(Sending(server)), self.machine)
-        unpacked = lru_cache(2)(self._unpacked)  # The same `ready` and `role` calls recur often.
+        unpacked = lru_cache(2)(self._decode_request)  # The same `ready` and `role` calls recur often.
         while True:
             while not self._requests:
                 self.machine.wait()
@@ -98,19 +98,19 @@ class InlineWorker:
                 if isinstance(request, Call):
                     reply(request.function(self._adapter.database, *request.sites))
                 else:
-                    reply(answer_to(request, session))
+                    reply(execute_request(request, session))
             except Exception as error:
                 reply(Raised(error, Traceback(error.__traceback__)))
 
-    def _unpacked(self, data: bytes) -> Any:
+    def _decode_request(self, data: bytes) -> Any:
         request = pickle.loads(data)
         if isinstance(request, Call):
-            return Call(request.function, self._dialling_here(request.sites))
+            return Call(request.function, self._with_own_dial(request.sites))
         invocation, site, renew = request
-        return invocation, site and self._dialling_here(site), renew
+        return invocation, site and self._with_own_dial(site), renew
 
-    def _dialling_here(self, sites: Any) -> Any:
+    def _with_own_dial(self, sites: Any) -> Any:
         """Return a copy of a site, or of nested site lists, that connects from this worker's machine."""
         if isinstance(sites, list):
-            return [*map(self._dialling_here, sites)]
+            return [*map(self._with_own_dial, sites)]
         return replace(sites, dial=cast(Dial, self.machine.dial))

@@ -18,11 +18,11 @@ from splitbrain.systems.random_streams import stream
 from .simulation import Simulation
 from .wire import Packet, Wire
 
-APART: Final = 100 * MILLISECOND
+RELEASE_SPREAD_NS: Final = 100 * MILLISECOND
 """Requests still held when a fault ends are released within this time, in random order."""
-ALONE: Final = 2 * SECOND
+MAX_EXCLUSIVE_DELAY_NS: Final = 2 * SECOND
 """The longest time for which one plain delay prevents the next, so that requests can overtake the delayed one."""
-LAST_BREATH: Final = 500 * MILLISECOND
+HOLD_BEFORE_KILL_NS: Final = 500 * MILLISECOND
 """How long a response is held if its receiver is about to be killed."""
 
 
@@ -36,7 +36,7 @@ class Call(NamedTuple):
 
 
 @dataclass
-class _Trap:
+class _ActiveFault:
     """An active request fault. `held` maps the connection ends whose data it delays to their wires."""
 
     fault: Fault
@@ -45,9 +45,9 @@ class _Trap:
     random: Random
     held: dict[int, Wire] = field(default_factory=dict)
 
-    def catches(self, call: Call, kinds: Collection[str], *, is_answer: bool) -> bool:
+    def catches(self, call: Call, kinds: Collection[str], *, is_response: bool) -> bool:
         fault = self.fault
-        if is_answer != (fault.shape == "replies") or (call.caller, call.callee) not in self.links:
+        if is_response != (fault.shape == "replies") or (call.caller, call.callee) not in self.links:
             return False
         if not any(kind.startswith(fault.type) for kind in kinds):
             return False
@@ -61,9 +61,9 @@ class Interceptor:
 
     def __init__(self, simulation: Simulation, groups: Mapping[str, str]) -> None:
         self.kinds = RequestKinds()
-        self.caught: Callable[[int, str], None] = lambda unit, server: None
+        self.on_caught: Callable[[int, str], None] = lambda unit, server: None
         """Called when a fault catches a message, with the fault id and the caller (or the callee, for a client)."""
-        self.finished: Callable[[int], None] = lambda unit: None
+        self.on_finished: Callable[[int], None] = lambda unit: None
         """Called with the id of a one-shot fault once it has dropped or released its message."""
         self.interrupts: Callable[[Call, InFlightMessage], bool] | None = None
         """Called for each response during the first startup. Returns whether its receiver is about to be killed."""
@@ -71,17 +71,17 @@ class Interceptor:
         self._groups = groups
         self._ends: dict[int, tuple[Call, bool]] = {}
         """For each end, its connection and whether it receives the responses."""
-        self._traps: dict[int, _Trap] = {}
-        self._next_delay = 0
+        self._faults: dict[int, _ActiveFault] = {}
+        self._next_delay_time = 0
 
     def begin(self, fault: Fault, links: Collection[tuple[str, str]], effect: Effect) -> None:
         rng = stream(self._simulation.seed, "requests", str(fault.unit))
-        self._traps[fault.unit] = _Trap(fault, links, effect, rng)
+        self._faults[fault.unit] = _ActiveFault(fault, links, effect, rng)
 
     def end(self, unit: int) -> None:
-        if active := self._traps.pop(unit, None):
+        if active := self._faults.pop(unit, None):
             for end in active.held:
-                self._simulation.timers.call(active.random.randrange(APART), self._release, active, end)
+                self._simulation.timers.call(active.random.randrange(RELEASE_SPREAD_NS), self._release, active, end)
 
     def connect(self, ends: tuple[int, int], caller: str, callee: str, machine: int, port: int) -> None:
         """Register a new connection. The first end is the caller's."""
@@ -98,26 +98,28 @@ class Interceptor:
         if self.interrupts is not None:
             if is_response and any(self.interrupts(call, message) for message in messages):
                 wire.hold(end)
-                self._simulation.timers.call(LAST_BREATH, wire.let_go, end)
+                self._simulation.timers.call(HOLD_BEFORE_KILL_NS, wire.end_hold, end)
             return True
         if not is_response:
             for message in messages:
-                self.kinds.see(message, (call.caller, call.callee))
-        return self._passes_traps(wire, end, messages)
+                self.kinds.record(message, (call.caller, call.callee))
+        return self._apply_faults(wire, end, messages)
 
-    def _passes_traps(self, wire: Wire, end: int, messages: Collection[InFlightMessage]) -> bool:
+    def _apply_faults(self, wire: Wire, end: int, messages: Collection[InFlightMessage]) -> bool:
         call, is_response = self._ends[end]
         kinds = [] if wire.is_holding(end) else [message.kind for message in messages]
         now = self._simulation.now
         eligible = (
-            active for active in self._traps.values() if now >= self._next_delay or not active.fault.is_plain_delay
+            active
+            for active in self._faults.values()
+            if now >= self._next_delay_time or not active.fault.is_plain_delay
         )
-        active = next((active for active in eligible if active.catches(call, kinds, is_answer=is_response)), None)
+        active = next((active for active in eligible if active.catches(call, kinds, is_response=is_response)), None)
         if active is None:
             return True
 
         active.effect.count += 1
-        self.caught(active.fault.unit, call.caller if call.caller in self._groups else call.callee)
+        self.on_caught(active.fault.unit, call.caller if call.caller in self._groups else call.callee)
         if active.fault.family == "requests.loss":
             self._finish(active)
             return False
@@ -125,16 +127,16 @@ class Interceptor:
         active.held[end] = wire
         wire.hold(end)
         if active.fault.is_plain_delay:
-            self._next_delay = now + min(ALONE, active.fault.delay)
+            self._next_delay_time = now + min(MAX_EXCLUSIVE_DELAY_NS, active.fault.delay)
         if active.fault.delay:
             self._simulation.timers.call(active.fault.delay, self._release, active, end)
         return True
 
-    def _release(self, active: _Trap, end: int) -> None:
+    def _release(self, active: _ActiveFault, end: int) -> None:
         if wire := active.held.pop(end, None):
-            wire.let_go(end)
+            wire.end_hold(end)
             self._finish(active)
 
-    def _finish(self, active: _Trap) -> None:
+    def _finish(self, active: _ActiveFault) -> None:
         if not active.fault.rate:
-            self.finished(active.fault.unit)
+            self.on_finished(active.fault.unit)

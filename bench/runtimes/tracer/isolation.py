@@ -14,7 +14,7 @@ Isolation = Literal["namespaces", "translation"]
 
 ISOLATIONS: Final[tuple[Isolation, ...]] = ("namespaces", "translation")
 """In order of preference."""
-VARIABLE: Final = "SPLITBRAIN_ISOLATION"
+ISOLATION_VARIABLE: Final = "SPLITBRAIN_ISOLATION"
 
 _QUERY_PERSONALITY: Final = 0xFFFFFFFF
 _ADDR_NO_RANDOMIZE: Final = 0x40000
@@ -22,32 +22,32 @@ _ADDR_NO_RANDOMIZE: Final = 0x40000
 
 def allowed_isolations() -> tuple[Isolation, ...]:
     """Return the isolations that the environment allows, best first. Raises UsageError for an unknown name."""
-    requested = os.environ.get(VARIABLE) or "auto"
+    requested = os.environ.get(ISOLATION_VARIABLE) or "auto"
     allowed = tuple(isolation for isolation in ISOLATIONS if requested in (isolation, "auto"))
     if not allowed:
-        raise UsageError(f"{VARIABLE} is {requested!r}: set it to auto, namespaces or translation")
+        raise UsageError(f"{ISOLATION_VARIABLE} is {requested!r}: set it to auto, namespaces or translation")
     return allowed
 
 
 @contextmanager
-def as_recorded(isolation: str | None) -> Iterator[None]:
+def recorded_isolation(isolation: str | None) -> Iterator[None]:
     """Use a stored run's isolation, also in child processes, unless the user has chosen one.
 
     A run with namespaces needs no setting, because they are preferred wherever they work.
     """
-    if isolation != "translation" or VARIABLE in os.environ:
+    if isolation != "translation" or ISOLATION_VARIABLE in os.environ:
         yield
         return
-    os.environ[VARIABLE] = isolation
+    os.environ[ISOLATION_VARIABLE] = isolation
     try:
         yield
     finally:
-        del os.environ[VARIABLE]
+        del os.environ[ISOLATION_VARIABLE]
 
 
 def namespaces_required(subject: str) -> str:
     """Return the error message for a subject such as "n1 used UDP, which", with the setting that enables it."""
-    step = namespace_remedy() if "namespaces" in allowed_isolations() else f"set {VARIABLE}=auto"
+    step = namespace_remedy() if "namespaces" in allowed_isolations() else f"set {ISOLATION_VARIABLE}=auto"
     return f"{subject} can be simulated only with Linux namespaces: {step}"
 
 

@@ -6,7 +6,7 @@ from typing import Final
 
 from ..crash import error_and_tail_of
 
-_SIGNS: Final = (
+_ERROR_PATTERNS: Final = (
     (
         r"certificate (has |is )?(expired|not yet valid)|Certificate(Expired|NotYetValid)|CERT_(HAS_EXPIRED|NOT_YET)",
         "encountered a certificate that is not valid on the simulated date, {date} (change it with --date)",
@@ -25,4 +25,6 @@ def limits_in(log: Path, date: str, error: str = "") -> list[str]:
     Servers log many harmless errors, so only the last ones are searched, together with the client's `error`.
     """
     last_errors = f"{error_and_tail_of(log)} {error}"
-    return [limit.format(date=date) for pattern, limit in _SIGNS if re.search(pattern, last_errors, re.IGNORECASE)]
+    return [
+        limit.format(date=date) for pattern, limit in _ERROR_PATTERNS if re.search(pattern, last_errors, re.IGNORECASE)
+    ]

@@ -15,7 +15,7 @@ class LogTimes:
         self._sizes = [0]
         self._times = [0]
 
-    def look(self, now: int) -> None:
+    def poll(self, now: int) -> None:
         """Record the log's size at the end of a slice. `now` is in nanoseconds."""
         try:
             size = os.stat(self._path).st_size

@@ -11,7 +11,7 @@ from splitbrain.systems.file_tree import Tree
 from .changes import Change, Overwrite, Relink
 from .surviving_writes import LostData, Survivors
 
-COMMIT: Final = 7 * SECOND
+EXT4_COMMIT_NS: Final = 7 * SECOND
 """The age by which ext4 has made a directory change durable. Its `commit` option is 5 s, and the timer rounds up."""
 
 
@@ -37,19 +37,21 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
             name = path.rpartition("/")[2]
             lost_changes += [relink.number for relink in file_relinks if relink.name == name][-1:]
             newest = relinks[before.get(path) or after[path]][-1:]
-            ext4_keeps = any(ages[relink.number] > COMMIT for relink in newest)
+            ext4_keeps = any(ages[relink.number] > EXT4_COMMIT_NS for relink in newest)
 
         if path in after and (data := survivors.lost.get(after[path])):
-            descriptions.append(data.what)
+            descriptions.append(data.description)
             lost_changes += data.changes
-            ext4_keeps |= any(_flushes(relink, after[path], data, survivors.tree) for relink in relinks[after[path]])
+            ext4_keeps |= any(
+                _ext4_flushes(relink, after[path], data, survivors.tree) for relink in relinks[after[path]]
+            )
 
         if descriptions:
             age = max((ages[number] for number in lost_changes), default=None)
             yield Loss(server, path, "; ".join(filter(None, descriptions)), age, ext4_keeps=ext4_keeps)
 
 
-def _flushes(relink: Relink, file: int, data: LostData, tree: Tree) -> bool:
+def _ext4_flushes(relink: Relink, file: int, data: LostData, tree: Tree) -> bool:
     """Return whether ext4 would have flushed the lost data because the file replaced another (`auto_da_alloc`)."""
     has_replaced = relink.before != 0 and relink.after == file == tree.find(relink.directory, relink.name)
     return has_replaced and bool(data.changes) and max(data.changes) < relink.number

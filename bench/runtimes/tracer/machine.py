@@ -12,13 +12,13 @@ from splitbrain.systems.random_streams import derive
 from ..runtime import StoppedProcess
 from .file_calls import FileCalls
 from .simulation import Simulation
-from .tracer import LOOK, MOMENTS, Slice
+from .tracer import CLOCK_READ_NS, DISK_EVENTS, Slice
 
 if TYPE_CHECKING:
     from ._native._tracer import Reply
     from .lines.recorder import Recorder
 
-APART: Final = 3 * MILLISECOND
+START_SPACING_NS: Final = 3 * MILLISECOND
 """The approximate interval between machine starts. Real starts differ too, and many programs seed from the clock."""
 
 
@@ -31,16 +31,16 @@ class Machine:
     """
 
     def __init__(
-        self, simulation: Simulation, name: str, ran: Callable[[Slice, int], None] | None = None, address: str = ""
+        self, simulation: Simulation, name: str, on_slice: Callable[[Slice, int], None] | None = None, address: str = ""
     ) -> None:
         self.name = name
         self.number = simulation.loop.add_machine(self, bool(address), simulation.epoch)
         simulation.machines[name] = self
         simulation.names.append(name)
         self.up = False
-        self.code: int | None = None
+        self.exit_code: int | None = None
         """The exit code of a program that exited without `kill`."""
-        self.look = LOOK
+        self.clock_read_ns = CLOCK_READ_NS
         self.starts = 0
         """How many programs it has started."""
         self.file_calls: FileCalls | None = None
@@ -50,7 +50,7 @@ class Machine:
         self._simulation = simulation
         self._tracer = simulation.tracer
         self._loop = simulation.loop
-        self._ran = ran
+        self._on_slice = on_slice
         self._address = address
         self._namers: dict[str, Namer] = {}
 
@@ -68,11 +68,19 @@ class Machine:
             self.starts += 1
             seed = derive(simulation.seed, "node", self.name, str(self.starts))
             self._tracer.start(
-                self.number, command, directory, log, seed, simulation.epoch, self._address, environment, self.look
+                self.number,
+                command,
+                directory,
+                log,
+                seed,
+                simulation.epoch,
+                self._address,
+                environment,
+                self.clock_read_ns,
             )
-            self._loop.start(self.number, self.number * APART + seed % APART)
+            self._loop.start(self.number, self.number * START_SPACING_NS + seed % START_SPACING_NS)
         self.up = True
-        self.code = None
+        self.exit_code = None
         self._namers = {name: kind.namer() for name, kind in KINDS.items() if kind.namer}
 
     def write(self, data: bytes) -> None:
@@ -89,7 +97,7 @@ class Machine:
             self._tracer.terminate(self.number, signal)
             self.wake()
 
-    def listens_at(self) -> list[str]:
+    def listening_endpoints(self) -> list[str]:
         """Return the `address:port` endpoints at which the machine accepts connections."""
         return self._tracer.listening(self.number) if self.up else []
 
@@ -101,7 +109,7 @@ class Machine:
             self.file_calls.kill()
         self._loop.kill(self.number)
         self.up = False
-        self.code = None
+        self.exit_code = None
 
     def release(self) -> list[StoppedProcess]:
         """Permanently stop the processes so that a debugger can attach, and return them."""
@@ -118,7 +126,7 @@ class Machine:
     def block_writes(self, time: int) -> None:
         """Block file changes for `time` nanoseconds. Threads that change no files keep running."""
         if self.up:
-            self._tracer.block(self.number, time)
+            self._tracer.block_writes(self.number, time)
 
     def drift(self, gain: int) -> None:
         """Make the machine's clocks run fast by `gain` parts per billion."""
@@ -144,11 +152,11 @@ class Machine:
         prefix, _, details = query.partition(b"\0")
         kind = prefix.decode()
         if self.lines is not None and kind.startswith("lines."):
-            return self.lines.answer(kind, details, self._loop.now() + delay)
+            return self.lines.on_query(kind, details, self._loop.now() + delay)
         if self.lines is not None and kind == FILE:
             self.lines.note_file_call(self._loop.now() + delay)
         if kind not in self._namers:
-            stalls = self._simulation.stalls
+            stalls = self._simulation.suspension_handlers
             return (stalls.breakpoints if kind == "code" else stalls.visit)(self.name, details)
         stops = self._simulation.at_point(self.name, self._namers[kind].point_of(details, time))
         if kind == FILE and self.file_calls is not None:
@@ -157,16 +165,16 @@ class Machine:
 
     def end_slice(self, reply: "Reply", lasts: int) -> None:
         result = Slice.of(reply)
-        self.code = result.code
+        self.exit_code = result.code
         if result.forced or result.remarks:
-            self._simulation.note(self.name, result)
+            self._simulation.record_remarks(self.name, result)
         if self.file_calls is not None:
-            self.file_calls.end_slice(result.moment and result.moment[0], self._loop.now() + lasts)
-        if self._ran is not None:
-            self._ran(result, lasts)
+            self.file_calls.end_slice(result.disk_event and result.disk_event[0], self._loop.now() + lasts)
+        if self._on_slice is not None:
+            self._on_slice(result, lasts)
 
     def on_disk_event(self, event: int) -> None:
-        if trigger := MOMENTS[event]:
+        if trigger := DISK_EVENTS[event]:
             self._simulation.fire(*trigger, self)
 
     def _run(self) -> None:

@@ -6,15 +6,15 @@ from collections.abc import Iterable
 from random import Random
 from typing import Final
 
-PLACE: Final = socket.inet_aton("127.0.0.11"), (53).to_bytes(2)
-_HEADERS: Final = 28
+DNS_ENDPOINT: Final = socket.inet_aton("127.0.0.11"), (53).to_bytes(2)
+_HEADER_BYTES: Final = 28
 """The size in bytes of the IP and UDP headers."""
-_NAME: Final = 12
+_NAME_OFFSET: Final = 12
 """The offset of the name in a query."""
-_ADDRESS: Final = struct.pack("!HH", 1, 1)
+_A_RECORD: Final = struct.pack("!HH", 1, 1)
 """Record type A, class IN."""
 _FOUND, _NO_SUCH_NAME = 0x8180, 0x8183
-_LIFE: Final = 600
+_TTL_SECONDS: Final = 600
 
 
 class NameServer:
@@ -26,29 +26,31 @@ class NameServer:
         self._hosts = [(name.lower(), socket.inet_aton(address)) for name, address in dict.fromkeys(hosts)]
         self._random = random
 
-    def answer(self, node: str, packet: bytes) -> bytes:
+    def respond(self, node: str, packet: bytes) -> bytes:
         """Return the response to a query as an IP packet. The kernel fills in its length and checksum."""
-        reply = self._reply(node, packet[_HEADERS:])
+        reply = self._reply(node, packet[_HEADER_BYTES:])
         sender, receiver, own_port, port = struct.unpack_from("!4s4sHH", packet, 12)
         header = struct.pack("!B7xBB2x4s4s", 0x45, 64, socket.IPPROTO_UDP, receiver, sender)
         return header + struct.pack("!HHH2x", port, own_port, 8 + len(reply)) + reply
 
     def _reply(self, node: str, query: bytes) -> bytes:
         name, end = _name_in(query)
-        question = query[_NAME : end + len(_ADDRESS)]
+        question = query[_NAME_OFFSET : end + len(_A_RECORD)]
         known = [address for host, address in self._hosts if host == name]
-        addresses = self._random.sample(known, len(known)) if question.endswith(_ADDRESS) else []
-        if not known and question.endswith(_ADDRESS):
+        addresses = self._random.sample(known, len(known)) if question.endswith(_A_RECORD) else []
+        if not known and question.endswith(_A_RECORD):
             self.unknown[node] = name
         header = query[:2] + struct.pack("!HHH4x", _FOUND if known else _NO_SUCH_NAME, 1, len(addresses))
-        record = struct.pack("!BB4sIH", 0xC0, _NAME, _ADDRESS, _LIFE, 4)  # 0xC0 points to the name in the question
+        record = struct.pack(
+            "!BB4sIH", 0xC0, _NAME_OFFSET, _A_RECORD, _TTL_SECONDS, 4
+        )  # 0xC0 points to the name in the question
         return header + question + b"".join(record + address for address in addresses)
 
 
 def _name_in(query: bytes) -> tuple[str, int]:
     """Return the queried name in lowercase, and the offset just past it."""
     labels = []
-    offset = _NAME
+    offset = _NAME_OFFSET
     while offset < len(query) and (size := query[offset]):
         labels.append(query[offset + 1 : offset + 1 + size])
         offset += 1 + size

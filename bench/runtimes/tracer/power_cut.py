@@ -19,9 +19,9 @@ from splitbrain.nemesis.loss import Loss
 from splitbrain.systems.file_log import Write
 from splitbrain.systems.file_tree import DIRECTORY, FILE, ROOT, Entry, Names, Tree
 
-from .changes import Change, Naming, Overwrite, Relink, Sync, UnwrittenPage
+from .changes import Change, Overwrite, Relink, Sync, SyncScope, UnwrittenPage
 from .losses import losses
-from .sectors import SECTOR
+from .sectors import SECTOR_BYTES
 from .surviving_writes import LostData, Survivors, Unsynced
 
 
@@ -29,7 +29,7 @@ def cut_power(
     directory: Path,
     removed: Path,
     changes: Sequence[Change],
-    naming: Naming,
+    naming: SyncScope,
     choose: Callable[[Unsynced], Survivors],
     now: int = 0,
 ) -> list[Loss]:
@@ -39,7 +39,7 @@ def cut_power(
     named by the number of the change that unlinked it.
     """
     root = directory.stat().st_ino
-    changes = [_below_root(change, root) for change in changes]
+    changes = [_with_root_id(change, root) for change in changes]
     current = Tree()
     current.apply(Names(tuple(_entries(directory, ROOT))))
     relinks = [change for change in changes if isinstance(change, Relink)]
@@ -63,32 +63,36 @@ def cut_power(
 
     # 3. Reapply.
     unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(files, page.file)]
-    failed = dict.fromkeys(_restore(unwritten, survivors.writes, files), LostData("a sync of it had failed", ()))
+    failed = dict.fromkeys(
+        _revert_unwritten_pages(unwritten, survivors.writes, files), LostData("a sync of it had failed", ())
+    )
     for file, writes in groupby(survivors.writes, lambda write: write.file):
         _redo(writes, files[file])
-    _arrange(directory, current, survivors.tree, files)
+    _rearrange_entries(directory, current, survivors.tree, files)
     return [*losses(directory.name, current, changes, survivors._replace(lost={**survivors.lost, **failed}), now)]
 
 
-def _restore(unwritten: Sequence[UnwrittenPage], surviving_writes: Sequence[Write], files: dict[int, Path]) -> set[int]:
+def _revert_unwritten_pages(
+    unwritten: Sequence[UnwrittenPage], surviving_writes: Sequence[Write], files: dict[int, Path]
+) -> set[int]:
     """Revert the pages whose sync failed to their on-disk content. Return the inodes of the files that changed.
 
     Sectors with a surviving later write are skipped, because that write flushed the whole cached sector.
     """
-    rewritten = {(write.file, write.start // SECTOR) for write in surviving_writes if write.data}
+    rewritten = {(write.file, write.start // SECTOR_BYTES) for write in surviving_writes if write.data}
     changed = set()
     for page in unwritten:
         with files[page.file].open("r+b", buffering=0) as file:
-            for start in range(page.start, page.start + len(page.on_disk), SECTOR):
-                cached = os.pread(file.fileno(), SECTOR, start)
+            for start in range(page.start, page.start + len(page.on_disk), SECTOR_BYTES):
+                cached = os.pread(file.fileno(), SECTOR_BYTES, start)
                 on_disk = page.on_disk[start - page.start :][: len(cached)]
-                if on_disk != cached and (page.file, start // SECTOR) not in rewritten:
+                if on_disk != cached and (page.file, start // SECTOR_BYTES) not in rewritten:
                     os.pwrite(file.fileno(), on_disk, start)
                     changed.add(page.file)
     return changed
 
 
-def _below_root(change: Change, root: int) -> Change:
+def _with_root_id(change: Change, root: int) -> Change:
     """Return the change with the root directory's inode replaced by `ROOT`, as a `Tree` expects."""
     if isinstance(change, Relink) and change.directory == root:
         return replace(change, directory=ROOT)
@@ -150,7 +154,7 @@ def _redo(writes: Iterable[Write], path: Path) -> None:
             file.truncate(min(end, write.size))
 
 
-def _arrange(root: Path, current: Tree, target: Tree, files: dict[int, Path]) -> None:
+def _rearrange_entries(root: Path, current: Tree, target: Tree, files: dict[int, Path]) -> None:
     """Change the directory entries under `root` from the `current` tree to the `target` tree.
 
     Files and directories pass through a temporary folder, so that they keep their inodes, modes and owners.

@@ -17,7 +17,7 @@ from .capture import PacketCapture
 from .contacts import Contacts, Route
 from .icmp import port_unreachable
 from .machine import Machine
-from .name_server import PLACE, NameServer
+from .name_server import DNS_ENDPOINT, NameServer
 from .simulation import Simulation
 from .traffic_log import TrafficLog, WireTap
 from .wire import Wire
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from .interceptor import Interceptor
 
 _HANDOVER: Final = Struct("=c4s2s4s2sII")
-_CONNECTION, _DATAGRAM, _QUESTION = b"C", b"D", b"Q"
-_LOOPBACK: Final = 127
+_CONNECTION, _DATAGRAM, _PORT_QUERY = b"C", b"D", b"Q"
+_LOOPBACK_OCTET: Final = 127
 
 
 class _Handover(NamedTuple):
@@ -67,7 +67,7 @@ class Relay:
         self._timers = simulation.timers
         self._seed = simulation.seed
         self._tracer = simulation.tracer
-        self._dialled = simulation.tracer.dialled
+        self._handover_socket = simulation.tracer.handover_socket
 
         self._addresses = {name: socket.inet_aton(address) for name, address in addresses.items()}
         self._names = {address: name for name, address in self._addresses.items()}
@@ -85,7 +85,7 @@ class Relay:
         """The first address outside the run that each node has tried to connect to."""
         self.backs_off = False
         """Whether TCP resumes only at its next retransmission after a long partition, instead of immediately."""
-        self.resent = 0
+        self.backoff_end = 0
         """The end time of the latest retransmission backoff."""
         self.interceptor: Interceptor | None = None
         """It must be set before the first connection."""
@@ -107,7 +107,7 @@ class Relay:
         """The data that was lost, or is still held by a fault."""
         if not self._trace:
             return []
-        waiting = ((src, dst, packet) for (src, dst), wire in self._wires.items() for packet in wire.kept)
+        waiting = ((src, dst, packet) for (src, dst), wire in self._wires.items() for packet in wire.queued_packets)
         return self._traffic.undelivered(waiting)
 
     def route_localhost(self, port: int, node: str) -> None:
@@ -119,10 +119,10 @@ class Relay:
         """Detect the sockets that closed when a machine was killed."""
         self._loop.collect(machine.number, self._timers.now)
 
-    def dial(self, machine: int, host: str, place: tuple[str, int], near: int) -> int:
+    def dial(self, machine: int, host: str, target: tuple[str, int], near: int) -> int:
         """Connect an inline machine from `host` to `target`. Take over descriptor `near`, and return its end number."""
-        self._tracer.dial(host, *place)
-        message, (far,), _, _ = socket.recv_fds(self._dialled, _HANDOVER.size, 1)
+        self._tracer.dial(host, *target)
+        message, (far,), _, _ = socket.recv_fds(self._handover_socket, _HANDOVER.size, 1)
         handover = _Handover(*_HANDOVER.unpack(message))
         self._connect(handover, [near, far], machine, self._timers.now)
         return handover.end
@@ -140,12 +140,12 @@ class Relay:
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         self._wire(src, dst).disturb(fault, stream(self._seed, "packets", str(fault.unit), src, dst))
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         wire = self._wire(src, dst)
         was_cut = unit in wire.cuts
-        wire.mend(unit, self._timers.now)
+        wire.restore(unit, self._timers.now)
         if was_cut and self.backs_off:
-            self.resent = max(self.resent, wire.back_off())
+            self.backoff_end = max(self.backoff_end, wire.back_off())
 
     def cut_power(self, node: str) -> None:
         """Make a node silent. Call it after its programs are killed, and before `collect` sees their sockets close."""
@@ -185,24 +185,24 @@ class Relay:
         return self._wires[src, dst]
 
     def _take_handover(self, machine: int, sent: int) -> None:
-        message, descriptors, _, _ = socket.recv_fds(self._dialled, _HANDOVER.size, 2)
+        message, descriptors, _, _ = socket.recv_fds(self._handover_socket, _HANDOVER.size, 2)
         handover = _Handover(*_HANDOVER.unpack(message))
         if handover.kind == _CONNECTION:
             self._connect(handover, descriptors, machine, sent)
-        elif handover.kind == _QUESTION:
+        elif handover.kind == _PORT_QUERY:
             if self._loop.is_in_use(int.from_bytes(handover.host), int.from_bytes(handover.own_port)):
                 os.write(descriptors[0], b"!")
             os.close(descriptors[0])
             self._loop.wake(machine)
         elif handover.kind == _DATAGRAM:
-            self._post(handover, self._dialled.recv(handover.size, socket.MSG_WAITALL), machine, sent)
+            self._send_datagram(handover, self._handover_socket.recv(handover.size, socket.MSG_WAITALL), machine, sent)
         else:
-            self._loop.set_options(self._dialled.recv(handover.size, socket.MSG_WAITALL))
+            self._loop.set_options(self._handover_socket.recv(handover.size, socket.MSG_WAITALL))
 
     def _nodes_of(self, handover: _Handover) -> tuple[str, str]:
         """Return the sending and receiving nodes. The receiver is "" if its address is outside the run."""
         src = self._names[handover.host]
-        if handover.address[0] == _LOOPBACK:
+        if handover.address[0] == _LOOPBACK_OCTET:
             return src, self._localhost_owners.get(handover.port, src)
         return src, self._names.get(handover.address, "")
 
@@ -211,16 +211,16 @@ class Relay:
         src, dst = self._nodes_of(handover)
         near, far = handover.end, handover.end + 1
         src_port, dst_port = int.from_bytes(handover.own_port), int.from_bytes(handover.port)
-        self.contacts.tried(src, Route(machine, dst, socket.inet_ntoa(handover.address), dst_port))
+        self.contacts.record_attempt(src, Route(machine, dst, socket.inet_ntoa(handover.address), dst_port))
         if not dst:
             self.outside.setdefault(src, f"{socket.inet_ntoa(handover.address)}:{dst_port}")
 
         if self._trace and src != dst:
             self._traffic.connect((near, far), src, dst_port)
-        if self.interceptor is not None and handover.address[0] != _LOOPBACK:
+        if self.interceptor is not None and handover.address[0] != _LOOPBACK_OCTET:
             self.interceptor.connect((near, far), src, dst, machine, dst_port)
         if self._capture is not None:
-            source = handover.host if handover.address[0] != _LOOPBACK else socket.inet_aton("127.0.0.1")
+            source = handover.host if handover.address[0] != _LOOPBACK_OCTET else socket.inet_aton("127.0.0.1")
             self._capture.connect((near, source, src_port), (far, handover.address, dst_port))
 
         host = int.from_bytes(handover.host)
@@ -233,27 +233,27 @@ class Relay:
             sent,
         )
 
-    def _post(self, handover: _Handover, packet: bytes, machine: int, sent: int) -> None:
+    def _send_datagram(self, handover: _Handover, packet: bytes, machine: int, sent: int) -> None:
         """Schedule a datagram's delivery. If no socket accepts it, send back an ICMP error."""
         src, dst = self._nodes_of(handover)
         self._senders[handover.host, handover.own_port] = machine
         route = Route(machine, dst, socket.inet_ntoa(handover.address), int.from_bytes(handover.port))
-        self.contacts.tried(src, route)
+        self.contacts.record_attempt(src, route)
         is_traced = self._trace and dst not in ("", src)
-        number = self._traffic.posted(src, dst, packet, sent) if is_traced else None
+        number = self._traffic.datagram_sent(src, dst, packet, sent) if is_traced else None
 
         def deliver() -> None:
             if self._capture is not None:
                 self._capture.datagram(packet)
             if self._tracer.deliver(self._addresses[dst], packet):
                 if number is not None:
-                    self._traffic.delivered(number)
-                self.contacts.delivered_datagram(src, route)
+                    self._traffic.datagram_delivered(number)
+                self.contacts.record_datagram(src, route)
                 self._machines[dst].wake()
                 self._loop.wake(self._senders.get((self._addresses[dst], handover.port), machine))
             else:
                 error = port_unreachable(packet)
-                self._wire(dst, src).post(error, self._timers.now, partial(report, error))
+                self._wire(dst, src).send_datagram(error, self._timers.now, partial(report, error))
 
         def report(response: bytes) -> None:
             if self._capture is not None:
@@ -261,7 +261,7 @@ class Relay:
             self._tracer.deliver(handover.host, response)
             self._loop.wake(machine)
 
-        if self.name_server is not None and (handover.address, handover.port) == PLACE:
-            self._wire(src, src).post(packet, sent, partial(report, self.name_server.answer(src, packet)))
+        if self.name_server is not None and (handover.address, handover.port) == DNS_ENDPOINT:
+            self._wire(src, src).send_datagram(packet, sent, partial(report, self.name_server.respond(src, packet)))
         elif dst:
-            self._wire(src, dst).post(packet, sent, deliver)
+            self._wire(src, dst).send_datagram(packet, sent, deliver)

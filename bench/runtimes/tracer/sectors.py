@@ -22,14 +22,14 @@ from splitbrain.systems.file_log import Write
 
 from .changes import Overwrite
 
-SECTOR: Final = 512
-PAGE: Final = 4096
+SECTOR_BYTES: Final = 512
+PAGE_BYTES: Final = 4096
 ANY_SIZE: Final = sys.maxsize
 """The size in a `Write` that truncates nothing."""
-GRAINS: Final = (SECTOR, PAGE, ANY_SIZE)
+GRANULARITIES: Final = (SECTOR_BYTES, PAGE_BYTES, ANY_SIZE)
 """The sizes of the units that survive or are lost together. With sectors alone, no long write would survive whole."""
-DRAWS: Final = 64
-NEW_BLOCKS: Final = 1 / 4
+MAX_ATTEMPTS: Final = 64
+NEW_BLOCK_PROBABILITY: Final = 1 / 4
 """The probability that the zeros left by a lost append may extend into new blocks."""
 
 
@@ -42,7 +42,7 @@ class SectorChange(NamedTuple):
 
     @property
     def sector(self) -> int:
-        return self.write.start // SECTOR
+        return self.write.start // SECTOR_BYTES
 
     @property
     def end(self) -> int:
@@ -58,7 +58,7 @@ def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Ite
         size = write.size
     start, end = write.start, write.start + len(write.data)
     while start < end:
-        stop = min(end, start - start % SECTOR + SECTOR, size if start < size else end)
+        stop = min(end, start - start % SECTOR_BYTES + SECTOR_BYTES, size if start < size else end)
         first, last = start - write.start, stop - write.start
         data = write.data[first:last]
         before = overwrite.replaced[first:last].ljust(last - first, b"\0")
@@ -67,8 +67,8 @@ def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Ite
         start = stop
 
 
-def some_of(
-    files: Sequence[tuple[int, Sequence[SectorChange]]], random: Random, *, or_all: bool = False
+def choose_survivors(
+    files: Sequence[tuple[int, Sequence[SectorChange]]], random: Random, *, may_keep_all: bool = False
 ) -> list[SectorChange]:
     """Randomly choose the surviving pieces, given each file's durable size and pieces.
 
@@ -76,44 +76,48 @@ def some_of(
     for when something else is already lost.
     """
     total = sum(len(pieces) for _, pieces in files)
-    for _ in range(DRAWS):
-        grain = random.choice(GRAINS)
+    for _ in range(MAX_ATTEMPTS):
+        grain = random.choice(GRANULARITIES)
         survivors = [
-            piece for size, pieces in files for piece in _possible(size, pieces, _chosen(pieces, grain, random))
+            piece
+            for size, pieces in files
+            for piece in _enforce_rules(size, pieces, _random_selection(pieces, grain, random))
         ]
-        if 0 < len(survivors) < total + or_all:
+        if 0 < len(survivors) < total + may_keep_all:
             return survivors
     return []
 
 
-def with_zeros(size: int, pieces: Sequence[SectorChange], kept: Sequence[SectorChange], random: Random) -> range:
+def choose_trailing_zeros(
+    size: int, pieces: Sequence[SectorChange], survivors: Sequence[SectorChange], random: Random
+) -> range:
     """Choose the offsets of the zeros that follow the surviving pieces of a file with this durable size.
 
     If an append starts in an existing block, ext4 journals the new size immediately and writes the data later. So `old`
     followed by an unsynced `+more` can leave `old` and five zeros. For a new block, this happens only during
     write-back, which is much rarer.
     """
-    start, lost = _lost_sizes(size, pieces, kept)
-    reach = ANY_SIZE if random.random() < NEW_BLOCKS else start + -start % PAGE
+    start, lost = _lost_sizes(size, pieces, survivors)
+    reach = ANY_SIZE if random.random() < NEW_BLOCK_PROBABILITY else start + -start % PAGE_BYTES
     appends = takewhile(lambda piece: piece.write.data and piece.end <= reach, lost)
     ends = {piece.change: piece.end for piece in appends}
     return range(start, random.choice([*ends.values()] or [start]))
 
 
-def in_cut_block(
-    size: int, pieces: Sequence[SectorChange], kept: Sequence[SectorChange], random: Random
+def truncated_block_writes(
+    size: int, pieces: Sequence[SectorChange], survivors: Sequence[SectorChange], random: Random
 ) -> list[Write]:
     """Choose the writes that reach the block in which a lost truncation ends: its zeros, then some later data.
 
     For example, on XFS, truncating `abcdef` to `ab` and appending `X` can leave `abX` and three zeros.
     """
-    size, lost = _lost_sizes(size, pieces, kept)
+    size, lost = _lost_sizes(size, pieces, survivors)
     if not lost or lost[0].end >= size:
         return []
 
     truncation = lost[0]
     start = truncation.end
-    end = min(size, truncation.end + -truncation.end % PAGE)
+    end = min(size, truncation.end + -truncation.end % PAGE_BYTES)
     later = [
         piece
         for piece in pieces
@@ -138,7 +142,7 @@ def _lost_sizes(
     return new_size, size_changes[len(resized) :]
 
 
-def _chosen(pieces: Sequence[SectorChange], granularity: int, random: Random) -> list[bool]:
+def _random_selection(pieces: Sequence[SectorChange], granularity: int, random: Random) -> list[bool]:
     """Return a survival flag per piece, selecting about half of the overwrites and a prefix of the size changes."""
     units = [(piece.change, piece.write.start // granularity, piece.resizes) for piece in pieces]
     resizes = {unit: piece.resizes for unit, piece in zip(units, pieces, strict=True)}
@@ -148,7 +152,7 @@ def _chosen(pieces: Sequence[SectorChange], granularity: int, random: Random) ->
     return [unit in chosen for unit in units]
 
 
-def _possible(size: int, pieces: Sequence[SectorChange], chosen: Sequence[bool]) -> list[SectorChange]:
+def _enforce_rules(size: int, pieces: Sequence[SectorChange], chosen: Sequence[bool]) -> list[SectorChange]:
     """Return the chosen pieces of a file with this durable size, adjusted to satisfy rules 1 and 3."""
     eligible: list[tuple[SectorChange, bool]] = []
     reach = ANY_SIZE  # The lowest offset affected by a lost size change.
@@ -159,7 +163,7 @@ def _possible(size: int, pieces: Sequence[SectorChange], chosen: Sequence[bool])
             size = end
             eligible.append((piece, True))
         elif piece.resizes:
-            reach = min(reach, size if end >= size else end - end % SECTOR)
+            reach = min(reach, size if end >= size else end - end % SECTOR_BYTES)
         elif write.start < reach:
             inside = write._replace(data=write.data[: reach - write.start])
             eligible.append((piece._replace(write=inside), is_chosen))

@@ -12,7 +12,7 @@ from splitbrain.support.units import SECOND
 
 from .simulation import Simulation
 
-UPTIME: Final = 1000 * SECOND
+UPTIME_NS: Final = 1000 * SECOND
 """The value of traced programs' monotonic clock at simulation time 0."""
 
 
@@ -20,7 +20,7 @@ class SimulatedClock:
     """A `RunClock` in virtual time. The simulation advances while the main thread waits."""
 
     def __init__(self, simulation: Simulation) -> None:
-        self.origin = UPTIME
+        self.origin = UPTIME_NS
         self._simulation = simulation
         self._tasks: dict[int | None, _Task] = {}
         """The spawned tasks, keyed by thread id."""
@@ -28,7 +28,7 @@ class SimulatedClock:
 
     @property
     def now(self) -> int:
-        return UPTIME + self._now() - self.origin
+        return UPTIME_NS + self._now() - self.origin
 
     @property
     def wall(self) -> float:
@@ -59,7 +59,7 @@ class SimulatedClock:
         task = _Task(function)
         self._tasks[task.thread.ident] = task
         self._simulation.timers.call(0, task.resume, task.turn)
-        return lambda: not task.is_over
+        return lambda: not task.has_finished
 
     def wait(self, seconds: float | None, done: Callable[[], object]) -> None:
         """Wait until `done`, for at most `seconds`. A spawned thread wakes early only when its `alarm` is called.
@@ -95,34 +95,34 @@ class _Task:
     def __init__(self, function: Callable[[], None]) -> None:
         self.turn = 0
         """Counts its waits, so that the timeout of an earlier wait does not end a later one."""
-        self.is_over = False
+        self.has_finished = False
         self._is_cancelled = False
-        self._go: SimpleQueue[None] = SimpleQueue()
-        self._back: SimpleQueue[Exception | None] = SimpleQueue()
+        self._resumed: SimpleQueue[None] = SimpleQueue()
+        self._yielded: SimpleQueue[Exception | None] = SimpleQueue()
         self.thread = threading.Thread(target=self._run, args=(function,), daemon=True)
         self.thread.start()
 
     def resume(self, turn: int) -> None:
         """Run the thread if it is still in wait number `turn`. If it fails, re-raise its exception."""
-        if turn == self.turn and not self.is_over:
+        if turn == self.turn and not self.has_finished:
             self.turn += 1
             with suppress(OSError):  # see cpu_affinity.py
                 os.sched_setaffinity(self.thread.native_id or 0, os.sched_getaffinity(0))
-            self._go.put(None)
-            if error := self._back.get():
+            self._resumed.put(None)
+            if error := self._yielded.get():
                 raise error
 
     def suspend(self) -> None:
-        self._back.put(None)
+        self._yielded.put(None)
         self._await_turn()
 
     def cancel(self) -> None:
         self._is_cancelled = True
-        self._go.put(None)
+        self._resumed.put(None)
         self.thread.join()
 
     def _await_turn(self) -> None:
-        self._go.get()
+        self._resumed.get()
         if self._is_cancelled:
             raise SystemExit
 
@@ -136,5 +136,5 @@ class _Task:
         except Exception as error:
             failure = error
         finally:
-            self.is_over = True
-            self._back.put(failure)
+            self.has_finished = True
+            self._yielded.put(failure)

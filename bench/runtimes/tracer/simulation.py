@@ -24,36 +24,36 @@ from ..permission_hints import remedy
 from .call_log import TracerFiles
 from .isolation import has_random_addresses
 from .quotas import quotas
-from .self_test import best_isolation, obstacle
+from .self_test import best_isolation, tracer_unavailable_reason
 from .tracer import Slice, Tracer
 
 if TYPE_CHECKING:
     from .machine import Machine
-    from .suspension.callbacks import StallQuestions
+    from .suspension.callbacks import SuspensionHandlers
 
 WORKSPACE: Final = Path("/sys/nodes")
 """The path at which traced programs see the workspace."""
-EARLIEST: Final = 1_900_000_000
+MIN_EPOCH_SECONDS: Final = 1_900_000_000
 """Without a date, wall clocks begin within a year after this second, which is in March 2030."""
-YEAR: Final = 365 * 86_400
-SPREAD: Final = 1000
+YEAR_SECONDS: Final = 365 * 86_400
+START_SPREAD_SECONDS: Final = 1000
 """With a date, wall clocks start within this many seconds after midnight."""
-NAMED: Final = 3
+MAX_LISTED_FILES: Final = 3
 """The number of files that a warning names."""
-MOST_KEPT: Final = 64 << 20
+MAX_RECORDED_BYTES: Final = 64 << 20
 """The report's limit for transferred data, and separately for written data. Later items are truncated."""
-ALWAYS_KEPT: Final = 256
-_TODAY: Final = CompatFlags()
+TRUNCATED_ITEM_BYTES: Final = 256
+_CURRENT_FLAGS: Final = CompatFlags()
 OVERLOADED: Final = "overloaded"
 """The remark with which the native tracer reports an overload, such as a retry storm."""
-_UNREPEATABLE: Final = re.compile(r".*(was interrupted by force|which is outside the run)")
+_NONDETERMINISM_REMARK: Final = re.compile(r".*(was interrupted by force|which is outside the run)")
 """Matches the nondeterminism remarks of _native/watchdog.hpp and _native/outside.hpp, without their conclusions."""
 
 
 def require_tracer() -> None:
     """Raise UsageError if this machine cannot run the tracer, or a quota setting is invalid."""
     quotas(os.environ)
-    if reason := obstacle():
+    if reason := tracer_unavailable_reason():
         remedies = "; or ".join(filter(None, (remedy(reason), "use --mode real")))
         raise UsageError(f"programs cannot be simulated here, because {reason}: {remedies}")
 
@@ -89,13 +89,13 @@ class VirtualTimers:
 class Simulation:
     """A discrete-event simulation of traced machines. Times are in nanoseconds."""
 
-    stalls: "StallQuestions"
+    suspension_handlers: "SuspensionHandlers"
     """Set before the tracer starts querying at suspension points."""
 
-    def __init__(self, workspace: Path, seed: int, date: str = SEEDED, rules: CompatFlags = _TODAY) -> None:
+    def __init__(self, workspace: Path, seed: int, date: str = SEEDED, rules: CompatFlags = _CURRENT_FLAGS) -> None:
         self.workspace = workspace
         self.seed = seed
-        self.is_former = not rules.has_faithful_machine
+        self.is_legacy = not rules.has_faithful_machine
         """Whether machines behave as in earlier releases, to replay their runs."""
         self.epoch = _first_second(seed, date) * SECOND
         """The wall clock time at simulation time 0, since the Unix epoch."""
@@ -111,7 +111,7 @@ class Simulation:
 
         self.machines: dict[str, Machine] = {}
         self._is_overloaded = False
-        self._asked: set[str] = set()
+        self._queried_kinds: set[str] = set()
         self.losing_all: set[str] = set()
         """The machines whose next power failure keeps no unsynced data."""
         self.mapped: set[str] = set()
@@ -119,14 +119,14 @@ class Simulation:
         self.advice: defaultdict[str, set[str]] = defaultdict(set)
         """Additional warnings: each phrase maps to the machines that it applies to."""
         self._remarks: defaultdict[str, set[str]] = defaultdict(set)
-        self._room = {"transfer": MOST_KEPT, "write": MOST_KEPT}
+        self._bytes_left = {"transfer": MAX_RECORDED_BYTES, "write": MAX_RECORDED_BYTES}
         self._log = TracerFiles()
         self._started_ns = time_ns()
 
         self.tracer = Tracer(
             workspace,
             best_isolation(),
-            is_former=self.is_former,
+            is_legacy=self.is_legacy,
             hides_bytecode=rules.hides_bytecode,
             holds_first_writes=rules.holds_first_writes,
         )
@@ -154,7 +154,9 @@ class Simulation:
         messages = [*self.remarks, *with_subjects(self.advice)]
         if not self.mapped:
             return messages
-        files = ", ".join(sorted(self.mapped)[:NAMED]) + (", …" if len(self.mapped) > NAMED else "")
+        files = ", ".join(sorted(self.mapped)[:MAX_LISTED_FILES]) + (
+            ", …" if len(self.mapped) > MAX_LISTED_FILES else ""
+        )
         untested = "memory-mapped files that are too large or too numerous to track never lose data"
         return [*messages, f"{untested}, so a missing sync goes undetected in: {files}"]
 
@@ -166,18 +168,20 @@ class Simulation:
         """Make the machine's next power failure lose all unsynced data."""
         self.losing_all.add(name)
 
-    def ask_at(self, kind: str) -> None:
+    def report_points(self, kind: str) -> None:
         """Make the tracer query the bench at each point of this kind."""
-        if kind not in self._asked:
-            self._asked.add(kind)
+        if kind not in self._queried_kinds:
+            self._queried_kinds.add(kind)
             self.tracer.ask_at(kind)
 
-    def ask_at_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
+    def report_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
         """Make the tracer consult `decide` at suspension points."""
-        from .suspension.callbacks import StallQuestions  # Most runs do not need its dependencies.
+        from .suspension.callbacks import SuspensionHandlers  # Most runs do not need its dependencies.
 
-        self.stalls = StallQuestions(decide, self.locate, lambda server, warning: self.advice[warning].add(server))
-        self.ask_at(STALL)
+        self.suspension_handlers = SuspensionHandlers(
+            decide, self.locate, lambda server, warning: self.advice[warning].add(server)
+        )
+        self.report_points(STALL)
 
     def locate(self, path: Path) -> Path:
         """Return this machine's path for one that a traced program sees."""
@@ -187,15 +191,15 @@ class Simulation:
         """End the thread suspension with fault id `unit`."""
         self.machines[name].end_stall(unit)
 
-    def kept(self, kind: Literal["transfer", "write"], data: bytes) -> bytes:
+    def truncate_for_report(self, kind: Literal["transfer", "write"], data: bytes) -> bytes:
         """Charge `data` to the report's size limit, and return the part to record."""
-        self._room[kind] -= len(data)
-        return data if self._room[kind] >= 0 else data[:ALWAYS_KEPT]
+        self._bytes_left[kind] -= len(data)
+        return data if self._bytes_left[kind] >= 0 else data[:TRUNCATED_ITEM_BYTES]
 
-    def note(self, machine: str, done: Slice) -> None:
+    def record_remarks(self, machine: str, done: Slice) -> None:
         """Record a slice's remarks and forced interruptions. Raise OverloadError at the first overload."""
         if OVERLOADED in done.remarks:
-            self._end_storm(machine)
+            self._raise_overload(machine)
         self.forced |= done.forced
         for remark in done.remarks:
             if remark != OVERLOADED:
@@ -207,9 +211,9 @@ class Simulation:
         if not self._log.entries:
             self._log = TracerFiles.take(self.workspace)
 
-    def calls(self, origin: int = 0) -> bytes:
+    def call_log(self, origin: int = 0) -> bytes:
         """Return the compressed call log, after `close`. Its times are relative to `origin`."""
-        causes = [match[0] for remark in self.remarks if (match := _UNREPEATABLE.match(remark))]
+        causes = [match[0] for remark in self.remarks if (match := _NONDETERMINISM_REMARK.match(remark))]
         if has_random_addresses():
             causes.append("memory addresses are random in this container, unless it has no seccomp profile")
         return self._log.packed(self.names, origin, causes)
@@ -222,7 +226,7 @@ class Simulation:
         """Return the paths that the servers have executed or tried to read, after `close`."""
         return self._log.server_files()
 
-    def _end_storm(self, machine: str) -> None:
+    def _raise_overload(self, machine: str) -> None:
         """Raise OverloadError, but only once, so that the runtime can still shut down."""
         if not self._is_overloaded:
             self._is_overloaded = True
@@ -234,5 +238,7 @@ class Simulation:
 
 def _first_second(seed: int, date: str) -> int:
     if date == SEEDED:
-        return EARLIEST + derive(seed, "epoch") % YEAR
-    return int(datetime.fromisoformat(date).replace(tzinfo=UTC).timestamp()) + derive(seed, "epoch") % SPREAD
+        return MIN_EPOCH_SECONDS + derive(seed, "epoch") % YEAR_SECONDS
+    return (
+        int(datetime.fromisoformat(date).replace(tzinfo=UTC).timestamp()) + derive(seed, "epoch") % START_SPREAD_SECONDS
+    )

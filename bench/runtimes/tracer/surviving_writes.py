@@ -17,23 +17,23 @@ from splitbrain.systems.file_log import FileLog, Write
 from splitbrain.systems.file_tree import Entry, Tree
 from splitbrain.systems.storage import Disk, NodeStorage
 
-from .changes import Change, Naming, Overwrite, Relink, Sync
-from .sectors import SectorChange, in_cut_block, pieces_of, some_of, with_zeros
+from .changes import Change, Overwrite, Relink, Sync, SyncScope
+from .sectors import SectorChange, choose_survivors, choose_trailing_zeros, pieces_of, truncated_block_writes
 
-NO_DATA: Final = 4
+TOTAL_LOSS_PERIOD: Final = 4
 """One in this many power failures loses all unsynced data."""
-ONLY_NAMES: Final = 4
+ONLY_NAMES_TURN: Final = 4
 """A `turn` that keeps all directory changes and loses all unsynced data."""
-HOLES: Final = 1 / 2
+HOLE_PROBABILITY: Final = 1 / 2
 """On a reordering disk, the fraction of power failures in which sizes may persist before data, leaving holes."""
-ZEROS: Final = 1 / 2
+ZERO_PROBABILITY: Final = 1 / 2
 """The fraction of files in which a lost append or truncation may leave zeros."""
 
 
 class LostData(NamedTuple):
     """A file's loss: a description such as `torn: 3 of 40 sectors`, and the numbers of the damaged writes."""
 
-    what: str
+    description: str
     changes: Sequence[int]
 
 
@@ -51,11 +51,11 @@ class Unsynced:
     durable: Tree
     changes: Sequence[Change]
     written: Mapping[int, Write]
-    naming: Naming
+    naming: SyncScope
 
     def after_kill(self, family: Family, draw: Callable[..., float]) -> Survivors:
         """Keep or lose whole writes, using the same disk model as services."""
-        log = _log_of(after_kill(self._model(self.written), family, draw))
+        log = _log_of(after_kill(self._model_disk(self.written), family, draw))
         survivors = {*log.writes}
         lost = defaultdict[int, list[int]](list)
         for number, write in self.written.items():
@@ -64,20 +64,20 @@ class Unsynced:
         return Survivors(log.tree, log.writes, {file: LostData("", numbers) for file, numbers in lost.items()})
 
     def after_power_failure(
-        self, random: Random, turn: int, *, leaves_zeros: bool = True, is_former: bool = False
+        self, random: Random, turn: int, *, leaves_zeros: bool = True, is_legacy: bool = False
     ) -> Survivors:
         """Choose the surviving directory changes and sectors separately, because data bypasses the journal.
 
         Successive values of `turn` select different loss patterns, so that a few power failures cover them all.
         `is_legacy` reproduces the choices of earlier releases.
         """
-        reorders = self.naming == Naming.FILE
-        tree, has_lost_names = self._surviving_tree(random, turn, reorders=reorders and not is_former)
+        reorders = self.naming == SyncScope.FILE
+        tree, has_lost_names = self._surviving_tree(random, turn, reorders=reorders and not is_legacy)
 
-        files = self._pieces(holes=reorders and random.random() < HOLES)
+        files = self._pieces(holes=reorders and random.random() < HOLE_PROBABILITY)
         survivors: list[SectorChange] = []
-        if turn % NO_DATA != 0:
-            survivors = some_of([*files.values()], random, or_all=has_lost_names and not is_former)
+        if turn % TOTAL_LOSS_PERIOD != 0:
+            survivors = choose_survivors([*files.values()], random, may_keep_all=has_lost_names and not is_legacy)
         survivors_by_file = {file: [*group] for file, group in groupby(survivors, lambda piece: piece.write.file)}
 
         writes = []
@@ -86,9 +86,9 @@ class Unsynced:
             file_survivors = survivors_by_file.get(file, [])
             writes += [piece.write for piece in file_survivors]
             zeros = range(0)
-            if random.random() < ZEROS and leaves_zeros:
-                writes += in_cut_block(size, pieces, file_survivors, random)
-                zeros = with_zeros(size, pieces, file_survivors, random)
+            if random.random() < ZERO_PROBABILITY and leaves_zeros:
+                writes += truncated_block_writes(size, pieces, file_survivors, random)
+                zeros = choose_trailing_zeros(size, pieces, file_survivors, random)
             if zeros:
                 writes.append(Write(file, zeros.stop, b"", zeros.stop))
             if file_survivors != pieces:
@@ -97,7 +97,7 @@ class Unsynced:
 
     def _surviving_tree(self, random: Random, turn: int, *, reorders: bool) -> tuple[Tree, bool]:
         """Keep none, all or some of the directory changes. Return the tree, and whether a change was dropped."""
-        disk = self._model({}, splits_moves=reorders)
+        disk = self._model_disk({}, splits_moves=reorders)
         count = (0, disk.unsynced, random.randint(0, disk.unsynced))[turn % 3]
         survives = [index < count for index in range(disk.unsynced)]
         if reorders:
@@ -120,7 +120,7 @@ class Unsynced:
         renames = {change.number for change in relinks if change.after}
         return {change.before for change in relinks if change.number not in renames and not change.was_directory}
 
-    def _model(self, written: Mapping[int, Write], *, splits_moves: bool = False) -> Disk:
+    def _model_disk(self, written: Mapping[int, Write], *, splits_moves: bool = False) -> Disk:
         """Build a model disk from the durable tree, and apply the directory changes, the syncs and `written`.
 
         With `splits_moves`, a file moved to another directory may also remain in the old one, as on Btrfs.
@@ -131,7 +131,7 @@ class Unsynced:
         log.synced_all()
         disk.finish(disk.mark())
 
-        forgotten = self._removed_files() if self.naming == Naming.FILE else ()
+        forgotten = self._removed_files() if self.naming == SyncScope.FILE else ()
         for number, group in groupby(self.changes, lambda change: change.number):
             change, *others = group
             if isinstance(change, Relink):
@@ -144,7 +144,7 @@ class Unsynced:
                 else:
                     log.name(*entries)
             elif isinstance(change, Sync) and change.inode not in forgotten:
-                disk.finish(disk.mark(log.to_sync(change.inode, with_path=self.naming == Naming.FILE)))
+                disk.finish(disk.mark(log.to_sync(change.inode, with_path=self.naming == SyncScope.FILE)))
             elif number in written:
                 log.write(*written[number])
         return disk

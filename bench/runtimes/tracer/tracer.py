@@ -16,15 +16,15 @@ from typing import TYPE_CHECKING, Final, NoReturn
 
 import msgspec
 
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.systems.temporary import TemporaryDirectory
 
 from ..runtime import StoppedProcess
-from .changes import Change, Naming, decode
+from .changes import Change, SyncScope, decode
 from .core_file import inner_id
 from .cpu_affinity import SharedProcessor
-from .environment import located, of_program, of_tracer
+from .environment import program_environment, resolve_command, tracer_environment
 from .isolation import Isolation, namespaces_required
 from .other_sockets import OtherSockets
 from .quotas import quotas
@@ -34,15 +34,15 @@ if TYPE_CHECKING:
 
 VERSION: Final = 6
 """Increment this when a change alters the run for the same seed and program, so that replays can explain why."""
-LOOK: Final = 100
+CLOCK_READ_NS: Final = 100
 """Nanoseconds that pass whenever a program reads the clock, so that no two of its timestamps are equal."""
-ENDING: Final = 5.0
+SHUTDOWN_TIMEOUT_SECONDS: Final = 5.0
 """Seconds that the tracer has to end its programs, before it is killed with them."""
 
 _NATIVE: Final = "._native._tracer"
 _NAMESPACES_REQUIRED_EXIT_CODE: Final = 2
 _NEVER: Final = (1 << 63) - 1
-MOMENTS: Final[Sequence[tuple[TriggerEvent, str] | None]] = (
+DISK_EVENTS: Final[Sequence[tuple[TriggerEvent, str] | None]] = (
     None,
     ("writes", "after_send"),
     ("writes", "other"),
@@ -93,7 +93,7 @@ class Slice(msgspec.Struct, frozen=True, gc=False):
     """Whether any of its threads has ever been interrupted at a point that depended on real time."""
     remarks: Sequence[str]
     """Warnings about behavior that was not simulated, as phrases that follow the node's name."""
-    moment: tuple[TriggerEvent, str] | None = None
+    disk_event: tuple[TriggerEvent, str] | None = None
     """The `Trigger` event and type, if the slice ended before a file change, at a sync or at a crash point."""
     has_written: bool = False
     """Whether it has changed a file, such as its log."""
@@ -111,7 +111,7 @@ class Slice(msgspec.Struct, frozen=True, gc=False):
             code,
             forced,
             warnings,
-            MOMENTS[moment],
+            DISK_EVENTS[moment],
             has_written,
         )
 
@@ -128,13 +128,13 @@ class Tracer:
         workspace: Path,
         isolation: Isolation,
         *,
-        is_former: bool = False,
+        is_legacy: bool = False,
         hides_bytecode: bool = False,
         holds_first_writes: bool = False,
     ) -> None:
         command = [sys.executable, "-I", "-S", str(Path(__file__).with_name("program.py")), _native_module()]
-        variables = of_tracer(os.environ) | quotas(os.environ)
-        if is_former:
+        variables = tracer_environment(os.environ) | quotas(os.environ)
+        if is_legacy:
             variables["SPLITBRAIN_FORMER_MACHINE"] = "1"
         if hides_bytecode:
             variables["SPLITBRAIN_HIDES_BYTECODE"] = "1"
@@ -145,7 +145,7 @@ class Tracer:
             variables["SPLITBRAIN_TRANSLATION_FOLDER"] = str(self._translation_folder.path)
 
         self._failure = ""
-        self.dialled, tracer_end = socket.socketpair()
+        self.handover_socket, tracer_end = socket.socketpair()
         """The socket that sends requests, and receives programs' connections and datagrams (_native/handover.hpp)."""
         with tracer_end:
             self._process = subprocess.Popen(
@@ -164,11 +164,11 @@ class Tracer:
         self._replies = self._process.stdout
         self._errors = self._process.stderr
         self.loop: Loop = import_module(_NATIVE, __package__).Loop(
-            self.dialled.fileno(), self._replies.fileno(), self._processor.choose, self._fail
+            self.handover_socket.fileno(), self._replies.fileno(), self._processor.choose, self._fail
         )
         """Sends the requests, and runs the slices and connections of a `Simulation` (_native/loop/)."""
 
-    def name_hosts(
+    def set_host_names(
         self,
         addresses: Mapping[str, str],
         clients: Collection[str] = (),
@@ -182,11 +182,11 @@ class Tracer:
         """
         named = (*own_names, *addresses.items(), *aliases)
         rows = [(name, address, "client" if name in clients else "server") for name, address in named]
-        self._ask(_Command.NAME_HOSTS, data=_words(word for row in rows for word in row))
+        self._request(_Command.NAME_HOSTS, data=_null_terminated(word for row in rows for word in row))
 
     def route_localhost(self, port: int, host: str) -> None:
         """Route TCP connections to this loopback port, on any host, to the address `host`."""
-        self._ask(_Command.ROUTE_LOCALHOST, data=_words((str(port), host)))
+        self._request(_Command.ROUTE_LOCALHOST, data=_null_terminated((str(port), host)))
 
     def start(
         self,
@@ -198,7 +198,7 @@ class Tracer:
         wall: int = 0,
         host: str = "",
         variables: Mapping[str, str] | None = None,
-        look: int = LOOK,
+        clock_read_ns: int = CLOCK_READ_NS,
     ) -> None:
         """Prepare one of a node's programs. `directory` is in the workspace, and standard error is appended to `log`.
 
@@ -206,29 +206,31 @@ class Tracer:
         may have several programs, their standard output also goes to the log, and they use the simulated network.
         `variables` are added to the program's environment.
         """
-        variables = {**of_program(os.environ, command), **(variables or {})}
-        command = located(command, variables)
+        variables = {**program_environment(os.environ, command), **(variables or {})}
+        command = resolve_command(command, variables)
         settings = [f"{name}={value}" for name, value in variables.items()]
-        words = _words((directory, str(log.absolute()), host, str(look), str(len(settings)), *settings, *command))
-        self._ask(_Command.START, node, 0, wall, seed % (1 << 64), words)
+        words = _null_terminated(
+            (directory, str(log.absolute()), host, str(clock_read_ns), str(len(settings)), *settings, *command)
+        )
+        self._request(_Command.START, node, 0, wall, seed % (1 << 64), words)
 
     def advance(self, node: int, time: int, wall: int, data: bytes = b"") -> Slice:
         """Append `data` to the node's standard input, and run a slice from `time` or the end of its last slice."""
-        return self._ask(_Command.ADVANCE, node, time, wall, 0, data)
+        return self._request(_Command.ADVANCE, node, time, wall, 0, data)
 
     def kill(self, node: int) -> None:
         """Kill all processes of a running node. If the tracer has failed, they have already exited."""
         if not self._failure:
-            self._ask(_Command.KILL, node)
+            self._request(_Command.KILL, node)
 
     def terminate(self, node: int, number: int) -> None:
         """Send a signal to a node's programs, including daemons. It is delivered when the node next runs."""
-        self._ask(_Command.TERMINATE, node, data=b"%d" % number)
+        self._request(_Command.TERMINATE, node, data=b"%d" % number)
 
     def release(self, node: int) -> list[StoppedProcess]:
         """Permanently stop a node's processes, so that a debugger can attach."""
         threads: dict[int, dict[int, int]] = {}
-        for line in self._ask(_Command.RELEASE, node).output.splitlines():
+        for line in self._request(_Command.RELEASE, node).output.splitlines():
             process_id, thread_id, virtual_id = map(int, line.split())
             threads.setdefault(process_id, {})[thread_id] = virtual_id
         namespace = os.readlink(f"/proc/{self._process.pid}/ns/pid_for_children")
@@ -241,73 +243,73 @@ class Tracer:
 
     def listening(self, node: int) -> list[str]:
         """Return a networked node's listening endpoints, such as "0.0.0.0:80" and "198.18.0.1:2379"."""
-        return self._ask(_Command.LISTENING, node).output.decode().split()
+        return self._request(_Command.LISTENING, node).output.decode().split()
 
     def other_sockets(self, node: int) -> OtherSockets:
-        return OtherSockets.decode(self._ask(_Command.OTHER_SOCKETS, node).output)
+        return OtherSockets.decode(self._request(_Command.OTHER_SOCKETS, node).output)
 
-    def mount(self, node: int, directory: str, seed: int, naming: Naming) -> None:
+    def mount(self, node: int, directory: str, seed: int, naming: SyncScope) -> None:
         """Use a workspace folder as the node's disk. Its current contents count as durable."""
-        words = _words((directory, str(naming.value)))
-        self._ask(_Command.MOUNT, node, seed=seed % (1 << 64), data=words)
+        words = _null_terminated((directory, str(naming.value)))
+        self._request(_Command.MOUNT, node, seed=seed % (1 << 64), data=words)
 
     def ask_at(self, kind: str) -> None:
         """Make the tracer ask the bench whether to stop at each point of this kind (_native/points.hpp)."""
-        self._ask(_Command.ASK_AT, data=kind.encode())
+        self._request(_Command.ASK_AT, data=kind.encode())
 
     def end_stall(self, node: int, unit: int) -> bool:
         """End a thread suspension if it is still active. Return whether the node must be woken."""
-        return bool(self._ask(_Command.END_STALL, node, data=str(unit).encode()).output)
+        return bool(self._request(_Command.END_STALL, node, data=str(unit).encode()).output)
 
-    def stall(self, node: int) -> None:
+    def block_syncs(self, node: int) -> None:
         """Block all syncs on the node's disk."""
-        self._ask(_Command.STALL, node)
+        self._request(_Command.STALL, node)
 
-    def block(self, node: int, time: int) -> None:
+    def block_writes(self, node: int, time: int) -> None:
         """Block a running node's file changes until `time` nanoseconds after its last slice."""
-        self._ask(_Command.BLOCK, node, time)
+        self._request(_Command.BLOCK, node, time)
 
     def sync(self) -> None:
         """Make all changes of all disks durable."""
-        self._ask(_Command.SYNC)
+        self._request(_Command.SYNC)
 
     def unsynced(self, node: int, since: int = 0) -> list[Change]:
         """Return the disk changes that may not be durable. This also works after the node was killed.
 
         Changes made before the time `since` are first marked durable.
         """
-        return decode(self._ask(_Command.UNSYNCED, node, since).output)
+        return decode(self._request(_Command.UNSYNCED, node, since).output)
 
     def mapped(self, node: int) -> set[int]:
         """Return the inodes of the node's memory-mapped files whose writes the tracer cannot track."""
-        return set(map(int, self._ask(_Command.MAPPED, node).output.split()))
+        return set(map(int, self._request(_Command.MAPPED, node).output.split()))
 
-    def fail(self, node: int, syncs: float, writes: float) -> int:
+    def set_failure_rates(self, node: int, syncs: float, writes: float) -> int:
         """Fail these fractions of the node's syncs and writes. Return how many calls have failed so far."""
-        shares = _words(str(round(share * 1e6)) for share in (syncs, writes))
-        return int(self._ask(_Command.FAIL, node, data=shares).output)
+        shares = _null_terminated(str(round(share * 1e6)) for share in (syncs, writes))
+        return int(self._request(_Command.FAIL, node, data=shares).output)
 
     def deliver(self, host: bytes, packet: bytes) -> bool:
         """Deliver an IP packet to the host with this packed address. Return False if no socket accepts it."""
-        return bool(self._ask(_Command.DELIVER, data=host + packet).output)
+        return bool(self._request(_Command.DELIVER, data=host + packet).output)
 
     def dial(self, host: str, address: str, port: int) -> None:
         """Hand over the far end of a new connection from `host`."""
-        self._ask(_Command.DIAL, data=socket.inet_aton(host) + socket.inet_aton(address) + port.to_bytes(2))
+        self._request(_Command.DIAL, data=socket.inet_aton(host) + socket.inet_aton(address) + port.to_bytes(2))
 
     def clear_memory(self, host: str) -> None:
         """Remove the runtime files and the shared memory of the host with this address, as a restart does."""
-        self._ask(_Command.CLEAR_MEMORY, data=host.encode())
+        self._request(_Command.CLEAR_MEMORY, data=host.encode())
 
     def close(self) -> None:
         """Stop all programs and the tracer. This is idempotent."""
         self._processor.release()
         self.loop.close()
-        for pipe in (self.dialled, self._replies, self._errors):
+        for pipe in (self.handover_socket, self._replies, self._errors):
             with suppress(OSError):
                 pipe.close()
         try:
-            self._process.wait(ENDING)
+            self._process.wait(SHUTDOWN_TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             # Without namespaces, the supervisor process must survive to clean up.
             self._process.send_signal(signal.SIGTERM if self._translation_folder else signal.SIGKILL)
@@ -315,7 +317,7 @@ class Tracer:
         if self._translation_folder is not None:
             self._translation_folder.remove()
 
-    def _ask(
+    def _request(
         self, command: _Command, node: int = 0, time: int = 0, wall: int = 0, seed: int = 0, data: bytes = b""
     ) -> Slice:
         return Slice.of(self.loop.query(command, node, time, wall, seed, data))
@@ -325,7 +327,7 @@ class Tracer:
         if error_lines and self._process.wait() == _NAMESPACES_REQUIRED_EXIT_CODE:
             self._failure = namespaces_required(f"{error_lines[-1]}, which")
         self._failure = self._failure or (error_lines[-1] if error_lines else "the tracer was killed")
-        raise WorldError(self._failure)
+        raise BenchError(self._failure)
 
 
 def is_supported() -> bool:
@@ -333,7 +335,7 @@ def is_supported() -> bool:
     return sys.platform == "linux" and platform.machine() == "x86_64"
 
 
-def _words(words: Iterable[str]) -> bytes:
+def _null_terminated(words: Iterable[str]) -> bytes:
     return b"".join(os.fsencode(word) + b"\0" for word in words)
 
 

@@ -11,11 +11,11 @@ from splitbrain.reports.traffic.transfer import Transfer
 
 from .capture import PacketCapture
 from .simulation import Simulation
-from .wire import SLOWEST, Packet
+from .wire import MAX_LATENCY_NS, Packet
 
 _PORT, _PAYLOAD = slice(22, 24), slice(28, None)
 """The destination port and the payload of an IP packet that carries UDP."""
-LATE: Final = 2 * SLOWEST
+LATE_AFTER_NS: Final = 2 * MAX_LATENCY_NS
 """Data that takes longer was held by a fault. Without one, a packet may still wait for the packet before it."""
 
 
@@ -53,20 +53,20 @@ class TrafficLog:
         if packet.data:
             (self._lost if is_lost else self.transfers).append(self._transfer(src, dst, packet))
 
-    def posted(self, src: str, dst: str, packet: bytes, sent: int) -> int:
+    def datagram_sent(self, src: str, dst: str, packet: bytes, sent: int) -> int:
         """Record an outgoing datagram, given as an IP packet, and return its number."""
         number = next(self._numbers)
         port = int.from_bytes(packet[_PORT])
         data = packet[_PAYLOAD]
-        recorded = self._simulation.kept("transfer", data)
+        recorded = self._simulation.truncate_for_report("transfer", data)
         self._datagrams[number] = Transfer(0, src, port, src, dst, len(data), sent, sent, False, recorded)
         return number
 
-    def delivered(self, number: int) -> None:
+    def datagram_delivered(self, number: int) -> None:
         """Record that the datagram with this number has just arrived."""
         datagram = self._datagrams.pop(number)
         now = self._simulation.now
-        self.transfers.append(replace(datagram, arrived=now, is_late=now - datagram.sent > LATE))
+        self.transfers.append(replace(datagram, arrived=now, is_late=now - datagram.sent > LATE_AFTER_NS))
 
     def undelivered(self, waiting: Iterable[tuple[str, str, Packet]]) -> list[Transfer]:
         """Return the transfers that are lost or still `waiting` on a wire, sorted by send time."""
@@ -76,9 +76,9 @@ class TrafficLog:
     def _transfer(self, src: str, dst: str, packet: Packet) -> Transfer:
         sent = packet.sent
         now = self._simulation.now
-        data = self._simulation.kept("transfer", packet.data)
+        data = self._simulation.truncate_for_report("transfer", packet.data)
         connection = self._connections[packet.receiver]
-        return Transfer(*connection, src, dst, len(packet.data), sent, now, now - sent > LATE, data)
+        return Transfer(*connection, src, dst, len(packet.data), sent, now, now - sent > LATE_AFTER_NS, data)
 
 
 @dataclass(frozen=True)

@@ -14,15 +14,15 @@ from msgspec.structs import replace
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from ..processes.networks.link import AGAIN, Link
+from ..processes.networks.link import INITIAL_RTO_NS, Link
 from .simulation import Simulation
 
-FASTEST: Final = MILLISECOND // 20
-SLOWEST: Final = MILLISECOND // 2
+MIN_LATENCY_NS: Final = MILLISECOND // 20
+MAX_LATENCY_NS: Final = MILLISECOND // 2
 """The latency bounds between two machines, without faults."""
-LONG_CUT: Final = 5 * SECOND
+BACKOFF_THRESHOLD_NS: Final = 5 * SECOND
 """Retransmission backoff applies only to packets that have waited at least this long."""
-LONGEST_BACKOFF: Final = 120 * SECOND
+MAX_BACKOFF_NS: Final = 120 * SECOND
 REFUSAL_DELAY_NS: Final = 25 * MILLISECOND
 """How long a rejecting partition takes to refuse a connection. It bounds the cost of a retry loop without a pause."""
 
@@ -64,21 +64,21 @@ class Wire(Link):
         self._timers = simulation.timers
         self._loop = simulation.loop
         draw = None if latencies is None else latencies.random
-        self.number = self._loop.add_wire(self, label.encode(), draw, FASTEST, SLOWEST, tap is not None)
-        self._kept: list[Packet] = []
+        self.number = self._loop.add_wire(self, label.encode(), draw, MIN_LATENCY_NS, MAX_LATENCY_NS, tap is not None)
+        self._queue: list[Packet] = []
         """The packets that are due but held by a fault, oldest first."""
-        self._keeps_control = False
+        self._has_queued_control = False
         """Whether the queue may contain a control packet."""
         self._has_power = True
         """Whether the receiving machine has power."""
-        self._paces = False
+        self._is_pacing = False
         """Whether a timer is pending to release more bytes, at the limited rate that follows a hold."""
         self._listener: Callable[[int], None] | None = None
         self._send_listener: Callable[[int], None] | None = None
         self._backoffs: dict[int, int] = {}
         """The next retransmission time for each receiver whose packets are waiting after a partition."""
         self._passes: Callable[[Wire, Packet], bool] | None = None
-        self._late: set[int] = set()
+        self._held_receivers: set[int] = set()
         """The receivers whose data is held while other connections continue."""
 
     @property
@@ -86,55 +86,55 @@ class Wire(Link):
         return bool(self.cuts) or not self._has_power
 
     @property
-    def kept(self) -> Sequence[Packet]:
+    def queued_packets(self) -> Sequence[Packet]:
         """The packets held by a fault."""
-        return self._kept
+        return self._queue
 
     def listen(self, listener: Callable[[int], None] | None) -> None:
         """Call `listener` with the send time of each delivered data packet. This does not affect the run."""
         self._listener = listener
-        self._tell_loop()
+        self._update_loop()
 
     def listen_to_sends(self, listener: Callable[[int], None]) -> None:
         """Like `listen`, but as each packet is sent. A cut that begins then still stops the packet."""
         self._send_listener = listener
-        self._tell_loop()
+        self._update_loop()
 
     def intercept(self, passes: "Callable[[Wire, Packet], bool]") -> None:
         """Filter arriving data packets with `passes`. A rejected packet resets its connection."""
         self._passes = passes
-        self._tell_loop()
+        self._update_loop()
 
     def hold(self, receiver: int) -> None:
         """Hold the data for one connection end until `end_hold`. Call `intercept` first."""
-        self._late.add(receiver)
+        self._held_receivers.add(receiver)
 
     def is_holding(self, receiver: int) -> bool:
-        return receiver in self._late
+        return receiver in self._held_receivers
 
-    def let_go(self, receiver: int) -> None:
-        self._late.discard(receiver)
+    def end_hold(self, receiver: int) -> None:
+        self._held_receivers.discard(receiver)
         self._release()
 
     def set_power(self, has_power: bool) -> None:
         """Set the receiver's power state. While it is off, packets queue, because TCP would retransmit them."""
         self._has_power = has_power
-        self._tell_loop()
+        self._update_loop()
         self._timers.call(0, self._release)
 
     def cut(self, unit: int) -> None:
         super().cut(unit)
-        self._tell_loop()
+        self._update_loop()
 
     def disturb(self, fault: Fault, random: Random) -> None:
         super().disturb(fault, random)
-        self._tell_loop()
-        for packet in self._kept:
+        self._update_loop()
+        for packet in self._queue:
             self.valve.count(packet.receiver, fault.unit)
 
-    def mend(self, unit: int, now: int) -> None:
-        super().mend(unit, now)
-        self._tell_loop()
+    def restore(self, unit: int, now: int) -> None:
+        super().restore(unit, now)
+        self._update_loop()
         self._timers.call(0, self._release)
 
     def back_off(self) -> int:
@@ -143,10 +143,10 @@ class Wire(Link):
         Return the last retransmission time, or 0 if no packet is waiting for one.
         """
         now = self._timers.now
-        unblocked = () if self.is_blocked else self._kept
+        unblocked = () if self.is_blocked else self._queue
         for packet in unblocked:
             is_resent = packet.flag in (Flag.SYN, Flag.DATA, Flag.FIN)
-            if is_resent and now - packet.sent >= LONG_CUT and packet.receiver not in self._backoffs:
+            if is_resent and now - packet.sent >= BACKOFF_THRESHOLD_NS and packet.receiver not in self._backoffs:
                 due = self._backoffs[packet.receiver] = _next_attempt(packet, now)
                 self._timers.call(due - now, self._resend, packet.receiver)
         return max(self._backoffs.values(), default=0)
@@ -155,11 +155,11 @@ class Wire(Link):
         """Drop the data stuck in the sender's buffers by a blocked wire or a backoff, for one or all receivers."""
         if not self.is_blocked and not self._backoffs:
             return
-        packets, self._kept = self._kept, []
+        packets, self._queue = self._queue, []
         for packet in packets:
             is_unsent = self.is_blocked or packet.receiver in self._backoffs
             if packet.is_control or not is_unsent or receiver not in (None, packet.receiver):
-                self._kept.append(packet)
+                self._queue.append(packet)
             else:
                 self._loop.leave_gap(packet.receiver)
                 self._lose(packet)
@@ -181,14 +181,14 @@ class Wire(Link):
         if data and self._passes is not None and not self._passes(self, packet):
             self._lose(packet)
             packet = Packet(receiver, Flag.RST, sent=sent)
-        if not self._holds:
-            self._tell_loop()
+        if not self._may_delay:
+            self._update_loop()
             self._deliver(packet)
             return
 
-        self._kept.append(packet)
+        self._queue.append(packet)
         if packet.is_control:
-            self._keeps_control = True
+            self._has_queued_control = True
         else:
             self.valve.count(receiver)
         if not self.stops() and not self._is_held(packet):
@@ -204,9 +204,9 @@ class Wire(Link):
                 self._tap.arrived(Packet(receiver, flag), is_lost=False)
             self._loop.deliver_signal(receiver, flag)
 
-        self.post(bytes([flag]), self._timers.now, arrive)
+        self.send_datagram(bytes([flag]), self._timers.now, arrive)
 
-    def post(self, datagram: bytes, sent: int, deliver: Callable[[], None]) -> None:
+    def send_datagram(self, datagram: bytes, sent: int, deliver: Callable[[], None]) -> None:
         """Send a datagram at time `sent`, and call `deliver` when it arrives, unless it is lost."""
 
         def arrive() -> None:
@@ -222,12 +222,12 @@ class Wire(Link):
             self._timers.call(max(due + self._loop.latency(self.number), sent) - self._timers.now, arrive)
 
     @property
-    def _holds(self) -> bool:
+    def _may_delay(self) -> bool:
         """Whether a packet that arrives now may have to wait."""
-        return self.is_blocked or bool(self._kept or self._late) or not self.valve.idle(self._timers.now)
+        return self.is_blocked or bool(self._queue or self._held_receivers) or not self.valve.idle(self._timers.now)
 
-    def _tell_loop(self) -> None:
-        sees_arrivals = self._holds or self._listener is not None or self._passes is not None
+    def _update_loop(self) -> None:
+        sees_arrivals = self._may_delay or self._listener is not None or self._passes is not None
         sees_departures = bool(self._rules) or self._send_listener is not None
         self._loop.set_faults(self.number, self.is_blocked, sees_departures, sees_arrivals)
 
@@ -248,23 +248,23 @@ class Wire(Link):
         """Return whether a backoff, hold or rate limit delays the packet. Holds pass handshakes, as in real mode."""
         if packet.receiver in self._backoffs:
             return packet.flag != Flag.ACK
-        is_late = packet.receiver in self._late
-        return not packet.is_control and (is_late or self._paces or self.valve.holds(packet.receiver))
+        is_late = packet.receiver in self._held_receivers
+        return not packet.is_control and (is_late or self._is_pacing or self.valve.holds(packet.receiver))
 
     def _release(self) -> None:
         """Deliver the packets that are no longer held, oldest first."""
         if self.is_blocked:
             return
-        packets, self._kept = self._kept, []
-        has_control, self._keeps_control = self._keeps_control, False
+        packets, self._queue = self._queue, []
+        has_control, self._has_queued_control = self._has_queued_control, False
         for index, packet in enumerate(packets):
-            if self._paces and not has_control:  # All remaining packets must wait too, and there may be thousands.
-                self._kept += packets[index:]
+            if self._is_pacing and not has_control:  # All remaining packets must wait too, and there may be thousands.
+                self._queue += packets[index:]
                 return
             rest = packet if self._is_held(packet) else self._deliver_at_pace(packet)
             if rest is not None:
-                self._kept.append(rest)
-                self._keeps_control |= rest.is_control
+                self._queue.append(rest)
+                self._has_queued_control |= rest.is_control
 
     def _deliver_at_pace(self, packet: Packet) -> Packet | None:
         """Deliver as much of the packet as the rate limit allows. Return any remainder, and schedule its release."""
@@ -276,16 +276,16 @@ class Wire(Link):
             return None
         if size:
             self._deliver(replace(packet, data=data[:size]))
-        self._paces = True
-        self._timers.call(max(self.valve.free - now, MILLISECOND), self._go_on)
+        self._is_pacing = True
+        self._timers.call(max(self.valve.next_send_at - now, MILLISECOND), self._end_pacing)
         return replace(packet, data=data[size:])
 
     def _resend(self, receiver: int) -> None:
         del self._backoffs[receiver]
         self._release()
 
-    def _go_on(self) -> None:
-        self._paces = False
+    def _end_pacing(self) -> None:
+        self._is_pacing = False
         self._release()
 
     def _deliver(self, packet: Packet) -> None:
@@ -297,8 +297,8 @@ class Wire(Link):
 def _next_attempt(packet: Packet, now: int) -> int:
     """Return the next retransmission time. Timeouts double (RFC 6298): data is resent at 0.2, 0.6, 1.4, … 51 s."""
     time = packet.sent
-    timeout = SECOND if packet.flag == Flag.SYN else AGAIN
+    timeout = SECOND if packet.flag == Flag.SYN else INITIAL_RTO_NS
     while time < now:
         time += timeout
-        timeout = min(2 * timeout, LONGEST_BACKOFF)
+        timeout = min(2 * timeout, MAX_BACKOFF_NS)
     return time

@@ -11,16 +11,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from splitbrain.errors import WorldError
+from splitbrain.errors import BenchError
 
 from ..crash import tail_of
 from ..processes.clients import worker
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.pipe import HEADER, MessagePipe, take_message
 from ..processes.launch import search_path
-from ..processes.networks.link import CHUNK
+from ..processes.networks.link import MAX_PACKET_BYTES
 from .call_log import ADAPTER
-from .environment import of_adapter
+from .environment import adapter_environment
 from .inline_workers import InlineWorker
 from .machine import Machine
 from .simulated_clock import SimulatedClock
@@ -28,9 +28,9 @@ from .simulation import WORKSPACE, Simulation
 
 T = TypeVar("T")
 
-DOOR: Final = ".launcher"
+LAUNCHER_SOCKET: Final = ".launcher"
 """The Unix socket in the workspace through which the launcher connects to the bench."""
-PATIENCE: Final = 120.0
+START_TIMEOUT_SECONDS: Final = 120.0
 """The timeout, in virtual seconds, for the launcher to start and to load the adapter."""
 
 
@@ -50,19 +50,21 @@ class TracedLauncher:
         modules: Sequence[str] = (),
     ) -> None:
         self.machine = Machine(simulation, ADAPTER, address=address)
-        self.machine.look = 0  # Imports read the clock at each lock, and how often depends on Python's search path.
+        self.machine.clock_read_ns = (
+            0  # Imports read the clock at each lock, and how often depends on Python's search path.
+        )
         self._clock = clock
-        self._lines: dict[int, TracedLine] = {}
+        self._pipes: dict[int, TracedPipe] = {}
         self._poll = select.epoll()
-        simulation.loop.watch(self.machine.number, self._poll.fileno(), self._hear)
+        simulation.loop.watch(self.machine.number, self._poll.fileno(), self._exchange)
         simulation.loop.report_all(self.machine.number, True)  # The launcher may connect during any slice.
-        with _listener(simulation.workspace, DOOR) as listener:
+        with _listener(simulation.workspace, LAUNCHER_SOCKET) as listener:
             # Garbage collection would find nothing during imports. The launcher re-enables it.
             imports = ", ".join((worker.__name__, *modules))
             program = f"import gc; gc.disable(); import {imports}; {worker.__name__}.call_bench()"
-            command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
+            command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / LAUNCHER_SOCKET)]
             directory = os.getcwd() if os.access(os.getcwd(), os.X_OK) else "."
-            environment = {**of_adapter(os.environ), **variables, "PYTHONPATH": search_path()}
+            environment = {**adapter_environment(os.environ), **variables, "PYTHONPATH": search_path()}
             self.machine.start([command], directory, log, environment)
             self.machine.wake()
             self.control: MessagePipe = self.line(self._accept(listener, log))
@@ -70,32 +72,32 @@ class TracedLauncher:
         simulation.loop.report_all(self.machine.number, False)
 
     def line(self, end: socket.socket) -> MessagePipe:
-        line = TracedLine(socket.socket(fileno=end.detach()), self._clock, self.machine.wake)
-        self._lines[line.fileno()] = line
+        line = TracedPipe(socket.socket(fileno=end.detach()), self._clock, self.machine.wake)
+        self._pipes[line.fileno()] = line
         self._poll.register(line, select.EPOLLIN | select.EPOLLOUT | select.EPOLLRDHUP | select.EPOLLET)
         return line
 
     def wait(self) -> None:
         """Close the pipes without waiting, because the launcher exits with the tracer."""
-        for line in self._lines.values():
+        for line in self._pipes.values():
             line.close()
         self._poll.close()
 
     def _accept(self, listener: socket.socket, log: Path) -> socket.socket:
         poller = select.poll()
         poller.register(listener, select.POLLIN)
-        self._clock.wait(PATIENCE, lambda: poller.poll(0) or self.machine.code is not None)
+        self._clock.wait(START_TIMEOUT_SECONDS, lambda: poller.poll(0) or self.machine.exit_code is not None)
         if not poller.poll(0):
-            raise WorldError(f"the client launcher process failed to start: {tail_of(log)}")
+            raise BenchError(f"the client launcher process failed to start: {tail_of(log)}")
         return listener.accept()[0]
 
-    def _hear(self) -> None:
+    def _exchange(self) -> None:
         """Exchange pending data with the workers. Their messages become visible only at the end of a slice."""
-        for line, events in [(self._lines[number], events) for number, events in self._poll.poll(0)]:
+        for line, events in [(self._pipes[number], events) for number, events in self._poll.poll(0)]:
             line.exchange(events)
 
 
-class TracedLine:
+class TracedPipe:
     """A `MessagePipe` that never blocks in real time.
 
     `wake` schedules the workers' machine, and `on_message` is called for each incoming message.
@@ -103,7 +105,7 @@ class TracedLine:
 
     def __init__(self, end: socket.socket, clock: SimulatedClock, wake: Callable[[], None]) -> None:
         end.setblocking(False)
-        self.heard: Callable[[], None] | None = None
+        self.on_message: Callable[[], None] | None = None
         self.closed = False
         self._socket = end
         self._clock = clock
@@ -131,8 +133,8 @@ class TracedLine:
         return self._is_ready()
 
     def recv(self) -> Any:
-        if not (self._messages or self._has_ended) and not self.poll(PATIENCE):
-            raise TimeoutError(f"the adapter did not respond within {PATIENCE:g} s")
+        if not (self._messages or self._has_ended) and not self.poll(START_TIMEOUT_SECONDS):
+            raise TimeoutError(f"the adapter did not respond within {START_TIMEOUT_SECONDS:g} s")
         if not self._messages:
             raise EOFError
         return pickle.loads(self._messages.popleft())
@@ -151,8 +153,8 @@ class TracedLine:
                 self._write()
         if events != select.EPOLLOUT:
             self._read(may_end=bool(events & select.EPOLLRDHUP))
-        while self.heard is not None and (self._messages or self._has_ended):
-            self.heard()
+        while self.on_message is not None and (self._messages or self._has_ended):
+            self.on_message()
         if self._alarm is not None and self._is_ready():
             self._alarm()
 
@@ -165,9 +167,9 @@ class TracedLine:
 
     def _read(self, *, may_end: bool) -> None:
         try:
-            while data := self._socket.recv(CHUNK):
+            while data := self._socket.recv(MAX_PACKET_BYTES):
                 self._unread += data
-                if len(data) < CHUNK and not may_end:
+                if len(data) < MAX_PACKET_BYTES and not may_end:
                     break
             self._has_ended = not data
         except BlockingIOError:
@@ -189,26 +191,26 @@ class SimulatedMailbox(Mailbox[T]):
     def __init__(self, clock: SimulatedClock) -> None:
         super().__init__()
         self._clock = clock
-        self._has_rung = False
+        self._is_woken = False
 
-    def ring(self) -> None:
+    def wake(self) -> None:
         """End the current wait without an event."""
-        self._has_rung = True
+        self._is_woken = True
 
     def put(self, event: T) -> None:
         self.add(event)
 
     def watch(self, line: MessagePipe, read: Callable[[], None]) -> None:
-        assert isinstance(line, TracedLine | InlineWorker)
-        line.heard = read
+        assert isinstance(line, TracedPipe | InlineWorker)
+        line.on_message = read
 
-    def forget(self, line: MessagePipe) -> None:
-        assert isinstance(line, TracedLine | InlineWorker)
-        line.heard = None
+    def unwatch(self, line: MessagePipe) -> None:
+        assert isinstance(line, TracedPipe | InlineWorker)
+        line.on_message = None
 
     def get(self, timeout: float | None) -> T | None:
-        self._clock.wait(timeout, lambda: self._has_rung or self._events)
-        self._has_rung = False
+        self._clock.wait(timeout, lambda: self._is_woken or self._events)
+        self._is_woken = False
         return self.take()
 
 

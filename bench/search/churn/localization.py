@@ -7,19 +7,20 @@ from splitbrain.nemesis.plan import Plan
 
 from ...investigation import Investigation
 from ...run import RunResult
-from ...shrinking.churn_passes import shorter_walks
+from ...shrinking.churn_passes import shorter_churn_tests
 
 
-def blame_scenes(investigation: Investigation, on_result: Callable[[RunResult], None] = lambda _: None) -> RunResult:
+def localize_scenes(investigation: Investigation, on_result: Callable[[RunResult], None] = lambda _: None) -> RunResult:
     """Return the shortest churn run with the same failure that the rerun budget can find.
 
     `on_result` is called with each improvement, so that an interrupt loses no progress.
     """
     tried: set[tuple[Plan | None, int]] = set()
-    result, budget = investigation.subject, search_tuning.BLAMED_SCENES
+    result, budget = investigation.subject, search_tuning.LOCALIZATION_SCENES
     while budget > 0:
         test = next(
-            (candidate for candidate in shorter_walks(result) if (candidate.plan, candidate.seed) not in tried), None
+            (candidate for candidate in shorter_churn_tests(result) if (candidate.plan, candidate.seed) not in tried),
+            None,
         )
         if test is None:
             break

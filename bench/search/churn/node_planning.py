@@ -36,7 +36,7 @@ def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> It
     hide_probability = random.choice(search_tuning.HIDES)
     max_writes = random.choice(search_tuning.NODE_WRITES)
     stranded = random.choice(search_tuning.NODE_STRANDED)
-    for _ in range(search_tuning.NODE_STYLE):
+    for _ in range(search_tuning.NODE_STEPS_PER_STYLE):
         ending = weighted(endings, random)
         yield Scene(
             writes=random.randint(1, max_writes) if random.random() < write_probability else 0,
@@ -51,7 +51,9 @@ def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> It
 def _mixed_style(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
     """Add kills, pauses and restarts, also of followers."""
     fault_weights = {
-        fault_type: weight for fault_type, weight in random.choice(search_tuning.WAYS).items() if fault_type in families
+        fault_type: weight
+        for fault_type, weight in random.choice(search_tuning.DEPARTURE_WEIGHTS).items()
+        if fault_type in families
     }
     restart_probability = random.choice(search_tuning.NODE_RESTARTS) if "kill" in families else 0
     follower_probability = random.choice(search_tuning.FOLLOWER_LEAVES)

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.nemesis.sampling import weighted
-from splitbrain.nemesis.scene import Scene, Way
+from splitbrain.nemesis.scene import DepartureFault, Scene
 from splitbrain.nemesis.selection import allowed, demanded, is_swarm, parse
 from splitbrain.systems.groups import defines
 from splitbrain.systems.random_streams import stream
@@ -23,7 +23,7 @@ from ...runner.prepared_run import deploy
 from ...runner.requests.read_only import reads_of
 from ...runner.requests.scenario import plain_writes
 from ..crash_points.planning import is_traced, leaves_faults_open
-from ..sizes import given
+from ..sizes import explicit_sizes
 from .node_planning import node_scenes
 from .variations import with_variations
 
@@ -39,17 +39,17 @@ def is_store(test: Test) -> bool:
     return not system.fault_model.application or not (has_checks or is_users(test.workload))
 
 
-def can_walk(test: Test) -> bool:
+def supports_churn(test: Test) -> bool:
     """Return whether quorum churn applies: a group may be partitioned, and its majority should keep serving."""
-    if not leaves_faults_open(test) or not (is_traced(test) or _suits_node_walks(test)):
+    if not leaves_faults_open(test) or not (is_traced(test) or _supports_node_churn(test)):
         return False
     has_failovers = resolve(test)[0].fault_model.failover != 0
-    return has_failovers and is_store(test) and "partition" in _families(test) and bool(_walkable_groups(test))
+    return has_failovers and is_store(test) and "partition" in _families(test) and bool(_churn_groups(test))
 
 
-def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
+def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
     """Give the test a churn plan of `scenes` steps within one group. Steps for Python nodes always use triggers."""
-    group, size = stream(test.seed, "nemesis", "walk", "group").choice(_walkable_groups(test))
+    group, size = stream(test.seed, "nemesis", "walk", "group").choice(_churn_groups(test))
     model = resolve(test)[0].fault_model
     random = stream(test.seed, "nemesis", "walk")
     if model.traced and has_triggers:
@@ -65,9 +65,9 @@ def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
     return replace(test, plan=Plan((), Outline(test.time), walk=planned_scenes))
 
 
-def _suits_node_walks(test: Test) -> bool:
+def _supports_node_churn(test: Test) -> bool:
     """Churn sends its own reads and writes, so it needs a key-based workload, and no fixed run length or rate."""
-    if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(given(test)):
+    if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(explicit_sizes(test)):
         return False
     if is_users(test.workload):  # It may rely on the order of its requests.
         return False
@@ -76,7 +76,7 @@ def _suits_node_walks(test: Test) -> bool:
     return bool(reads_of(workload, calls) and plain_writes(calls))
 
 
-def _walkable_groups(test: Test) -> list[tuple[str, int]]:
+def _churn_groups(test: Test) -> list[tuple[str, int]]:
     """The names and sizes of the groups of three or more servers. The only group of a system needs no name."""
     system, _ = resolve(test)
     sizes = Counter(deploy(system, test).groups.values())
@@ -120,10 +120,10 @@ class _Style:
 
     cuts_short: float
     restarts: float
-    ways: dict[Way, int]
-    writes: int
+    fault_weights: dict[DepartureFault, int]
+    max_writes: int
     floods: float
-    stranded: int
+    max_stranded: int
     keeps_key: bool
 
 
@@ -133,17 +133,17 @@ def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator
         style = _Style(
             cuts_short=random.choice(search_tuning.CUTS_SHORT),
             restarts=random.choice(search_tuning.RESTARTS),
-            ways={
+            fault_weights={
                 fault_type: weight
-                for fault_type, weight in random.choice(search_tuning.WAYS).items()
+                for fault_type, weight in random.choice(search_tuning.DEPARTURE_WEIGHTS).items()
                 if fault_type in families
             },
-            writes=random.choice(search_tuning.WRITES),
+            max_writes=random.choice(search_tuning.WRITES),
             floods=random.choice(search_tuning.FLOODS),
-            stranded=random.choice(search_tuning.STRANDED),
+            max_stranded=random.choice(search_tuning.STRANDED),
             keeps_key=random.random() < search_tuning.KEEPS_KEY,
         )
-        for _ in range(search_tuning.STYLE):
+        for _ in range(search_tuning.STEPS_PER_STYLE):
             scene = _scene(style, scene, servers // 2, random)
             chance = style.restarts * (search_tuning.AFTER_WHOLE if scene.writes else 1)
             if scene.by == "partition" and random.random() < chance:
@@ -157,15 +157,15 @@ def _scene(style: _Style, previous: Scene | None, followers: int, random: Random
         writes = 0
         packets = round(random.triangular(1, search_tuning.ELECTION_PACKETS * followers))
     else:
-        writes = search_tuning.FLOOD if random.random() < style.floods else random.randint(1, style.writes)
+        writes = search_tuning.FLOOD if random.random() < style.floods else random.randint(1, style.max_writes)
         packets = random.randint(1, search_tuning.WRITE_PACKETS * followers)
-    fault_type = weighted(style.ways, random)
+    fault_type = weighted(style.fault_weights, random)
     return Scene(
         writes=writes,
         packets=packets,
         leaves="leader" if random.random() < search_tuning.LEADER_LEAVES ** (followers**2) else "follower",
         by=fault_type,
-        stranded=random.randint(1, style.stranded) if style.stranded and fault_type == "partition" else 0,
+        stranded=random.randint(1, style.max_stranded) if style.max_stranded and fault_type == "partition" else 0,
         returns=random.choice(("first", "last")) if followers > 1 else "first",
         keeps_key=style.keeps_key,
     )

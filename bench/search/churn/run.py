@@ -23,99 +23,99 @@ from splitbrain.reports.model.failure import failure_of, failures_of
 from ...definition.test import Test
 from ...run import RunResult
 from ...runner.replay_command import command
-from ...shrinking.churn_passes import scenes_played
-from ..search_run import QUOTED, SearchRun
-from ..sizes import with_usual
-from .localization import blame_scenes
+from ...shrinking.churn_passes import completed_scene_count
+from ..search_run import MAX_QUOTED_CHARS, SearchRun
+from ..sizes import with_default_sizes
+from .localization import localize_scenes
 
-CHOICES: Final = ("servers", "keys", "clients")
+RISKY_SIZES: Final = ("servers", "keys", "clients")
 """The sizes that a system may not support, the most likely first."""
 
 
-class WalkRun(SearchRun):
+class ChurnRun(SearchRun):
     """`effort.sizes` starts as the sizes that the search chose. Sizes are removed when they prove unsupported."""
 
-    def judge(self, test: Test) -> None:
-        choices = [name for name in CHOICES if name in dict(self.effort.sizes)]
+    def execute(self, test: Test) -> None:
+        choices = [name for name in RISKY_SIZES if name in dict(self.effort.sizes)]
         try:
-            result = self._counted(self._run(test))
+            result = self._record_coverage(self._run(test))
         except (ContractError, UsageError) as error:  # Both come before any fault.
             if not choices:
                 raise
-            self.judge(self._give_up(choices[0], test, str(error), command(_without_faults(test))))
+            self.execute(self._abandon_size(choices[0], test, str(error), command(_without_faults(test))))
             return
         if result.found_by and choices:
-            self._hold_until_control(result)
-            if (control := self._proof_of_limit(test)) is not None:
-                self.judge(self._give_up(choices[0], test, control.record.sentence, self._shown(control)))
+            self._set_provisional_result(result)
+            if (control := self._failing_control(test)) is not None:
+                self.execute(self._abandon_size(choices[0], test, control.record.sentence, self._save_control(control)))
                 return
         if has_tested_little(result):
-            self._replace(result)
+            self._fall_back_to_random_faults(result)
         else:
-            self._hold(result, *self._advice(result))
+            self._set_result(result, *self._advice(result))
 
-    def find_place(self, skip_localization: Collection[str]) -> None:
+    def localize(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
         if failure is None or not self.result.plan.walk:
             return
-        self.sites = replace(self.sites, unplaced=failure.key)
+        self.coverage = replace(self.coverage, unplaced=failure.key)
         if failure.key not in skip_localization:
-            with self._blaming():
-                blame_scenes(self._investigation, lambda shorter: self._hold(shorter, *self._advice(shorter)))
+            with self._localizing():
+                localize_scenes(self._investigation, lambda shorter: self._set_result(shorter, *self._advice(shorter)))
 
-    def _counted(self, first: RunResult) -> RunResult:
-        self.effort = replace(self.effort, scenes=scenes_played(first) if first.plan.walk else 0)
-        return super()._counted(first)
+    def _record_coverage(self, first: RunResult) -> RunResult:
+        self.effort = replace(self.effort, scenes=completed_scene_count(first) if first.plan.walk else 0)
+        return super()._record_coverage(first)
 
-    def _proof_of_limit(self, test: Test) -> RunResult | None:
+    def _failing_control(self, test: Test) -> RunResult | None:
         """Return a fault-free run with a related failure, provided that the same test passes with the default sizes."""
         failure = failure_of(self.result)
         fault_free = _without_faults(test)
         control = self._investigation.control(fault_free)
         if failure is None or not any(map(failure.is_related, failures_of(control))):
             return None
-        usual = self._investigation.rerun(with_usual(fault_free, dict(self.effort.sizes)))
+        usual = self._investigation.rerun(with_default_sizes(fault_free, dict(self.effort.sizes)))
         return control if usual.grade == "valid" else None
 
-    def _give_up(self, name: str, test: Test, sentence: str, replay_command: str) -> Test:
+    def _abandon_size(self, name: str, test: Test, sentence: str, replay_command: str) -> Test:
         """Report an unsupported size, avoid it from now on, and return the test with its default value."""
         chosen = dict(self.effort.sizes)
         names = chosen.keys() & ({"servers", "clients"} if name == "servers" else {name})
-        usual = with_usual(test, names)
+        usual = with_default_sizes(test, names)
         self.effort = replace(
             self.effort, sizes=tuple((size, value) for size, value in chosen.items() if size not in names)
         )
         self._avoid(name)
         self._ignore(
-            f"{truncate_text(sentence, QUOTED)}. This happens without faults when the search chooses {chosen[name]} "
+            f"{truncate_text(sentence, MAX_QUOTED_CHARS)}. This happens without faults when the search chooses {chosen[name]} "
             f"{name}, so the search continues with {getattr(usual, name)}. Reproduce: {replay_command}"
         )
         return usual
 
-    def _replace(self, result: RunResult) -> None:
-        random_test = replace(with_usual(result.test, dict(self.effort.sizes)), plan=None)
+    def _fall_back_to_random_faults(self, result: RunResult) -> None:
+        random_test = replace(with_default_sizes(result.test, dict(self.effort.sizes)), plan=None)
         is_larger = random_test.servers != result.test.servers
         self._avoid("servers" if is_larger else "walk")
         dropped = f"runs with {result.test.servers} servers" if is_larger else "quorum churn"
         self._notes.append(
-            f"a run with quorum churn was inconclusive ({truncate_text(result.record.sentence, QUOTED)}), so the "
-            f"search continues without {dropped}. Reproduce: {self._shown(result)}"
+            f"a run with quorum churn was inconclusive ({truncate_text(result.record.sentence, MAX_QUOTED_CHARS)}), so the "
+            f"search continues without {dropped}. Reproduce: {self._save_control(result)}"
         )
         self.effort = SearchCost("drawn")
-        self._hold(self._counted(self._run(random_test)))
+        self._set_result(self._record_coverage(self._run(random_test)))
 
     def _advice(self, result: RunResult) -> tuple[str, ...]:
         test = result.test
         if not result.found_by or "servers" not in dict(self.effort.sizes):
             return ()
-        usual = with_usual(test, ["servers"]).servers
+        usual = with_default_sizes(test, ["servers"]).servers
         return (
             f"the search chose {test.servers} servers; if the system needs exactly {usual}, pass --servers {usual}",
         )
 
 
 def _without_faults(test: Test) -> Test:
-    return replace(test, plan=None, faults="none", operations=search_tuning.CONTROL_OF_SIZES)
+    return replace(test, plan=None, faults="none", operations=search_tuning.SIZE_CONTROL_OPERATIONS)
 
 
 def has_tested_little(result: RunResult) -> bool:

@@ -12,35 +12,33 @@ from ...definition.test import Test
 from .. import sizes
 from ..crash_points.planning import is_traced
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
-from .planning import can_walk, walking
-from .run import WalkRun
+from .planning import supports_churn, with_churn_plan
+from .run import ChurnRun
 
 
 class QuorumChurn(SearchStrategy):
-    search_run = WalkRun
+    search_run = ChurnRun
 
     def applies(self, test: Test) -> bool:
-        return can_walk(test)
+        return supports_churn(test)
 
-    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.of_walk(test, state.earlier, state.fixed)
-        scenes = min(search_tuning.MOST_SCENES, search_tuning.FIRST_SCENES * (state.earlier + 1))
-        has_triggers = _is_triggered_turn(test, state.earlier)
+    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
+        chosen = sizes.for_churn(test, state.earlier_runs, state.fixed)
+        scenes = min(search_tuning.MAX_SCENES, search_tuning.FIRST_SCENES * (state.earlier_runs + 1))
+        has_triggers = _uses_triggers(test, state.earlier_runs)
         if has_triggers and "timeout" not in state.fixed:
             chosen["timeout"] = search_tuning.TRIGGERED_TIMEOUT * test.timeout
-        test = walking(replace(test, **chosen), scenes, has_triggers=has_triggers)
-        return PlannedRun(
-            test, SearchCost("walk", tuple(chosen.items())), tuple(sorted(state.ledger.failures_of_walks))
-        )
+        test = with_churn_plan(replace(test, **chosen), scenes, has_triggers=has_triggers)
+        return PlannedRun(test, SearchCost("walk", tuple(chosen.items())), tuple(sorted(state.ledger.churn_failures)))
 
-    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         has_triggers = is_traced(test) and any("ends_at" in scene for scene in stored_plan["walk"])
-        if has_triggers and "timeout" not in sizes.given(test):
+        if has_triggers and "timeout" not in sizes.explicit_sizes(test):
             test = replace(test, timeout=search_tuning.TRIGGERED_TIMEOUT * test.timeout)
-        return walking(test, search_tuning.MOST_SCENES, has_triggers=has_triggers)
+        return with_churn_plan(test, search_tuning.MAX_SCENES, has_triggers=has_triggers)
 
 
-def _is_triggered_turn(test: Test, earlier_runs: int) -> bool:
+def _uses_triggers(test: Test, earlier_runs: int) -> bool:
     offset = earlier_runs - search_tuning.FIRST_TRIGGERED
     return (
         test.rules.has_walk_triggers and is_traced(test) and offset >= 0 and offset % search_tuning.TRIGGERED_EVERY == 0

@@ -63,5 +63,5 @@ def _choices(probabilities: Sequence[float], random: Random) -> Iterator[bool]:
     yield False
     while True:
         probability = random.choice(probabilities)
-        for _ in range(search_tuning.NODE_STYLE):
+        for _ in range(search_tuning.NODE_STEPS_PER_STYLE):
             yield random.random() < probability

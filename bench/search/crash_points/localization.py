@@ -17,14 +17,14 @@ from splitbrain.reports.model.failure import failure_of
 from ...investigation import Investigation
 from ...run import RunResult
 from ...runner.replay_command import command
-from ...runner.run_record import with_place
+from ...runner.run_record import with_location
 from ..risky_settings import SKIPPED_TIME, aim_of, faults_before_failure, with_aim
 
-Failing = Callable[..., RunResult | None]
+Reproducer = Callable[..., RunResult | None]
 """Reruns the test with changes to its aim, and returns the run if it reproduces the failure."""
 
 
-def blame(investigation: Investigation, on_result: Callable[[RunResult], None]) -> RunResult:
+def localize_crash_point(investigation: Investigation, on_result: Callable[[RunResult], None]) -> RunResult:
     """Return the simplest run found with the same failure. Its `Aim.blamed` names the crash point, if there is one.
 
     `on_result` is called with each shorter run, so that stopping early loses no progress.
@@ -40,7 +40,7 @@ def blame(investigation: Investigation, on_result: Callable[[RunResult], None]) 
     blackout: tuple[Move, ...] = ("blackout",) if aim_of(test).at_syncs == "power" else ()
     all_moves = tuple(dict.fromkeys((*aim_of(test).moves, *blackout)))
     control = reproduce(most=0, tried=(), spared=(), moves=all_moves)
-    return _with_place(result, reproduce, on_result) if control is None else control
+    return _find_required_point(result, reproduce, on_result) if control is None else control
 
 
 def family_of_last_move(result: RunResult) -> str:
@@ -57,12 +57,12 @@ def family_of_last_move(result: RunResult) -> str:
     return next(active, begun[-1]).family
 
 
-def _with_place(result: RunResult, reproduce: Failing, on_result: Callable[[RunResult], None]) -> RunResult:
-    faults = _aimed_faults(result)
+def _find_required_point(result: RunResult, reproduce: Reproducer, on_result: Callable[[RunResult], None]) -> RunResult:
+    faults = _crash_point_faults(result)
     if not faults:  # The moves have failed, but only in a later round.
         return result
     guess = max(1, sum(effect.place is not None for effect in faults_before_failure(result)))
-    if (alone := _alone(faults[:guess], reproduce)) is not None:
+    if (alone := _reproduce_with_suspects(faults[:guess], reproduce)) is not None:
         return alone
     longest_passing, shortest_failing = 0, len(faults)
     likeliest = iter((guess - 1, guess, guess - 2))
@@ -74,17 +74,17 @@ def _with_place(result: RunResult, reproduce: Failing, on_result: Callable[[RunR
             on_result(result)
         else:
             longest_passing = count
-    alone = None if shortest_failing == guess else _alone(faults[:shortest_failing], reproduce)
-    return _blaming(result, _suspects(faults[:shortest_failing])[-1]) if alone is None else alone
+    alone = None if shortest_failing == guess else _reproduce_with_suspects(faults[:shortest_failing], reproduce)
+    return _with_required_sites(result, _suspects(faults[:shortest_failing])[-1]) if alone is None else alone
 
 
-def _alone(faults: Sequence[Effect], reproduce: Failing) -> RunResult | None:
+def _reproduce_with_suspects(faults: Sequence[Effect], reproduce: Reproducer) -> RunResult | None:
     """Rerun with faults only at the suspected crash points. Return the first run that fails, or None."""
     for sites in _suspects(faults):
         result = reproduce(only=sites, most=len(sites), tried=(), spared=())
         if result is not None:
-            hit = tuple(effect.place.site for effect in _aimed_faults(result) if effect.place)
-            return _blaming(result, hit)
+            hit = tuple(effect.place.site for effect in _crash_point_faults(result) if effect.place)
+            return _with_required_sites(result, hit)
     return None
 
 
@@ -100,13 +100,13 @@ def _suspects(faults: Sequence[Effect]) -> list[tuple[str, ...]]:
     return [(last.site,)]
 
 
-def _blaming(result: RunResult, sites: tuple[str, ...]) -> RunResult:
+def _with_required_sites(result: RunResult, sites: tuple[str, ...]) -> RunResult:
     """Record these crash points as the cause in the result's plan and record, without rerunning."""
     test = with_aim(result.test, blamed=sites)
     assert test.plan is not None
-    record = replace(with_place(result.record, len(sites)), command=command(test))
+    record = replace(with_location(result.record, len(sites)), command=command(test))
     return changed(result, test=test, plan=test.plan, record=record)
 
 
-def _aimed_faults(result: RunResult) -> list[Effect]:
+def _crash_point_faults(result: RunResult) -> list[Effect]:
     return [effect for effect in result.record.effects if effect.place is not None]

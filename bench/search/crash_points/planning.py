@@ -10,7 +10,14 @@ from msgspec.structs import replace
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.injection.point_kinds import FILE, KINDS
 from splitbrain.nemesis.plan import Aim, Move, Outline, Plan
-from splitbrain.nemesis.search_tuning import LARGE_RUNS, LATER, MAY_REST, MOST, ORDER, SMALL_RUNS
+from splitbrain.nemesis.search_tuning import (
+    EXPENSIVE_MOVES,
+    LARGE_RUNS,
+    MAX_CRASH_POINT_FAULTS,
+    MAY_REST,
+    MOVE_ORDER,
+    SMALL_RUNS,
+)
 from splitbrain.nemesis.selection import allowed, is_swarm, parse
 from splitbrain.systems import large_values
 from splitbrain.systems.random_streams import stream
@@ -23,7 +30,7 @@ from ...runtimes.registry import runtime_kind_for
 from ..coverage_table import CoverageTable
 from ..risky_settings import LARGE_VALUES
 
-NEEDS: Final[dict[Move, tuple[str, ...]]] = {
+FAULTS_OF_MOVE: Final[dict[Move, tuple[str, ...]]] = {
     "depose": ("partition",),
     "idle": ("idle",),
     "restart": ("kill",),
@@ -37,7 +44,7 @@ NEEDS: Final[dict[Move, tuple[str, ...]]] = {
 def leaves_faults_open(test: Test) -> bool:
     """Whether the test is simulated, and leaves its faults to the search."""
     is_chosen = test.plan or test.schedule or test.requests or test.trace or test.upgrade or test.beyond_tolerance
-    if is_chosen or not test.rules.has_aimed_runs or not runtime_kind_for(test).repeatable:
+    if is_chosen or not test.rules.has_aimed_runs or not runtime_kind_for(test).is_deterministic:
         return False
     return not resolve(test)[1].script
 
@@ -67,25 +74,29 @@ def first_aim(test: Test) -> Aim | None:
     power: Family | None = "power" if "power" in names else None
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
         power, names = kill, names - {"power"}
-    moves = tuple(move for move in ORDER if names.issuperset(NEEDS.get(move, ())))
+    moves = tuple(move for move in MOVE_ORDER if names.issuperset(FAULTS_OF_MOVE.get(move, ())))
     has_sizes = "large" in catalogue.options(system, test.workload).get(large_values.OPTION, ())
     may_enlarge = has_sizes and large_values.OPTION not in dict(test.options)
     kinds = tuple(name for name, kind in KINDS.items() if name != FILE and kind.namer and kind.family in names)
-    return Aim(moves, kill, power, MOST, enlarges_values=may_enlarge, kinds=kinds) if kill or power or kinds else None
+    return (
+        Aim(moves, kill, power, MAX_CRASH_POINT_FAULTS, enlarges_values=may_enlarge, kinds=kinds)
+        if kill or power or kinds
+        else None
+    )
 
 
-def aimed(test: Test, initial_aim: Aim, table: CoverageTable) -> Test:
+def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) -> Test:
     """Give the test a plan that targets the least-tried crash points. After the first run, shuffle the moves."""
     avoided = table.avoided
     if not initial_aim.at_changes:  # Without kills, no fault would be left.
         avoided = avoided.difference(MAY_REST)
-    moves = [move for move in initial_aim.moves if avoided.isdisjoint(NEEDS.get(move, ()))]
+    moves = [move for move in initial_aim.moves if avoided.isdisjoint(FAULTS_OF_MOVE.get(move, ()))]
     if table.runs:
         stream(test.seed, "nemesis", "moves").shuffle(moves)
         if table.runs == 1:  # A run may use up its faults before its last moves, and only this finds a missing sync.
             moves.sort(key=lambda move: move != "blackout")
     else:
-        moves = [move for move in moves if move not in LATER]
+        moves = [move for move in moves if move not in EXPENSIVE_MOVES]
     may_enlarge = initial_aim.enlarges_values and LARGE_VALUES.name not in avoided and table.runs >= SMALL_RUNS
     enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < LARGE_RUNS
     tried = tuple(sorted(table.tried.items()))

@@ -12,60 +12,60 @@ from splitbrain.reports.model.failure import failure_of
 from ...definition.test import Test
 from ...run import RunResult
 from ...runner.replay_command import command
-from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, weigh
-from ..search_run import QUOTED, SearchRun
-from .localization import blame, family_of_last_move
+from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, assess_risk
+from ..search_run import MAX_QUOTED_CHARS, SearchRun
+from .localization import family_of_last_move, localize_crash_point
 
 
-class AimedRun(SearchRun):
+class CrashPointRun(SearchRun):
     """Its `coverage` also reports the failure's crash point and the risky moves that the search should avoid."""
 
-    def judge(self, test: Test) -> None:
-        result = self._counted(self._first(test))
+    def execute(self, test: Test) -> None:
+        result = self._record_coverage(self._first_run(test))
         crash = next((crash for crash in result.record.crashes if crash.excuse == "idle"), None)
         if crash is not None:
-            self._excuse(SKIPPED_TIME, crash.sentence, self._shown(result))  # No other fault had begun.
+            self._ignore_risk(SKIPPED_TIME, crash.sentence, self._save_control(result))  # No other fault had begun.
         unknown: RunResult | None = None
         for risk in RISKS:
             if not (result.found_by and risk.came_before_failure(result)):
                 continue
-            self._hold_until_control(result)
-            assessment = weigh(result, risk, self._investigation.control)
+            self._set_provisional_result(result)
+            assessment = assess_risk(result, risk, self._investigation.control)
             if assessment.outcome == "failure":
-                self._investigation.record(assessment.careful)
+                self._investigation.record(assessment.without_move)
             elif assessment.outcome == "excused":
-                self._excuse(risk, result.record.sentence, self._shown(assessment.shown_by))
+                self._ignore_risk(risk, result.record.sentence, self._save_control(assessment.witness))
             elif assessment.outcome == "unknown":
-                unknown = self._doubted(risk, result, assessment.shown_by)
-            result = assessment.shown_by if assessment.outcome == "failure" else assessment.careful
+                unknown = self._as_unknown(risk, result, assessment.witness)
+            result = assessment.witness if assessment.outcome == "failure" else assessment.without_move
         if unknown is not None and result.found_by:
             self._notes.append(f"{unknown.record.sentence}: {unknown.record.command}")
-        self._hold(result if unknown is None or result.found_by else unknown)
+        self._set_result(result if unknown is None or result.found_by else unknown)
 
-    def find_place(self, skip_localization: Collection[str]) -> None:
+    def localize(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
         if failure is None:
             return
         if failure.key not in skip_localization:
-            with self._blaming():
-                self._hold(blame(self._investigation, self._hold))
+            with self._localizing():
+                self._set_result(localize_crash_point(self._investigation, self._set_result))
         aim = aim_of(self.result.test)
-        self.sites = replace(
-            self.sites,
+        self.coverage = replace(
+            self.coverage,
             blamed=aim.blamed,
             needs_earlier_faults=bool(aim.blamed) and not aim.only,
             unplaced="" if aim.only else failure.key,
             masked_by="" if aim.blamed else family_of_last_move(self.result),
         )
 
-    def _first(self, test: Test) -> RunResult:
+    def _first_run(self, test: Test) -> RunResult:
         """Run the test, falling back to small values if the system does not work with large ones."""
         if not aim_of(test).enlarges_values:
             return self._run(test)
         try:
             result = self._run(test)
         except (ContractError, UsageError) as error:  # Both come before any fault.
-            self._excuse(LARGE_VALUES, str(error), command(replace(test, plan=None, faults="none")))
+            self._ignore_risk(LARGE_VALUES, str(error), command(replace(test, plan=None, faults="none")))
         else:
             if result.found_by or result.grade in ("valid", "interrupted"):
                 return result
@@ -73,18 +73,22 @@ class AimedRun(SearchRun):
             self._notes.append("a run with large values was inconclusive, so the search continues with small values")
         return self._run(LARGE_VALUES.without(test))
 
-    def _excuse(self, risk: Risk, sentence: str, replay_command: str) -> None:
+    def _ignore_risk(self, risk: Risk, sentence: str, replay_command: str) -> None:
         self._avoid(risk.name)
         self._ignore(
-            f"{truncate_text(sentence, QUOTED)}. This also happens with {risk.words} alone, so {risk.limit}. "
-            f"The search continues without {risk.words}. Reproduce: {replay_command}"
+            f"{truncate_text(sentence, MAX_QUOTED_CHARS)}. This also happens with {risk.label} alone, so {risk.limit}. "
+            f"The search continues without {risk.label}. Reproduce: {replay_command}"
         )
 
-    def _doubted(self, risk: Risk, result: RunResult, witness: RunResult) -> RunResult:
+    def _as_unknown(self, risk: Risk, result: RunResult, witness: RunResult) -> RunResult:
         self._avoid(risk.name)
-        failure = truncate_text(result.record.sentence, QUOTED)
-        sentence = f"the run fails only with {risk.words}, so {risk.limit} ({risk.advice}): {failure}"
+        failure = truncate_text(result.record.sentence, MAX_QUOTED_CHARS)
+        sentence = f"the run fails only with {risk.label}, so {risk.limit} ({risk.advice}): {failure}"
         record = replace(
-            result.record, grade="unknown", sentence=sentence, command=self._shown(witness), doubts=("risky-move",)
+            result.record,
+            grade="unknown",
+            sentence=sentence,
+            command=self._save_control(witness),
+            doubts=("risky-move",),
         )
         return changed(result, record=record)

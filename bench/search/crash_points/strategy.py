@@ -8,27 +8,27 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 from ...definition.test import Test
 from ..coverage_table import CoverageTable
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
-from .planning import aimed, first_aim
-from .run import AimedRun
+from .planning import first_aim, with_crash_point_plan
+from .run import CrashPointRun
 
 
 class CrashPointInjection(SearchStrategy):
-    search_run = AimedRun
+    search_run = CrashPointRun
     has_risky_moves = True
 
     def applies(self, test: Test) -> bool:
         return first_aim(test) is not None
 
-    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
+    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         return PlannedRun(
-            _planned(test, state.crash_points), SearchCost("aimed"), tuple(sorted(state.crash_points.unplaced))
+            _planned(test, state.crash_points), SearchCost("aimed"), tuple(sorted(state.crash_points.unlocalized))
         )
 
-    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         return _planned(test, CoverageTable(runs=1))
 
 
 def _planned(test: Test, table: CoverageTable) -> Test:
     aim = first_aim(test)
     assert aim is not None
-    return aimed(test, aim, table)
+    return with_crash_point_plan(test, aim, table)

@@ -30,7 +30,7 @@ from ...definition.test import Test
 from ...investigation import Investigation
 from ...run import RunResult
 from ...runner.replay_command import command
-from ...runner.run_record import with_place
+from ...runner.run_record import with_location
 from .planning import with_stalls
 
 NOT_OVERTAKEN: Final = (
@@ -39,12 +39,12 @@ NOT_OVERTAKEN: Final = (
 )
 
 
-def blame_stalls(investigation: Investigation, on_result: Callable[[RunResult], None]) -> None:
+def localize_race(investigation: Investigation, on_result: Callable[[RunResult], None]) -> None:
     """Call `on_result` with each simpler run with the same failure. The last names the race location, if found."""
     result = investigation.subject
     if not _stalls(result):
         return
-    localizer = _Blame(result, investigation, on_result)
+    localizer = _Localizer(result, investigation, on_result)
     # Trying the likeliest sites first makes the control run without stalls cheaper.
     is_localized = localizer.fails_at_one(_suspects(result), search_tuning.FIRST_SUSPECTS)
     if localizer.fails(_without_stalls(localizer.result)):
@@ -58,20 +58,20 @@ def blame_stalls(investigation: Investigation, on_result: Callable[[RunResult], 
         localizer.drop_needless_kills()
         localizer.drop_later_stalls()
         if _is_in_window(localizer.result):
-            on_result(_blaming(localizer.result))
+            on_result(_with_required_sites(localizer.result))
             return
-        on_result(_blaming(localizer.result, NOT_OVERTAKEN))
-    racing = _behind_lock(result, _sites(_stalls(localizer.result)) if is_localized else [], investigation)
+        on_result(_with_required_sites(localizer.result, NOT_OVERTAKEN))
+    racing = _find_race_behind_lock(result, _sites(_stalls(localizer.result)) if is_localized else [], investigation)
     if racing is not None:
-        on_result(_blaming(racing))
+        on_result(_with_required_sites(racing))
 
 
-class _Blame:
-    def __init__(self, result: RunResult, investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
+class _Localizer:
+    def __init__(self, result: RunResult, investigation: Investigation, on_result: Callable[[RunResult], None]) -> None:
         self.result = result
         self._investigation = investigation
-        self._tell = tell
-        self._cleared: set[str] = set()
+        self._on_result = on_result
+        self._passing_sites: set[str] = set()
 
     def fails(self, test: Test) -> bool:
         """Rerun, and adopt the run as the result if it reproduces the failure."""
@@ -79,16 +79,16 @@ class _Blame:
         if rerun is None:
             return False
         self.result = rerun
-        self._tell(rerun)
+        self._on_result(rerun)
         return True
 
     def fails_at_one(self, suspects: Iterable[Effect], most: int) -> bool:
         """Try up to `most` untried sites of the suspects individually. Return whether one reproduces the failure."""
-        untried = [site for site in _sites(suspects) if site not in self._cleared]
+        untried = [site for site in _sites(suspects) if site not in self._passing_sites]
         for site in islice(untried, most):
             if self._fails_at([site]):
                 return True
-            self._cleared.add(site)
+            self._passing_sites.add(site)
         return False
 
     def fails_at_several(self, suspects: Iterable[Effect]) -> bool:
@@ -97,7 +97,7 @@ class _Blame:
             return False
         for site in sites[::-1]:
             fewer = [other for other in sites if other != site]
-            if (len(fewer) > 1 or not self._cleared.issuperset(fewer)) and self._fails_at(fewer):
+            if (len(fewer) > 1 or not self._passing_sites.issuperset(fewer)) and self._fails_at(fewer):
                 sites = fewer
         return True
 
@@ -126,23 +126,25 @@ class _Blame:
         stalls = self.result.plan.stalls
         assert stalls is not None
         kills_often = stalls.endings and not stalls.after_checkpoints
-        most = search_tuning.KILLS_AT_SUSPECT * len(sites) if kills_often and _shows_late(self.result) else None
+        most = (
+            search_tuning.KILLS_AT_SUSPECT * len(sites) if kills_often and _fails_after_recovery(self.result) else None
+        )
         rules = {"only": tuple(sites), "most": most, "tried": (), "spared": (), "shortest": stalls.longest // 2}
         return self.fails(with_stalls(self.result.test, **rules))
 
 
-def _behind_lock(first: RunResult, holders: Sequence[str], investigation: Investigation) -> RunResult | None:
+def _find_race_behind_lock(first: RunResult, holders: Sequence[str], investigation: Investigation) -> RunResult | None:
     """Try other seeds without the sites that may hold a lock, to find a failing stall inside the race window."""
     assert first.plan.stalls is not None
     spared = {*first.plan.stalls.spared, *holders}
     tried = first
-    for seed_offset in range(1, search_tuning.BEHIND_LOCKS + 1):
+    for seed_offset in range(1, search_tuning.LOCK_SEARCH_RUNS + 1):
         excluded = tuple(sorted(spared | _blocking_sites(tried)))
         reseeded = replace(first.test, seed=first.test.seed + seed_offset)
         tried = investigation.rerun(with_stalls(reseeded, spared=excluded, only=()))
         if not investigation.is_reproduction(tried, in_race=True):
             continue
-        localizer = _Blame(tried, investigation, tell=lambda _: None)
+        localizer = _Localizer(tried, investigation, on_result=lambda _: None)
         overtaken = [stall for stall in _suspects(tried) if _is_overtaken(stall, _failed_operations(tried))]
         if localizer.fails_at_one(overtaken, search_tuning.FIRST_SUSPECTS):
             localizer.drop_needless_kills()
@@ -169,7 +171,7 @@ def _failed_operations(result: RunResult) -> Sequence[Operation]:
 
 def _is_overtaken(stall: Effect, operations: Iterable[Operation]) -> bool:
     """Return whether one of the operations started and completed while the thread was suspended."""
-    start, end = stall.started or 0, (stall.stopped or NEVER) - search_tuning.BEFORE_END
+    start, end = stall.started or 0, (stall.stopped or NEVER) - search_tuning.KILL_LEAD_NS
     return any(start <= op.invoked and (op.completed or NEVER) <= end for op in operations)
 
 
@@ -202,13 +204,13 @@ def _suspects(result: RunResult) -> list[Effect]:
     """
     failure = failure_of(result)
     assert failure is not None
-    if _shows_late(result) and (killed := _killed_in_writes(result, failure)):
+    if _fails_after_recovery(result) and (killed := _killed_in_writes(result, failure)):
         return killed
     spans = [(op.invoked, op.completed or failure.time) for op in failure.operations]
 
     def weight(stall: Effect) -> tuple[int, int]:
         start, end = stall.started or 0, stall.stopped or failure.time
-        holds_one = any(first <= start and end - search_tuning.BEFORE_END <= last for first, last in spans)
+        holds_one = any(first <= start and end - search_tuning.KILL_LEAD_NS <= last for first, last in spans)
         is_overtaken = any(start <= first and last <= end for first, last in spans)
         is_killed = holds_one and any(kills_during(stall, result.record.effects))
         return holds_one + 2 * (is_overtaken or is_killed), end
@@ -227,11 +229,11 @@ def _killed_in_writes(result: RunResult, failure: Failure) -> list[Effect]:
     operations = (op for op in result.history.operations if op.input in values or op in failure.operations)
     spans = [(op.invoked, op.completed or op.invoked) for op in operations if op.input is not None]
     killed = (stall for stall in _stalls(result) if any(kills_during(stall, result.record.effects)))
-    late = search_tuning.BEHIND_WRITE
+    late = search_tuning.FOLLOWER_LAG_NS
     return [effect for effect in killed if any(first <= (effect.started or 0) <= last + late for first, last in spans)]
 
 
-def _shows_late(result: RunResult) -> bool:
+def _fails_after_recovery(result: RunResult) -> bool:
     failure = failure_of(result)
     return failure is not None and failure.time > (result.record.healed_at or failure.time)
 
@@ -245,11 +247,11 @@ def _last_stalls(result: RunResult) -> Iterator[Effect]:
     yield from reversed(stalls)
 
 
-def _blaming(result: RunResult, *warnings: str) -> RunResult:
+def _with_required_sites(result: RunResult, *warnings: str) -> RunResult:
     """Record the remaining suspension points as the cause in the result's plan and record, without rerunning."""
     test = with_stalls(result.test, is_blamed=True)
     assert test.plan is not None
-    record = replace(with_place(result.record, len(test.plan.blamed)), command=command(test))
+    record = replace(with_location(result.record, len(test.plan.blamed)), command=command(test))
     record = replace(record, warnings=(*record.warnings, *warnings))
     return changed(result, test=test, plan=test.plan, record=record)
 

@@ -27,7 +27,7 @@ def can_stall(test: Test) -> bool:
     return STALL in names or (is_swarm(test.faults) and "pause" in names)
 
 
-def stalling(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test:
+def with_suspension_plan(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test:
     """The test with stalls as its only faults, apart from the kills at their ends."""
     tried = tuple(sorted(table.tried.items()))
     spared = tuple(sorted(table.failing))
@@ -38,10 +38,10 @@ def stalling(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test
     return replace(test, plan=Plan((), Outline(test.time, backs_off=True), stalls=stalls))
 
 
-def with_riding_stalls(test: Test) -> Test:
+def with_background_stalls(test: Test) -> Test:
     """Add stalls to the test's random faults, few enough not to take operations away from those faults."""
     plan = plan_of(test)
-    stalls = plan.stalls or replace(stalls_for(test.timeout), share=search_tuning.RIDING_SHARE)
+    stalls = plan.stalls or replace(stalls_for(test.timeout), share=search_tuning.BACKGROUND_STALL_SHARE)
     return replace(test, plan=replace(plan, stalls=stalls))
 
 

@@ -12,29 +12,29 @@ from ...definition.test import Test
 from ...run import RunResult
 from ...runner.preparation import plan_of
 from ..churn.run import has_tested_little
-from ..search_run import QUOTED, SearchRun
-from .localization import blame_stalls
+from ..search_run import MAX_QUOTED_CHARS, SearchRun
+from .localization import localize_race
 
 
-class StallRun(SearchRun):
-    def judge(self, test: Test) -> None:
-        result = self._counted(self._run(test))
+class SuspensionRun(SearchRun):
+    def execute(self, test: Test) -> None:
+        result = self._record_coverage(self._run(test))
         random_test = replace(test, plan=None)
         if not result.plan.faults and has_tested_little(result) and not plan_of(random_test).stalls:
             self._give_up(result)
-            result = self._counted(self._run(random_test))
-        self._hold(result)
+            result = self._record_coverage(self._run(random_test))
+        self._set_result(result)
 
-    def find_place(self, skip_localization: Collection[str]) -> None:
+    def localize(self, skip_localization: Collection[str]) -> None:
         failure = failure_of(self.result)
         if failure is None or not self.result.plan.stalls:
             return
         if failure.key not in skip_localization:
             self._investigation.record(self.result)  # Localization may end with a different anomaly.
-            with self._blaming():
-                blame_stalls(self._investigation, self._hold)
+            with self._localizing():
+                localize_race(self._investigation, self._set_result)
         required_sites = self.result.plan.blamed
-        self.sites = replace(self.sites, blamed=required_sites, unplaced="" if required_sites else failure.key)
+        self.coverage = replace(self.coverage, blamed=required_sites, unplaced="" if required_sites else failure.key)
 
     def _give_up(self, result: RunResult) -> None:
         """Servers with one thread have no stalls, which needs no warning."""
@@ -43,6 +43,6 @@ class StallRun(SearchRun):
         if result.record.effects:
             self._notes.append(
                 "a run with thread suspension was inconclusive "
-                f"({truncate_text(result.record.sentence, QUOTED)}), so the "
-                f"search continues without thread suspension. Reproduce: {self._shown(result)}"
+                f"({truncate_text(result.record.sentence, MAX_QUOTED_CHARS)}), so the "
+                f"search continues without thread suspension. Reproduce: {self._save_control(result)}"
             )

@@ -12,26 +12,26 @@ from ...definition.test import Test
 from .. import sizes
 from ..coverage_table import CoverageTable
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
-from .planning import can_stall, stalling, with_riding_stalls
-from .run import StallRun
+from .planning import can_stall, with_background_stalls, with_suspension_plan
+from .run import SuspensionRun
 
 
 class ThreadSuspension(SearchStrategy):
-    search_run = StallRun
+    search_run = SuspensionRun
 
     def applies(self, test: Test) -> bool:
         return can_stall(test)
 
-    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.of_drawn_run(test, state.earlier, state.fixed)
+    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
+        chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed)
         points = state.ledger.stalls
-        ends_with_kills = state.ledger.has_sites and state.earlier % search_tuning.WITHOUT_KILLS > 0
-        test = stalling(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
-        return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unplaced)))
+        ends_with_kills = state.ledger.has_sites and state.earlier_runs % search_tuning.WITHOUT_KILLS > 0
+        test = with_suspension_plan(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
+        return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unlocalized)))
 
-    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         if stored_plan["faults"]:
-            return with_riding_stalls(test)
+            return with_background_stalls(test)
         stalls = stored_plan["stalls"]
         ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
-        return stalling(test, CoverageTable(), ends_with_kills=ends_with_kills)
+        return with_suspension_plan(test, CoverageTable(), ends_with_kills=ends_with_kills)

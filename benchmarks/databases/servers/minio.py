@@ -9,7 +9,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from splitbrain import Database, Site, external
 from splitbrain.systems.external.s3.connection import Client
-from splitbrain.systems.external.s3.link import LOCAL, bucket, link
+from splitbrain.systems.external.s3.link import LOCAL_SETTINGS, bucket, create_client
 
 
 class MinIO(Database):
@@ -22,15 +22,15 @@ class MinIO(Database):
         return [[site.binary("minio"), "server", "--address", site.endpoint, "--certs-dir", "certs", *drives]]
 
     def environment(self, site: Site) -> dict[str, str]:
-        login = {"MINIO_ROOT_USER": LOCAL["user"], "MINIO_ROOT_PASSWORD": LOCAL["password"]}
+        login = {"MINIO_ROOT_USER": LOCAL_SETTINGS["user"], "MINIO_ROOT_PASSWORD": LOCAL_SETTINGS["password"]}
         return login | {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "on"}  # accepts the root disk
 
     def ready(self, site: Site) -> bool:
-        with closing(link(site)) as client:
+        with closing(create_client(site)) as client:
             return "Buckets" in client.list_buckets()
 
     def set_up(self, site: Site) -> None:
-        with closing(link(site)) as client:
+        with closing(create_client(site)) as client:
             if not client.list_buckets()["Buckets"]:
                 client.create_bucket(Bucket=bucket(site))
 

@@ -17,23 +17,23 @@ from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
 from ...verdict import Evidence
 from ..prepare import relevant
-from ..remaining_budget import BETWEEN_LOOKS, Deadline
-from ..ties import loosened
+from ..remaining_budget import STEPS_PER_CLOCK_READ, Deadline
+from ..ties import overlap_ties
 
-MOST: Final = 8
+MAX_RESPONSES: Final = 8
 """Maximum number of responses to report."""
 
-WORK: Final = 20_000
+MAX_STEPS: Final = 20_000
 """Maximum number of steps of the search."""
 
-HOPELESS: Final = 4
+GIVE_UP_FACTOR: Final = 4
 """The breadth-first search gives up early if its projected number of steps exceeds `MAX_STEPS` by this factor."""
 
-LONGEST: Final = 2_000
+MAX_OPERATIONS: Final = 2_000
 """Objects with more operations are not searched."""
 
 
-def allowed_answers(
+def allowed_responses(
     model: Model,
     operations: Sequence[Operation],
     culprit: Operation,
@@ -48,7 +48,7 @@ def allowed_answers(
     `previous` maps an operation's index to that of an overlapping operation that must precede it.
     """
     end = culprit.return_
-    if end is None or len(operations) > LONGEST:
+    if end is None or len(operations) > MAX_OPERATIONS:
         return ()
     before = sorted((each for each in relevant(model, operations) if each.call < end), key=lambda each: each.call)
     required = sum(1 << i for i, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
@@ -63,14 +63,18 @@ def allowed_answers(
         return numbers.setdefault(canonical(state), len(numbers)), state
 
     queue: deque[tuple[int, tuple[int, State], str | None]] = deque([(0, numbered(model.initial), None)])
-    for steps in range(WORK):
+    for steps in range(MAX_STEPS):
         if not queue:
             return tuple(sorted(responses, key=lambda text: (len(text), text)))
-        if len(responses) > MOST or steps + len(queue) > WORK or (steps % BETWEEN_LOOKS == 0 and clock.spent()):
+        if (
+            len(responses) > MAX_RESPONSES
+            or steps + len(queue) > MAX_STEPS
+            or (steps % STEPS_PER_CLOCK_READ == 0 and clock.spent())
+        ):
             break
         done, (state_id, state), response = queue.popleft()
         depth = done.bit_count() + 1
-        if steps * len(before) > HOPELESS * WORK * depth:
+        if steps * len(before) > GIVE_UP_FACTOR * MAX_STEPS * depth:
             break
         if (configuration := (done, state_id, response)) in seen:
             continue
@@ -80,12 +84,13 @@ def allowed_answers(
                 break
             responses.add(response)
             continue
-        for i in _next(before, done):
+        for i in _enabled_operations(before, done):
             if predecessor_bit.get(before[i].index, 0) & ~done:
                 continue
             if before[i].index == culprit.index:
                 queue += [
-                    (done | 1 << i, numbered(after), candidate) for candidate, after in _answers(model, state, culprit)
+                    (done | 1 << i, numbered(after), candidate)
+                    for candidate, after in _responses(model, state, culprit)
                 ]
             else:
                 if (state_id, i) not in successors:
@@ -94,19 +99,19 @@ def allowed_answers(
     return ()
 
 
-def with_answers_at_ties(
+def with_responses_at_ties(
     model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline
 ) -> Evidence:
     """Recompute the allowed responses over every order of equal timestamps that preserves each client's order."""
     if not evidence.answers:
         return evidence
     key = next(model.partition(operation) for operation in operations if operation.index == evidence.culprit)
-    loose, previous = loosened(model, [operation for operation in operations if model.partition(operation) == key])
+    loose, previous = overlap_ties(model, [operation for operation in operations if model.partition(operation) == key])
     culprit = next(operation for operation in loose if operation.index == evidence.culprit)
-    return replace(evidence, answers=allowed_answers(model, loose, culprit, clock, previous))
+    return replace(evidence, answers=allowed_responses(model, loose, culprit, clock, previous))
 
 
-def _next(operations: Sequence[Operation], done: int) -> Iterator[int]:
+def _enabled_operations(operations: Sequence[Operation], done: int) -> Iterator[int]:
     """Yield the list indices of the operations that real time allows next. `done` is a bit mask of linearized ones."""
     remaining = ~done & ((1 << len(operations)) - 1)
     deadline = float("inf")
@@ -120,7 +125,7 @@ def _next(operations: Sequence[Operation], done: int) -> Iterator[int]:
         deadline = deadline if operation.return_ is None else min(deadline, operation.return_)
 
 
-def _answers(model: Model, state: State, operation: Operation) -> Iterator[tuple[str | None, State]]:
+def _responses(model: Model, state: State, operation: Operation) -> Iterator[tuple[str | None, State]]:
     """Yield each possible (response, next state). The response is None if it is the recorded one or has no text."""
     steps = model.step(state, operation)
     for output, next_state in steps:

@@ -17,10 +17,10 @@ from ...models.model import ANY, Model
 from ...models.values import canonical
 from ...verdict import Evidence, weakened
 
-SIZES: Final = (8, 32, 128, 512, 2048)
+WINDOW_SIZES: Final = (8, 32, 128, 512, 2048)
 """The window sizes, in operations, that are tried before the whole history."""
 
-LOOK_BACK: Final = 200
+LOOK_BACK_OPERATIONS: Final = 200
 """Number of operations before a window that are searched for a point of certainty."""
 
 
@@ -39,9 +39,11 @@ class Part(Struct, frozen=True):
     certain: Operation | None = None
     elements: tuple[Value, ...] | None = None
 
-    def evidence(self, model: Model, kept: Set[int], operations: Sequence[Operation], culprit: Operation) -> Evidence:
+    def evidence(
+        self, model: Model, indexes: Set[int], operations: Sequence[Operation], culprit: Operation
+    ) -> Evidence:
         """Build an unnamed counterexample from the forms with these indexes, and their recorded operations."""
-        forms = {form.index: form for form in self.forms if form.index in kept}
+        forms = {form.index: form for form in self.forms if form.index in indexes}
         recorded = tuple(operation for operation in operations if operation.index in forms)
         elements = (
             {*map(canonical, self.elements)} if self.elements is not None and model.narrowed is not None else None
@@ -90,25 +92,27 @@ def windows(model: Model, operations: Sequence[Operation], culprit: Operation) -
     cut = culprit.return_ + 1
     before = prefix(model, operations, cut)
     first_reads: Callable[[Sequence[Operation]], list[Operation]] | None = None
-    for size in SIZES:
-        certain = _certain(model, before, size)
+    for size in WINDOW_SIZES:
+        certain = _point_of_certainty(model, before, size)
         if certain is None:
             break
-        forms = _since(model, before, certain)
+        forms = _forms_since(model, before, certain)
         yield Part(tuple(forms), cut, certain)
-        if size > SIZES[0] and model.access is not None:
-            first_reads = first_reads or _finders(model, before)
+        if size > WINDOW_SIZES[0] and model.access is not None:
+            first_reads = first_reads or _first_read_lookup(model, before)
             extended = {form.index: form for form in (*forms, *first_reads(forms))}
             if len(extended) > len(forms):
                 yield Part(tuple(sorted(extended.values(), key=lambda operation: operation.index)), cut, certain)
 
 
-def _certain(model: Model, operations: Sequence[Operation], size: int) -> Operation | None:
+def _point_of_certainty(model: Model, operations: Sequence[Operation], size: int) -> Operation | None:
     """Return, as a blind write, the last point of certainty that returned before the last `size` operations began."""
     if size >= len(operations):
         return None
     start = operations[-size].call
-    for operation in reversed(operations[max(0, len(operations) - size - LOOK_BACK) : len(operations) - size]):
+    for operation in reversed(
+        operations[max(0, len(operations) - size - LOOK_BACK_OPERATIONS) : len(operations) - size]
+    ):
         if operation.return_ is not None and operation.return_ < start and operation.outcome == "ok":
             blind = model.blind(operation)
             if blind is not None and model.is_reset(blind):
@@ -116,7 +120,7 @@ def _certain(model: Model, operations: Sequence[Operation], size: int) -> Operat
     return None
 
 
-def _since(model: Model, operations: Sequence[Operation], certain: Operation) -> list[Operation]:
+def _forms_since(model: Model, operations: Sequence[Operation], certain: Operation) -> list[Operation]:
     """Return the operations that the point of certainty does not hide.
 
     Of the operations that overlap it, drop the reads, and make the mutators blind where possible.
@@ -136,7 +140,9 @@ def _since(model: Model, operations: Sequence[Operation], certain: Operation) ->
     return forms
 
 
-def _finders(model: Model, operations: Sequence[Operation]) -> Callable[[Sequence[Operation]], list[Operation]]:
+def _first_read_lookup(
+    model: Model, operations: Sequence[Operation]
+) -> Callable[[Sequence[Operation]], list[Operation]]:
     """Return a function that maps operations to the first read to return each value that only they wrote."""
     assert model.access is not None
     first_read: dict[object, Operation] = {}

@@ -21,30 +21,30 @@ from ..engines import choose
 from ..engines.engine import Conflict, EngineResult
 from ..prepare import relevant
 from ..remaining_budget import UNLIMITED, Deadline
-from .confirm import REFERENCE, is_evidence, when
+from .confirm import CONFIRMATION_BUDGET, is_counterexample, violation_position
 from .excerpt import Part, prefix, windows
-from .naming import called, with_anomaly
+from .naming import with_anomaly, with_conflict_anomaly
 from .reduce import Reduction, fails
 from .soundness import omissions_are_sound
 from .stale_read import first_stale_read
 from .zone_conflicts import conflicts
 
-LARGE: Final = 2_000
+LARGE_OBJECT_OPERATIONS: Final = 2_000
 """Above this number of operations, windows around the culprit are tried before zone conflicts."""
 
-SMALL: Final = 150
+SMALL_OBJECT_OPERATIONS: Final = 150
 """Up to this number of operations, a whole prefix or dependency closure is preferred to windows."""
 
-FEW: Final = 60
+MAX_UNSOUND_PART_OPERATIONS: Final = 60
 """Except for registers, a part with more operations is reduced only if it is already a sound excerpt."""
 
-CANDIDATES: Final = 6
+MAX_CANDIDATES: Final = 6
 """Number of smallest conflicts that are reduced before the best one is chosen."""
 
-MOST_ELEMENTS: Final = 100
+MAX_COMPARED_OPERATIONS: Final = 100
 """Number of operations before the culprit whose elements are compared with the culprit's."""
 
-LARGEST: Final = 5_000
+MAX_PART_OPERATIONS: Final = 5_000
 """Maximum number of operations in a part that is reduced."""
 
 
@@ -64,15 +64,15 @@ def evidence_for(
     evidence = None
     if result.conflict is not None:
         evidence = from_named_conflict(model, operations, present, result.conflict, clock)
-    elif len(present) <= LARGE:
+    elif len(present) <= LARGE_OBJECT_OPERATIONS:
         evidence = from_conflicts(model, operations, clock)
     if evidence is None and culprit is not None and model.narrowed is not None:
         evidence = from_elements(model, operations, present, culprit, clock)
-    if evidence is None and culprit is not None and len(present) > SMALL:
+    if evidence is None and culprit is not None and len(present) > SMALL_OBJECT_OPERATIONS:
         evidence = from_windows(model, operations, present, culprit, clock)
-    if evidence is None and len(present) > LARGE and not clock.spent():
+    if evidence is None and len(present) > LARGE_OBJECT_OPERATIONS and not clock.spent():
         evidence = from_stale_read(model, operations, clock) or from_conflicts(model, operations, clock)
-    if evidence is None and len(present) <= LARGEST and not clock.spent():
+    if evidence is None and len(present) <= MAX_PART_OPERATIONS and not clock.spent():
         evidence = from_failing_prefix(model, operations, clock)
     return evidence
 
@@ -83,7 +83,9 @@ def from_conflicts(model: Model, operations: Sequence[Operation], clock: Deadlin
     Prefer the smallest, and then the earliest. With only reads and writes, it has at most six operations.
     """
     present = relevant(model, operations)
-    smallest = sorted(conflicts(model, present), key=lambda conflict: (len(conflict), conflict[-1].call))[:CANDIDATES]
+    smallest = sorted(conflicts(model, present), key=lambda conflict: (len(conflict), conflict[-1].call))[
+        :MAX_CANDIDATES
+    ]
     candidates: list[Evidence] = []
     for conflict in smallest:
         # A conflict includes its dependencies, so the other operations matter only for verification.
@@ -91,8 +93,8 @@ def from_conflicts(model: Model, operations: Sequence[Operation], clock: Deadlin
         evidence = _reduced(model, present, part, None, clock)
         if evidence is not None:
             candidates.append(evidence)
-    candidates.sort(key=lambda evidence: (len(evidence.operations), when(evidence)))
-    confirmed = (candidate for candidate in candidates if is_evidence(model, operations, candidate, clock))
+    candidates.sort(key=lambda evidence: (len(evidence.operations), violation_position(evidence)))
+    confirmed = (candidate for candidate in candidates if is_counterexample(model, operations, candidate, clock))
     best = next(confirmed, None)
     return None if best is None else with_anomaly(model, operations, best, clock)
 
@@ -119,7 +121,7 @@ def from_elements(
     assert model.narrowed is not None
     before = prefix(model, present, culprit.call)
     own = _elements([culprit])
-    others = _elements(before[-MOST_ELEMENTS:])
+    others = _elements(before[-MAX_COMPARED_OPERATIONS:])
     disputed = [value for key, value in (others | own).items() if (key in others) != (key in own)]
     for element in disputed:
         part = _narrowed(model, present, {operation.index for operation in present}, (element,))
@@ -136,7 +138,7 @@ def _elements(operations: Sequence[Operation]) -> dict[Hashable, Value]:
     return {canonical(value): value for some in values for value in some}
 
 
-def from_where_it_stopped(
+def from_stopped_search(
     model: Model, operations: Sequence[Operation], result: EngineResult, clock: Deadline
 ) -> Evidence | None:
     """Find a counterexample in the windows before the operation at which a search gave up."""
@@ -161,7 +163,7 @@ def from_windows(
 
     def parts() -> Iterator[Part]:
         yield from windows(model, present, culprit)
-        if len(present) <= LARGEST:
+        if len(present) <= MAX_PART_OPERATIONS:
             yield Part(tuple(prefix(model, present, cut)), cut)
 
     return _from_parts(model, operations, present, culprit, parts(), clock)
@@ -176,9 +178,13 @@ def _from_parts(
     clock: Deadline,
 ) -> Evidence | None:
     for part in parts:
-        if len(part.forms) > FEW and model.access is None and not _is_sound(model, operations, part, culprit):
+        if (
+            len(part.forms) > MAX_UNSOUND_PART_OPERATIONS
+            and model.access is None
+            and not _is_sound(model, operations, part, culprit)
+        ):
             continue  # For example, a write that timed out long ago depends on omitted operations.
-        if len(part.forms) <= LARGEST and fails(model, part.forms, clock):
+        if len(part.forms) <= MAX_PART_OPERATIONS and fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, culprit, clock)
             if evidence is not None:
                 return with_anomaly(model, operations, evidence, clock)
@@ -215,15 +221,15 @@ def from_named_conflict(
         key=lambda operation: operation.return_ or 0,
         default=None,
     )
-    for part in _around(model, present, conflict, culprit, clock):
-        if len(part.forms) <= LARGEST and fails(model, part.forms, clock):
+    for part in _parts_around(model, present, conflict, culprit, clock):
+        if len(part.forms) <= MAX_PART_OPERATIONS and fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, None, clock)
             if evidence is not None:
-                return called(model, operations, evidence, conflict, clock)
+                return with_conflict_anomaly(model, operations, evidence, conflict, clock)
     return None
 
 
-def _around(
+def _parts_around(
     model: Model, present: Sequence[Operation], conflict: Conflict, culprit: Operation | None, clock: Deadline
 ) -> Iterator[Part]:
     indexes = {operation.index for operation in conflict.operations}
@@ -233,16 +239,18 @@ def _around(
                 yield _narrowed(model, present, indexes, (element,))
         yield _narrowed(model, present, indexes, conflict.elements)
         return
-    closure = _depended_on(model, present, conflict.operations, SMALL, clock)
-    if len(closure) <= SMALL:
-        yield from _up_to(model, closure, culprit)
+    closure = _dependency_closure(model, present, conflict.operations, SMALL_OBJECT_OPERATIONS, clock)
+    if len(closure) <= SMALL_OBJECT_OPERATIONS:
+        yield from _prefix_then_whole(model, closure, culprit)
     if culprit is not None:
         yield from windows(model, present, culprit)
-    if len(closure) > SMALL:
-        yield from _up_to(model, _depended_on(model, present, conflict.operations, LARGEST, clock), culprit)
+    if len(closure) > SMALL_OBJECT_OPERATIONS:
+        yield from _prefix_then_whole(
+            model, _dependency_closure(model, present, conflict.operations, MAX_PART_OPERATIONS, clock), culprit
+        )
 
 
-def _up_to(model: Model, operations: Sequence[Operation], culprit: Operation | None) -> Iterator[Part]:
+def _prefix_then_whole(model: Model, operations: Sequence[Operation], culprit: Operation | None) -> Iterator[Part]:
     """Yield the prefix up to the culprit's return before the full list, which may contain a different violation."""
     if culprit is not None and culprit.return_ is not None:
         yield Part(tuple(prefix(model, operations, culprit.return_ + 1)), culprit.return_ + 1)
@@ -258,7 +266,7 @@ def _narrowed(model: Model, present: Sequence[Operation], indexes: Set[int], ele
     return Part(tuple(form for form in forms if form is not None), elements=elements)
 
 
-def _depended_on(
+def _dependency_closure(
     model: Model, present: Sequence[Operation], roots: Sequence[Operation], limit: int, clock: Deadline
 ) -> list[Operation]:
     """Return `roots` and, transitively, the mutators that they observe.
@@ -293,11 +301,13 @@ def _confirmed(
     reduced = _reduced(model, present, part, culprit, clock)
     if reduced is None:
         return None
-    whole = part.evidence(model, {form.index for form in part.forms}, present, _of(present, reduced.culprit))
+    whole = part.evidence(
+        model, {form.index for form in part.forms}, present, _operation_with_index(present, reduced.culprit)
+    )
     candidates = [reduced, whole] if part.cut is None else [replace(reduced, cut=None), reduced, whole]
     if part.certain is not None:
         candidates[:0] = [_without(replace(reduced, cut=None), part.certain), _without(reduced, part.certain)]
-    return next((candidate for candidate in candidates if is_evidence(model, operations, candidate, clock)), None)
+    return next((candidate for candidate in candidates if is_counterexample(model, operations, candidate, clock)), None)
 
 
 def _without(evidence: Evidence, operation: Operation) -> Evidence:
@@ -316,13 +326,13 @@ def _reduced(
     if culprit is None:
         if not reduction.start_from({form.index for form in part.forms}):
             return None
-        remaining = [reduction.operations[i] for i in sorted(reduction.kept)]
-        culprit = first_failure(model, remaining, clock, REFERENCE)
+        remaining = [reduction.operations[i] for i in sorted(reduction.remaining)]
+        culprit = first_failure(model, remaining, clock, CONFIRMATION_BUDGET)
         assert culprit is not None, "operations that are not linearizable include one that returned"
     needed = (culprit,) if part.certain is None else (culprit, part.certain)
-    reduction.drop(*needed)
-    indexes = {reduction.operations[i].index for i in reduction.kept}
-    return part.evidence(model, indexes, present, _of(present, culprit.index))
+    reduction.minimize(*needed)
+    indexes = {reduction.operations[i].index for i in reduction.remaining}
+    return part.evidence(model, indexes, present, _operation_with_index(present, culprit.index))
 
 
 def first_failure(model: Model, operations: Sequence[Operation], clock: Deadline, budget: Budget) -> Operation | None:
@@ -342,5 +352,5 @@ def first_failure(model: Model, operations: Sequence[Operation], clock: Deadline
     return returned[high] if returned else None
 
 
-def _of(operations: Sequence[Operation], index: int) -> Operation:
+def _operation_with_index(operations: Sequence[Operation], index: int) -> Operation:
     return next(operation for operation in operations if operation.index == index)

@@ -11,8 +11,8 @@ from ..engines.columns import RegisterColumns, TooManyStatesError
 from ..engines.meter import LimitReachedError, Limits
 from ..engines.search_result import ALL_RULES, PruningRule
 
-CONFIGURATIONS: Final = 50_000
-PER_OPERATION: Final = 12
+BASE_CONFIGURATIONS: Final = 50_000
+CONFIGURATIONS_PER_OPERATION: Final = 12
 """The configuration limit of the search for the culprit: a base, plus an allowance per operation."""
 
 
@@ -23,13 +23,13 @@ def culprit_of(model: Model, operations: Sequence[Operation], limits: Limits) ->
     linearizable.
     """
     try:
-        row = culprit_at(kernel.columns_of(model, operations, limits), limits)
+        row = culprit_row(kernel.columns_of(model, operations, limits), limits)
     except (TooManyStatesError, LimitReachedError):
         return None
     return None if row is None else operations[row]
 
 
-def culprit_at(columns: kernel.AnyColumns, limits: Limits) -> int | None:
+def culprit_row(columns: kernel.AnyColumns, limits: Limits) -> int | None:
     """Like `culprit_of`, but return a row of the columns. May raise TooManyStatesError or LimitReachedError."""
     result = kernel.search(columns, limits, ALL_RULES & ~PruningRule.LIVE)
     if result.valid is None and isinstance(columns, RegisterColumns):

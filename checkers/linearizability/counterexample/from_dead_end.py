@@ -13,15 +13,15 @@ from ..partial_linearization.dead_end import DeadEnd, Refusal, return_of
 from ..partial_linearization.find import Order, longest_order
 from ..partial_linearization.state_text import expected_text, state_text
 from ..remaining_budget import Deadline
-from .allowed_responses import allowed_answers
-from .find import SMALL, evidence_for
-from .naming import MANY
+from .allowed_responses import allowed_responses
+from .find import SMALL_OBJECT_OPERATIONS, evidence_for
+from .naming import MAX_CLASSIFIED_OPERATIONS
 
-SHORT, LONG = 14, 40
+MAX_UNNAMED_PROOF_OPERATIONS, MAX_NAMED_PROOF_OPERATIONS = 14, 40
 """A longer proof is explained by the dead end. The limit depends on whether its anomaly has a name."""
 
-STATES: Final = 4
-OPERATIONS: Final = 8
+MAX_DISPLAYED_STATES: Final = 4
+MAX_DISPLAYED_OPERATIONS: Final = 8
 """The number of states and operations to show."""
 
 
@@ -38,11 +38,18 @@ def counterexample(
     `clock` limits the search for a proof, and `overall` the search for the dead end.
     """
     has_hints = model.observes is not Model.observes or model.is_reset is not Model.is_reset or model.among
-    may_be_short = has_hints or model.access or model.narrowed or len(result.partial) <= SMALL
+    may_be_short = has_hints or model.access or model.narrowed or len(result.partial) <= SMALL_OBJECT_OPERATIONS
     proof = evidence_for(model, operations, result, culprit, clock) if may_be_short else None
-    if proof and len(proof.operations) <= (SHORT if proof.anomaly == UNNAMED else LONG):
+    if proof and len(proof.operations) <= (
+        MAX_UNNAMED_PROOF_OPERATIONS if proof.anomaly == UNNAMED else MAX_NAMED_PROOF_OPERATIONS
+    ):
         return proof
-    if result.conflict is not None and len(result.conflict.operations) <= SHORT and culprit and not proof:
+    if (
+        result.conflict is not None
+        and len(result.conflict.operations) <= MAX_UNNAMED_PROOF_OPERATIONS
+        and culprit
+        and not proof
+    ):
         conflicting = tuple(sorted(result.conflict.operations, key=lambda operation: operation.index))
         last = max(conflicting, key=lambda operation: operation.return_ or 0)
         return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)
@@ -71,7 +78,11 @@ def _from_dead_end(
         return proof
     rejected = order.dead_end.operation
     stuck = _stuck_point(model, order, order.dead_end)
-    if proof and (proof.anomaly != UNNAMED or len(proof.operations) <= LONG) and proof.culprit == rejected.index:
+    if (
+        proof
+        and (proof.anomaly != UNNAMED or len(proof.operations) <= MAX_NAMED_PROOF_OPERATIONS)
+        and proof.culprit == rejected.index
+    ):
         return replace(proof, stuck=stuck)
     if proof and proof.anomaly != UNNAMED:
         return proof
@@ -79,24 +90,24 @@ def _from_dead_end(
     return Evidence(
         rejected.key,
         stuck.operations,
-        model.anomaly(rejected, begun, operations)[0] if len(operations) <= MANY else UNNAMED,
+        model.anomaly(rejected, begun, operations)[0] if len(operations) <= MAX_CLASSIFIED_OPERATIONS else UNNAMED,
         rejected.index,
         states=tuple(state.state for state in stuck.states),
-        answers=allowed_answers(model, operations, rejected, overall),
+        answers=allowed_responses(model, operations, rejected, overall),
         stuck=stuck,
         is_proof=False,
     )
 
 
 def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
-    refusals = end.refusals[:STATES]
+    refusals = end.refusals[:MAX_DISPLAYED_STATES]
     involved = [
         end.operation,
         *(each for refusal in refusals for each in (refusal.left_by, refusal.displaces) if each is not None),
     ]
     selected = {operation.index: operation for operation in involved}
     for point in reversed(order.points):
-        if len(selected) < OPERATIONS and point.before != point.after:
+        if len(selected) < MAX_DISPLAYED_OPERATIONS and point.before != point.after:
             selected.setdefault(point.operation.index, point.operation)
     return StuckPoint(
         linearized=len(order.operations),

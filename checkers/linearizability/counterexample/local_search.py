@@ -18,22 +18,24 @@ from ..engines.columns import READ, WRITE
 from ..engines.engine import EngineResult
 from ..engines.registers import Register
 from ..remaining_budget import Deadline
-from .excerpt import LOOK_BACK, SIZES
+from .excerpt import LOOK_BACK_OPERATIONS, WINDOW_SIZES
 from .find import evidence_for
-from .first_failure import CONFIGURATIONS, PER_OPERATION, culprit_at
+from .first_failure import BASE_CONFIGURATIONS, CONFIGURATIONS_PER_OPERATION, culprit_row
 
-NEAR: Final = SIZES[-1] + 2 * LOOK_BACK
+NEARBY_OPERATIONS: Final = WINDOW_SIZES[-1] + 2 * LOOK_BACK_OPERATIONS
 """Number of operations before the violation whose values are used. It exceeds the largest window of excerpt.py."""
 
 
-def is_read_and_written(register: Register) -> bool:
+def has_only_reads_and_writes(register: Register) -> bool:
     """Return whether the register has only reads and writes."""
     return not register.columns.kind.tobytes().translate(None, bytes((READ, WRITE)))
 
 
 def culprit_in(history: History, register: Register, clock: Deadline) -> Operation | None:
     """Return the register's culprit, or None if the search cannot locate it."""
-    row = culprit_at(register.columns, clock.limits(CONFIGURATIONS + PER_OPERATION * len(register.rows)))
+    row = culprit_row(
+        register.columns, clock.limits(BASE_CONFIGURATIONS + CONFIGURATIONS_PER_OPERATION * len(register.rows))
+    )
     return None if row is None else history.at([register.rows[row]])[0]
 
 
@@ -47,6 +49,9 @@ def evidence_near(
     until = bisect_left(register.rows, culprit.return_, key=columns.call.__getitem__)
     # The final read distinguishes a lost write from an overwritten one.
     later_reads = (i for i in reversed(range(until, len(register.rows))) if register.columns.kind[i] == READ)
-    nearby_rows = [*register.rows[max(0, until - NEAR) : until], *(register.rows[i] for i in islice(later_reads, 1))]
+    nearby_rows = [
+        *register.rows[max(0, until - NEARBY_OPERATIONS) : until],
+        *(register.rows[i] for i in islice(later_reads, 1)),
+    ]
     values = {columns.values[number] for row in nearby_rows for number in (columns.input[row], columns.output[row])}
     return evidence_for(model, concerning(history, register.key, values), result, culprit, clock)

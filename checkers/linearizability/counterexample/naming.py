@@ -13,33 +13,33 @@ from ...verdict import Evidence, Validity, weakened
 from ..engines import choose
 from ..engines.engine import Conflict
 from ..remaining_budget import Deadline
-from .allowed_responses import allowed_answers
-from .confirm import LOOK, is_evidence, when
-from .refused_writes import explaining_refusals
+from .allowed_responses import allowed_responses
+from .confirm import REFERENCE_BUDGET, is_counterexample, violation_position
+from .failed_writes import explaining_failed_writes
 from .states_before import states_before
 
-REFUSED: Final = "refused, yet visible"
+FAILED_WRITE_VISIBLE: Final = "refused, yet visible"
 
 CONTAINERS: Final = ("set", "queue", "bag", "stack", "priority-queue", "string")
 INSERTS: Final = ("add", "enqueue", "push", "append", "put")
 
-SHOWN: Final = 3
+MAX_DISPLAYED_FAILURES: Final = 3
 """Maximum number of failed operations to show."""
 
-MANY: Final = 2_000
+MAX_CLASSIFIED_OPERATIONS: Final = 2_000
 """Above this number of operations, naming considers only operations on the counterexample's values."""
 
-SUSPECTS: Final = 20
+MAX_SUSPECTS: Final = 20
 """Number of most recent failed operations that are tried as an explanation."""
 
-GLANCE: Final = replace(LOOK, configurations=2_000)
+SUSPECT_BUDGET: Final = replace(REFERENCE_BUDGET, configurations=2_000)
 """The budget for checking whether they explain the violation."""
 
-ALIKE: Final = 10
+OPERATIONS_PER_GROUP_END: Final = 10
 """In a large object, naming uses this many operations from each end of a group of identical operations."""
 
 
-def called(
+def with_conflict_anomaly(
     model: Model, operations: Sequence[Operation], evidence: Evidence, conflict: Conflict, clock: Deadline
 ) -> Evidence:
     """Name the counterexample's anomaly with the model, falling back to the name of the engine's conflict.
@@ -48,40 +48,47 @@ def called(
     that one process acquired twice.
     """
     try_failures = not conflict.anomaly.startswith(("lost", "acquired twice"))
-    named = with_anomaly(model, operations, evidence, clock, blame_refused=try_failures)
+    named = with_anomaly(model, operations, evidence, clock, try_failed_writes=try_failures)
     unknown = unnamed(evidence.operations[0], (), ())[0]
     return replace(named, anomaly=conflict.anomaly) if named.anomaly == unknown else named
 
 
 def with_anomaly(
-    model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline, *, blame_refused: bool = True
+    model: Model,
+    operations: Sequence[Operation],
+    evidence: Evidence,
+    clock: Deadline,
+    *,
+    try_failed_writes: bool = True,
 ) -> Evidence:
     """Add the anomaly's name, explanatory operations, possible states and allowed responses to a counterexample."""
     culprit = next(each for each in operations if each.index == evidence.culprit)
-    related = operations if len(operations) <= MANY else _concerned(model, operations, evidence)
+    related = (
+        operations if len(operations) <= MAX_CLASSIFIED_OPERATIONS else _related_operations(model, operations, evidence)
+    )
     classify = unnamed if related is None else model.anomaly
     forms = tuple(weakened(each) if each.index in evidence.optional else each for each in evidence.operations)
     anomaly, explaining = classify(culprit, forms, related or ())
     former_name = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
 
     # A failed write names the anomaly only if its input was observed. Otherwise it is at most a hint.
-    suspects = _explaining_failures(model, operations, evidence, clock) if blame_refused else ()
+    suspects = _explaining_failures(model, operations, evidence, clock) if try_failed_writes else ()
     if witnessed := _with_returned_input(model, operations, evidence, suspects):
-        anomaly, explaining = REFUSED, witnessed
-    elif suspects and anomaly != REFUSED:
-        former_name = REFUSED
+        anomaly, explaining = FAILED_WRITE_VISIBLE, witnessed
+    elif suspects and anomaly != FAILED_WRITE_VISIBLE:
+        former_name = FAILED_WRITE_VISIBLE
         if anomaly == UNNAMED:
             explaining = (*explaining, *suspects)
-    elif anomaly == UNNAMED and model.access is not None and blame_refused:
-        suspects = explaining_refusals(model, operations, culprit, clock)
-        former_name = REFUSED if len(suspects) == 1 else ""
-        explaining = (*explaining, *suspects[-SHOWN:])
+    elif anomaly == UNNAMED and model.access is not None and try_failed_writes:
+        suspects = explaining_failed_writes(model, operations, culprit, clock)
+        former_name = FAILED_WRITE_VISIBLE if len(suspects) == 1 else ""
+        explaining = (*explaining, *suspects[-MAX_DISPLAYED_FAILURES:])
 
     named = replace(evidence, anomaly=anomaly, formerly=former_name)
     for operation in explaining:
         named = _with_operation(model, operations, named, operation, clock)
     states = tuple(sorted(map(model.describe_state, states_before(model, named, clock))))
-    return replace(named, states=states, answers=allowed_answers(model, operations, culprit, clock))
+    return replace(named, states=states, answers=allowed_responses(model, operations, culprit, clock))
 
 
 def _with_operation(
@@ -92,7 +99,7 @@ def _with_operation(
         return evidence
     combined = sorted((*evidence.operations, added), key=lambda operation: operation.index)
     extended = replace(evidence, operations=tuple(combined))
-    if is_evidence(model, operations, extended, clock):
+    if is_counterexample(model, operations, extended, clock):
         return extended
     return replace(extended, context=extended.context | {added.index})
 
@@ -106,7 +113,7 @@ def _with_returned_input(
     """
     if not failures or kind_of(model) not in CONTAINERS:
         return ()
-    end = when(evidence)
+    end = violation_position(evidence)
     inserts = [each for each in operations if each.f in INSERTS and each.outcome != "fail" and each.call < end]
     supplied = {canonical(insert.input) for insert in inserts if not model.is_read(insert)}
 
@@ -129,7 +136,7 @@ def _explaining_failures(
     """Return failed operations that would make the counterexample linearizable. They are a hint, not a proof."""
     if model.access is not None or model.name == "objects":
         return ()  # Registers and object stores name this themselves.
-    end = when(evidence)
+    end = violation_position(evidence)
     refused = [each for each in operations if each.call < end and _changed_nothing(model, each)]
     if not refused:
         return ()
@@ -138,12 +145,14 @@ def _explaining_failures(
     if evidence.elements is not None and model.narrowed is not None:
         elements = {*map(canonical, evidence.elements)}
         forms = [form for form in forms if model.narrowed(form, elements) is not None]
-    together = sorted((*evidence.constraints, *forms[-SUSPECTS:]), key=lambda each: each.index)
-    result = choose.decide(model, together, clock.within(GLANCE))
+    together = sorted((*evidence.constraints, *forms[-MAX_SUSPECTS:]), key=lambda each: each.index)
+    result = choose.decide(model, together, clock.within(SUSPECT_BUDGET))
     if result.validity is not Validity.VALID:
         return ()
     happened = {*result.order}
-    return tuple(each for each in refused if each.index in happened and each.index not in included)[:SHOWN]
+    return tuple(each for each in refused if each.index in happened and each.index not in included)[
+        :MAX_DISPLAYED_FAILURES
+    ]
 
 
 def _changed_nothing(model: Model, operation: Operation) -> bool:
@@ -155,7 +164,7 @@ def _changed_nothing(model: Model, operation: Operation) -> bool:
     return model.is_read(operation) and operation.outcome == "ok" and not model.is_read(weakened(operation))
 
 
-def _concerned(model: Model, operations: Sequence[Operation], evidence: Evidence) -> list[Operation] | None:
+def _related_operations(model: Model, operations: Sequence[Operation], evidence: Evidence) -> list[Operation] | None:
     """Select enough operations on the counterexample's values to name it. Return None if the model has no `access`.
 
     Group identical operations, separately before and after the violation, and keep both ends of each group.
@@ -166,7 +175,7 @@ def _concerned(model: Model, operations: Sequence[Operation], evidence: Evidence
     for operation in evidence.operations:
         values |= {operation.output, operation.input, *(operation.input if isinstance(operation.input, tuple) else ())}
     values.discard(None)
-    end = when(evidence)
+    end = violation_position(evidence)
     groups: dict[object, list[Operation]] = {}
     for operation in operations:
         if operation.call < end:
@@ -176,5 +185,9 @@ def _concerned(model: Model, operations: Sequence[Operation], evidence: Evidence
                 groups.setdefault((operation.f, input_, output, operation.outcome), []).append(operation)
         elif operation.input in values or operation.output in values:
             groups.setdefault((operation.f, operation.input, operation.output, None), []).append(operation)
-    selected = {each.index: each for group in groups.values() for each in (*group[:ALIKE], *group[-ALIKE:])}
+    selected = {
+        each.index: each
+        for group in groups.values()
+        for each in (*group[:OPERATIONS_PER_GROUP_END], *group[-OPERATIONS_PER_GROUP_END:])
+    }
     return sorted(selected.values(), key=lambda each: each.index)

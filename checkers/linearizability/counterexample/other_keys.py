@@ -5,7 +5,7 @@ from typing import Final
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.histories.selection import given
+from splitbrain.histories.selection import with_input
 
 from ...models.values import same
 from ...verdict import Evidence
@@ -31,7 +31,7 @@ def write_to_another_key(history: History, evidence: Evidence) -> Operation | No
     observed = _pair(culprit)[0] if culprit.f == "cas" else culprit.output
     if not observed or culprit.return_ is None:
         return None
-    writes = [each for each in given(history, observed) if same(_written(each), observed)]
+    writes = [each for each in with_input(history, observed) if same(_written(each), observed)]
     keys = {write.key for write in writes}
     if len(keys) != 1 or culprit.key in keys:
         return None

@@ -13,10 +13,10 @@ from ..engines import choose
 from ..remaining_budget import Deadline
 from .observation import Observation
 
-ATTEMPT: Final = Budget(seconds=None, configurations=20_000, bytes=None)
+ATTEMPT_BUDGET: Final = Budget(seconds=None, configurations=20_000, bytes=None)
 """The budget for one attempt. It counts steps, so that counterexamples are deterministic unless time runs out."""
 
-WORK: Final = 400_000
+MAX_WORK: Final = 400_000
 """Reduction stops after this total of search steps and examined operations."""
 
 
@@ -24,7 +24,7 @@ def fails(model: Model, operations: Sequence[Operation], clock: Deadline) -> boo
     """Return whether a short search proves the relevant operations non-linearizable."""
     if not operations or clock.spent():
         return False
-    return choose.decide(model, operations, clock.within(ATTEMPT)).validity is Validity.INVALID
+    return choose.decide(model, operations, clock.within(ATTEMPT_BUDGET)).validity is Validity.INVALID
 
 
 class Reduction:
@@ -38,7 +38,7 @@ class Reduction:
         self.model = model
         self.clock = clock
         self.operations = operations
-        self.kept = set(range(len(operations)))
+        self.remaining = set(range(len(operations)))
         self.work = 0
         self._observation = Observation(model, operations, spent=clock.spent)
         self._resets = sorted(
@@ -53,37 +53,39 @@ class Reduction:
         If they prove no violation, do nothing and return False.
         """
         subset = {i for i, operation in enumerate(self.operations) if operation.index in indexes}
-        return self._take(subset)
+        return self._try_subset(subset)
 
-    def drop(self, *needed: Operation) -> None:
+    def minimize(self, *needed: Operation) -> None:
         """Remove operations other than `needed`: first all reads, and then chunks whose size halves in each round."""
         indexes = {operation.index for operation in needed}
-        essential = {i for i in self.kept if self.operations[i].index in indexes}
-        reads = {i for i in self.kept if self._observation.label[i] is None}
-        self._take(self.kept - reads | essential, essential)
-        size = len(self.kept)
+        essential = {i for i in self.remaining if self.operations[i].index in indexes}
+        reads = {i for i in self.remaining if self._observation.label[i] is None}
+        self._try_subset(self.remaining - reads | essential, essential)
+        size = len(self.remaining)
         while size > 1:
             size = (size + 1) // 2
-            removable = sorted(self.kept - essential)
+            removable = sorted(self.remaining - essential)
             for start in range(0, len(removable), size):
-                chunk = {*removable[start : start + size]} & self.kept
-                if chunk and self.work < WORK and not self.clock.spent():
-                    self._take(self.kept - chunk, essential)
+                chunk = {*removable[start : start + size]} & self.remaining
+                if chunk and self.work < MAX_WORK and not self.clock.spent():
+                    self._try_subset(self.remaining - chunk, essential)
 
-    def _take(self, subset: set[int], essential: Set[int] = frozenset()) -> bool:
+    def _try_subset(self, subset: set[int], essential: Set[int] = frozenset()) -> bool:
         self.work += len(subset)
-        closed = self._closed(subset)
+        closed = self._sound_subset(subset)
         if closed and essential <= closed and self._fails(closed):
-            self.kept = closed
+            self.remaining = closed
             return True
         return False
 
     def _fails(self, subset: set[int]) -> bool:
-        result = choose.decide(self.model, [self.operations[i] for i in sorted(subset)], self.clock.within(ATTEMPT))
+        result = choose.decide(
+            self.model, [self.operations[i] for i in sorted(subset)], self.clock.within(ATTEMPT_BUDGET)
+        )
         self.work += result.work
         return result.validity is Validity.INVALID
 
-    def _closed(self, subset: set[int]) -> set[int]:
+    def _sound_subset(self, subset: set[int]) -> set[int]:
         """Return the subset after repeatedly removing the operations that observe an omitted mutator."""
         remaining = set(subset)
         omitted: dict[Hashable, float] = {}

@@ -14,7 +14,7 @@ from splitbrain.histories.operation import Operation
 from ...models.model import ANY, Access, Model
 from ...models.values import canonical
 
-Other = tuple[float, int, Hashable]
+Witness = tuple[float, int, Hashable]
 """A possible witness: its return position, its index in call order, and the value that it left."""
 
 
@@ -28,7 +28,7 @@ def first_stale_read(model: Model, operations: Sequence[Operation]) -> tuple[Ope
     accesses = [model.access(operation) for operation in operations]
     write_times = _write_times(model, operations, accesses)
     values_after = [access.reads if access.writes is ANY else access.writes for access in accesses]
-    witnesses = _soonest(operations, values_after)
+    witnesses = _witnesses_by_suffix(operations, values_after)
     calls = [operation.call for operation in operations]
 
     earliest: tuple[Operation, Operation] | None = None
@@ -64,19 +64,19 @@ def _write_times(
     return {value: (calls, [*accumulate(returns, max)]) for value, (calls, returns) in times.items()}
 
 
-def _soonest(operations: Sequence[Operation], values: Sequence[Hashable]) -> list[tuple[Other, ...]]:
+def _witnesses_by_suffix(operations: Sequence[Operation], values: Sequence[Hashable]) -> list[tuple[Witness, ...]]:
     """For each suffix of `operations`, return its first operation to return, and the first with a different value."""
-    soonest: list[tuple[Other, ...]] = [()]
+    soonest: list[tuple[Witness, ...]] = [()]
     for i in range(len(operations) - 1, -1, -1):
         end, value = operations[i].return_, values[i]
         best = soonest[-1]
         if end is not None and value is not ANY:
-            best = _two(sorted([(end, i, value), *best], key=lambda other: other[0]))
+            best = _first_two_values(sorted([(end, i, value), *best], key=lambda other: other[0]))
         soonest.append(best)
     return soonest[::-1]
 
 
-def _two(witnesses: Sequence[Other]) -> tuple[Other, ...]:
+def _first_two_values(witnesses: Sequence[Witness]) -> tuple[Witness, ...]:
     """Return the first witness, and the first one with a different value if there is one."""
     _, _, first_value = witnesses[0]
     for end, index, value in witnesses:

@@ -9,12 +9,12 @@ from splitbrain.histories.operation import Operation
 from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Evidence
-from ..remaining_budget import BETWEEN_LOOKS, Deadline
+from ..remaining_budget import STEPS_PER_CLOCK_READ, Deadline
 
-MOST: Final = 8
+MAX_STATES: Final = 8
 """Maximum number of states to report."""
 
-WORK: Final = 50_000
+MAX_WORK: Final = 50_000
 """Maximum number of operations to examine, summed over all configurations."""
 
 
@@ -29,7 +29,7 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
     end = culprit.return_
     others = [each for each in evidence.constraints if each.call < end and each.index != culprit.index]
     required = sum(1 << i for i, each in enumerate(others) if each.return_ is not None and each.return_ < end)
-    if required.bit_count() * len(others) > WORK:  # even one order is too long
+    if required.bit_count() * len(others) > MAX_WORK:  # even one order is too long
         return ()
     predecessors = [sum(1 << i for i, each in enumerate(others) if each.precedes(operation)) for operation in others]
     possible: dict[object, State] = {}
@@ -40,7 +40,11 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
     for steps in count():
         if not work:
             break
-        if len(possible) > MOST or len(seen) * len(others) > WORK or (steps % BETWEEN_LOOKS == 0 and clock.spent()):
+        if (
+            len(possible) > MAX_STATES
+            or len(seen) * len(others) > MAX_WORK
+            or (steps % STEPS_PER_CLOCK_READ == 0 and clock.spent())
+        ):
             return ()
         done, earlier, last = work.pop()
         states = (earlier,) if last is None else model.after(earlier, last)
@@ -58,4 +62,4 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
                     push = work.appendleft if next_done in reached else work.append
                     push((next_done, state, operation))
                     reached.add(next_done)
-    return tuple(possible.values()) if len(possible) <= MOST and len(seen) * len(others) <= WORK else ()
+    return tuple(possible.values()) if len(possible) <= MAX_STATES and len(seen) * len(others) <= MAX_WORK else ()

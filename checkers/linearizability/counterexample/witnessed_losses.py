@@ -23,7 +23,7 @@ from ...models.stale_or_lost import LOST, MAYBE_STALE
 from ...models.step_kinds import kind_of
 from ...verdict import Evidence, weakened
 from ..engines.engine import Conflict, InapplicableError
-from ..engines.specialized.strings import cutter
+from ..engines.specialized.strings import splitters
 from ..prepare import relevant
 from ..remaining_budget import Deadline
 from .find import from_named_conflict
@@ -99,10 +99,10 @@ def _losses_in_register(
         old = access(update).reads
         begun = [each for each in sources[old] if each is not update and not update.precedes(each)]
         if len(begun) == 1:
-            written_by = min(map(_end, (*begun, *readers[old])))
+            written_by = min(map(_return_position, (*begun, *readers[old])))
         else:
-            written_by = max(map(_end, begun), default=-1)
-        for write in reversed(_between(writes, written_by, update)):
+            written_by = max(map(_return_position, begun), default=-1)
+        for write in reversed(_writes_between(writes, written_by, update)):
             if all(reader.precedes(update) for reader in readers[access(write).writes]):
                 yield write, update
                 break
@@ -117,14 +117,14 @@ def _losses_in_string(
     if len(writers) < len(attempts) or "" in writers:
         return
     try:
-        cut, _ = cutter(writers)
+        cut, _ = splitters(writers)
     except InapplicableError:
         return
     writes = [operation for operation in attempts if operation.outcome == "ok"]
     reads = [operation for operation in operations if operation.f != "put" and isinstance(operation.output, str)]
     first_reader: dict[str, Operation] = {}
     last_reader: dict[str, Operation] = {}
-    for read in sorted(reads, key=_end):
+    for read in sorted(reads, key=_return_position):
         if clock.spent():
             return
         for part in cut(str(read.output)) or ():
@@ -138,9 +138,9 @@ def _losses_in_string(
         if not parts or writers[parts[-1]].f != "append":
             continue
         base = writers[parts[0]]
-        written_by = min(_end(base), _end(first_reader[parts[0]])) if base.f == "put" else -1
+        written_by = min(_return_position(base), _return_position(first_reader[parts[0]])) if base.f == "put" else -1
         newest = max((writers[part] for part in parts), key=attrgetter("call"))
-        for write in _between(writes, written_by, read):
+        for write in _writes_between(writes, written_by, read):
             reader = last_reader.get(str(write.input))
             if reader is not None and not reader.precedes(read):
                 continue
@@ -152,11 +152,11 @@ def _losses_in_string(
                 break
 
 
-def _between(writes: Sequence[Operation], start: float, end: Operation) -> list[Operation]:
+def _writes_between(writes: Sequence[Operation], start: float, end: Operation) -> list[Operation]:
     """Return the writes that began after the position `start`, and returned before `end` began."""
     first, last = (bisect_right(writes, position, key=attrgetter("call")) for position in (start, end.call))
     return [operation for operation in writes[first:last] if operation.precedes(end)]
 
 
-def _end(operation: Operation) -> float:
+def _return_position(operation: Operation) -> float:
     return inf if operation.return_ is None else operation.return_

@@ -29,7 +29,7 @@ from ...models.values import canonical
 Conflict: TypeAlias = tuple[Operation, ...]
 """Operations that cannot all be linearized."""
 
-ENOUGH = 64
+MAX_CONFLICTS = 64
 """Maximum number of conflicts to return. Short chains are preferred."""
 
 
@@ -43,10 +43,10 @@ def conflicts(model: Model, operations: Sequence[Operation]) -> list[Conflict]:
         return []
     values = _Values.of(model, operations)
     blocks, candidates = _blocks(values)
-    candidates += _unwritten(values)
+    candidates += _unwritten_reads(values)
     zones = []
     for block in blocks:
-        zone, disorder = _walk(values, block)
+        zone, disorder = _zone_of(values, block)
         candidates += disorder
         if not disorder and zone is not None:
             zones.append(zone)
@@ -56,7 +56,7 @@ def conflicts(model: Model, operations: Sequence[Operation]) -> list[Conflict]:
     def links(conflict: Conflict) -> int:
         return sum({depth.get(values.value_of(operation), 0) for operation in conflict})
 
-    return [values.close(conflict) for conflict in sorted(candidates, key=links)[:ENOUGH]]
+    return [values.close(conflict) for conflict in sorted(candidates, key=links)[:MAX_CONFLICTS]]
 
 
 class _Values(Struct):
@@ -114,13 +114,13 @@ class _Values(Struct):
             read_values.update(reads)
             pending = (self.access[each.index].writes for each in work if each.return_ is None)
             readers = [
-                min(self.readers[value], key=returned) for value in pending if self._is_lonely(value, read_values)
+                min(self.readers[value], key=returned) for value in pending if self._needs_reader(value, read_values)
             ]
             writers = [writer for value in reads for writer in self.writers.get(value, ())]
             work = [each for each in (*writers, *readers) if each.index not in closed]
         return tuple(sorted(closed.values(), key=lambda each: each.index))
 
-    def _is_lonely(self, value: Hashable, read_values: Set[Hashable]) -> bool:
+    def _needs_reader(self, value: Hashable, read_values: Set[Hashable]) -> bool:
         return value not in read_values and value in self.readers
 
     def is_unique(self, value: Hashable) -> bool:
@@ -132,7 +132,7 @@ class _Values(Struct):
         return value in self.readers or self.writers[value][0].return_ is not None
 
 
-def _unwritten(values: _Values) -> Iterator[Conflict]:
+def _unwritten_reads(values: _Values) -> Iterator[Conflict]:
     for value, readers in values.readers.items():
         if value not in values.writers and value != values.initial:
             yield (min(readers, key=returned),)
@@ -163,10 +163,10 @@ def _blocks(values: _Values) -> tuple[list[Block], list[Conflict]]:
         while block[-1] in follower:
             block.append(follower.pop(block[-1]))
         blocks.append(block)
-    return blocks, conflicts + _circles(values, follower)
+    return blocks, conflicts + _cycles(values, follower)
 
 
-def _circles(values: _Values, follower: dict[Hashable, Hashable]) -> list[Conflict]:
+def _cycles(values: _Values, follower: dict[Hashable, Hashable]) -> list[Conflict]:
     """Return cycles of compare-and-sets, in which each expects the value that the previous one writes."""
     cycles: list[Conflict] = []
     seen: set[Hashable] = set()
@@ -201,7 +201,7 @@ class _Zone(Struct, frozen=True, dict=True):
     members: list[Operation]
 
     @property
-    def limits(self) -> tuple[Operation, ...]:
+    def endpoints(self) -> tuple[Operation, ...]:
         return tuple(operation for operation in (self.returned, self.called) if operation is not None)
 
     @cached_property
@@ -212,13 +212,13 @@ class _Zone(Struct, frozen=True, dict=True):
             earliest.append(member if not earliest else min(member, earliest[-1], key=returned))
         return earliest[::-1]
 
-    def called_after(self, moment: float) -> tuple[Operation, ...]:
+    def called_after(self, position: float) -> tuple[Operation, ...]:
         """Return the first member to complete among those called after `position`, or `endpoints` if there is none."""
-        i = bisect_right(self.members, moment, key=lambda member: member.call)
-        return (self._earliest[i],) if i < len(self.members) else self.limits
+        i = bisect_right(self.members, position, key=lambda member: member.call)
+        return (self._earliest[i],) if i < len(self.members) else self.endpoints
 
 
-def _walk(values: _Values, block: Block) -> tuple[_Zone | None, list[Conflict]]:
+def _zone_of(values: _Values, block: Block) -> tuple[_Zone | None, list[Conflict]]:
     """Return the block's zone, or a conflict with its internal order. An unread initial value has neither."""
     first, last = inf, -1.0
     first_of: Operation | None = None
@@ -250,20 +250,20 @@ def _overlaps(zones: Sequence[_Zone]) -> Iterator[Conflict]:
     furthest: list[_Zone] = []
     for zone in forward:
         if furthest and zone.first < furthest[-1].last:
-            yield _exclude(furthest[-1], zone)
+            yield _overlap_conflict(furthest[-1], zone)
         furthest.append(zone if not furthest or zone.last > furthest[-1].last else furthest[-1])
     starts = [zone.first for zone in forward]
     for zone in zones:
         if zone.first > zone.last:
             begun = bisect_left(starts, zone.last)
             if begun and furthest[begun - 1].last > zone.first:
-                yield _exclude(furthest[begun - 1], zone)
+                yield _overlap_conflict(furthest[begun - 1], zone)
 
 
-def _exclude(around: _Zone, zone: _Zone) -> Conflict:
+def _overlap_conflict(around: _Zone, zone: _Zone) -> Conflict:
     """Return the operations that show a value of `around` both before and after a value of `zone`."""
     before = () if around.returned is None else (around.returned,)
-    return (*before, *around.called_after(zone.first), *zone.limits)
+    return (*before, *around.called_after(zone.first), *zone.endpoints)
 
 
 def returned(operation: Operation) -> float:

@@ -15,14 +15,14 @@ from ...models.model import Model
 from ...models.values import canonical
 from .columns import Times, times_of
 
-LARGEST: Final = 2**61
+MAX_MAGNITUDE: Final = 2**61
 """Bounds the magnitude of integer values, and the total added to them. Other values are encoded from `2 * LARGEST` up.
 """
 
-EMPTY: Final = -2 * LARGEST
+EMPTY_LIST: Final = -2 * MAX_MAGNITUDE
 """The encoding of the empty list. Other lists have lower numbers."""
 
-CHARACTERS: Final = 0x110000
+CODE_POINTS: Final = 0x110000
 """The number of Unicode code points. In a list, a character is encoded as its code point, such as 97 for `a`. Other
 elements are numbered from here up.
 """
@@ -61,7 +61,7 @@ def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1
     step = model.step
     if not isinstance(step, CompiledStep) or step.agrees is not model.agrees:
         return None
-    numbers = _Numbers(LARGEST // repeats)
+    numbers = _Encoder(MAX_MAGNITUDE // repeats)
     initial = step.cells(model.initial)
     codes: dict[tuple[int, ...], int] = {}
     try:
@@ -76,11 +76,11 @@ def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1
     return CellColumns(times_of(operations), code, ends, instructions, row, numbers.elements, numbers.list_ends)
 
 
-class _Numbers:
+class _Encoder:
     """Encodes cells, values and lists as integers. Raises NoProgramError if an integer could overflow."""
 
-    def __init__(self, most_added: int) -> None:
-        self._most_added = most_added
+    def __init__(self, max_added: int) -> None:
+        self._max_added = max_added
         self.cells: dict[object, int] = defaultdict(count().__next__)
         self.elements = array("i")
         self.list_ends = array("i", [0])
@@ -93,16 +93,16 @@ class _Numbers:
         numbers: list[int] = []
         cells = self.cells
         for instruction in instructions:
-            opcode, cell, value, other = instruction.do, instruction.cell, instruction.value, instruction.other
+            opcode, cell, value, other = instruction.opcode, instruction.cell, instruction.value, instruction.other
             if opcode is _TAKE:
                 number = self._element(value)
-            elif type(value) is int and 0 <= value < LARGEST:
+            elif type(value) is int and 0 <= value < MAX_MAGNITUDE:
                 number = value
             else:
                 number = 0 if value is None and opcode in _WITHOUT_VALUE else self.value(value)
             if opcode in _ADDING:
                 self._added += abs(number)
-                if self._added >= self._most_added:
+                if self._added >= self._max_added:
                     raise NoProgramError
             numbers += opcode, 0 if cell is None else cells[cell], number, 0 if other is None else cells[other]
         return tuple(numbers)
@@ -110,18 +110,18 @@ class _Numbers:
     def value(self, value: object) -> int:
         """Encode a cell value."""
         if type(value) is int:
-            if abs(value) >= LARGEST:
+            if abs(value) >= MAX_MAGNITUDE:
                 raise NoProgramError
             return value
         if isinstance(value, Elements):
-            return EMPTY - self._list(value.all)
-        return 2 * LARGEST + self._other(value)
+            return EMPTY_LIST - self._list(value.items)
+        return 2 * MAX_MAGNITUDE + self._intern(value)
 
-    def _other(self, value: object) -> int:
+    def _intern(self, value: object) -> int:
         return self._values.setdefault(canonical(value), len(self._values))
 
     def _element(self, value: object) -> int:
-        return CHARACTERS + self._other(value)
+        return CODE_POINTS + self._intern(value)
 
     def _list(self, elements: tuple[Value, ...] | str) -> int:
         key = canonical(elements)

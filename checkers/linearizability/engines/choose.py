@@ -36,33 +36,36 @@ def decide(
     problem, kind = Problem(model, operations), kind_of(model)
     limits = Limits(budget.seconds, budget.configurations, budget.bytes, budget.stop if stop is None else stop)
     if engine is not None:
-        if BY_NAME[engine].decides not in ("", kind):
+        if BY_NAME[engine].model_kind not in ("", kind):
             raise InapplicableError(f"it does not support the model {model.name}")
-        return replace(_by(BY_NAME[engine], problem, limits), choice="it was requested")
-    *preferred, fallback = (candidate for candidate in ENGINES if candidate.decides in ("", kind))
+        return replace(_run_engine(BY_NAME[engine], problem, limits), choice="it was requested")
+    *preferred, fallback = (candidate for candidate in ENGINES if candidate.model_kind in ("", kind))
     declined = ""
     for candidate in preferred:
         try:
-            seconds = limits.seconds and limits.seconds * candidate.share
-            result = _by(candidate, problem, replace(limits, seconds=seconds))
+            seconds = limits.seconds and limits.seconds * candidate.time_fraction
+            result = _run_engine(candidate, problem, replace(limits, seconds=seconds))
         except InapplicableError as why:
-            if candidate.decides and not declined:
+            if candidate.model_kind and not declined:
                 declined = f"not {candidate.name}: {why}"
             continue
-        if result.validity is not Validity.UNKNOWN or candidate.share == 1:
+        if result.validity is not Validity.UNKNOWN or candidate.time_fraction == 1:
             break
     else:
-        result = _by(fallback, problem, limits)
-    return replace(result, choice=declined or _why(result.engine))
+        result = _run_engine(fallback, problem, limits)
+    return replace(result, choice=declined or _choice_reason(result.engine))
 
 
 def with_conflict(model: Model, operations: Sequence[Operation], refuted: EngineResult) -> EngineResult:
     """Rerun an invalid object with its specialized engine to name the anomaly. Return `refuted` if that fails."""
     kind = kind_of(model)
-    specialist = next((engine for engine in ENGINES if kind and engine.decides == kind), None)
+    specialist = next((engine for engine in ENGINES if kind and engine.model_kind == kind), None)
     with suppress(InapplicableError):
-        if specialist and (result := _by(specialist, Problem(model, operations), NO_LIMITS)).conflict is not None:
-            return replace(result, choice=_why(specialist.name))
+        if (
+            specialist
+            and (result := _run_engine(specialist, Problem(model, operations), NO_LIMITS)).conflict is not None
+        ):
+            return replace(result, choice=_choice_reason(specialist.name))
     return refuted
 
 
@@ -82,7 +85,7 @@ def decide_columns(register: Register, limits: Limits) -> EngineResult:
             validity = Validity.VALID
             order = tuple(map(register.rows.__getitem__, candidate))
     native = kernel.NATIVE and validity is not Validity.UNKNOWN
-    return EngineResult(validity, order, "", result.configurations, engine, _why(engine), native=native)
+    return EngineResult(validity, order, "", result.configurations, engine, _choice_reason(engine), native=native)
 
 
 def result_of(decision: kernel.Decision, linear: str = "") -> EngineResult:
@@ -91,14 +94,14 @@ def result_of(decision: kernel.Decision, linear: str = "") -> EngineResult:
     validity = _VALIDITY[decision.valid]
     order, partial = ((), decision.rows) if decision.valid is False else (decision.rows, ())
     work = decision.configurations
-    return EngineResult(validity, order, "", work, engine, _why(engine), native=True, partial=partial)
+    return EngineResult(validity, order, "", work, engine, _choice_reason(engine), native=True, partial=partial)
 
 
 _VALIDITY: Final = {True: Validity.VALID, False: Validity.INVALID, None: Validity.UNKNOWN}
 
 
-def _by(engine: Engine, problem: Problem, limits: Limits) -> EngineResult:
-    run: Decider = resolve(engine.home, __package__)
+def _run_engine(engine: Engine, problem: Problem, limits: Limits) -> EngineResult:
+    run: Decider = resolve(engine.entry_point, __package__)
     try:
         return replace(run(problem, limits), engine=engine.name)
     except LimitReachedError as spent:
@@ -107,5 +110,5 @@ def _by(engine: Engine, problem: Problem, limits: Limits) -> EngineResult:
         return EngineResult(Validity.UNKNOWN, reason=reason, limit=limit, engine=engine.name)
 
 
-def _why(engine: str) -> str:
-    return BY_NAME[engine].why or f"{engine} applies to the operations of this object"
+def _choice_reason(engine: str) -> str:
+    return BY_NAME[engine].choice_reason or f"{engine} applies to the operations of this object"

@@ -121,7 +121,7 @@ class Table(Struct):
     model: Model
     limit: int
     bytes: int | None = None
-    held: int = 0
+    used_bytes: int = 0
     states: list[tuple[State, ...]] = []
     operations: list[Operation] = []
     _state_numbers: dict[Hashable, int] = {}
@@ -145,8 +145,8 @@ class Table(Struct):
         if key not in self._state_numbers:
             if len(self.states) >= self.limit:
                 raise TooManyStatesError
-            self.held += OF_A_STATE + 2 * sum(map(getsizeof, states))  # Counts the canonical copy too.
-            if self.bytes is not None and self.held > self.bytes:
+            self.used_bytes += STATE_OVERHEAD_BYTES + 2 * sum(map(getsizeof, states))  # Counts the canonical copy too.
+            if self.bytes is not None and self.used_bytes > self.bytes:
                 raise LimitReachedError(StopReason.MEMORY)
             self._state_numbers[key] = len(self.states)
             self.states.append(states)
@@ -154,7 +154,7 @@ class Table(Struct):
 
     def is_half_full(self) -> bool:
         """Return whether more than half of the state limit or memory limit is used."""
-        return 2 * len(self.states) > self.limit or (self.bytes is not None and 2 * self.held > self.bytes)
+        return 2 * len(self.states) > self.limit or (self.bytes is not None and 2 * self.used_bytes > self.bytes)
 
     def step(self, state: int, code: int) -> int:
         """Return the number of the set of successor states, or NOWHERE if it is empty."""
@@ -164,15 +164,15 @@ class Table(Struct):
         return self._number(frozenset(successors), tuple(successors.values())) if successors else NOWHERE
 
 
-STATES: Final = 1_000_000
+MAX_STATES: Final = 1_000_000
 """Maximum number of model states in a table."""
 
-OF_A_STATE: Final = 500
+STATE_OVERHEAD_BYTES: Final = 500
 """Approximate table overhead per state, in bytes."""
 
 
 def table_columns(
-    model: Model, operations: Sequence[Operation], states: int = STATES, limits: Limits = NO_LIMITS
+    model: Model, operations: Sequence[Operation], states: int = MAX_STATES, limits: Limits = NO_LIMITS
 ) -> TableColumns:
     """Encode the operations of any model. Transitions are computed on demand with `Model.after`.
 
@@ -197,7 +197,7 @@ def _pure_codes(table: Table, initial: int, steps: int, limits: Limits) -> bytes
         state = work.pop()
         for code in range(len(hinted)):
             steps -= 1
-            if steps < len(work) * len(hinted) or table.is_half_full() or limits.left == 0:
+            if steps < len(work) * len(hinted) or table.is_half_full() or limits.remaining_seconds == 0:
                 return hinted
             following = table.step(state, code)
             if following not in (state, NOWHERE):

@@ -21,14 +21,14 @@ from ...models.model import Model
 from .cells import CellColumns, cell_columns
 from .columns import NEVER, RegisterColumns, TableColumns, Times, register_columns, table_columns
 from .meter import NO_LIMITS, LimitReachedError, Limits, Meter, StopReason
-from .search_result import ALL_RULES, PATIENCE, PruningRule, SearchMethod, SearchResult, Sweep
+from .search_result import ALL_RULES, STALL_CONFIGURATIONS, PruningRule, SearchMethod, SearchResult, Sweep
 
 try:
     from ..._native import _kernel
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = native.WANTED
+    NATIVE = native.ENABLED
 """Whether native code is used."""
 
 _UNLIMITED: Final = 2**63
@@ -63,7 +63,7 @@ def ranked(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Regist
         return rank.ranked(columns, Meter(limits))
     times = columns.times
     arrays = columns.kind, columns.a, columns.b, times.call, times.return_
-    return _unpacked(columns, limits, *_kernel.rank(*arrays, *_limits(limits)))
+    return _unpacked(columns, limits, *_kernel.rank(*arrays, *_limit_arguments(limits)))
 
 
 def zones(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> SearchResult | None:
@@ -78,10 +78,10 @@ def zones(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> SearchResult 
         except LimitReachedError as spent:
             return SearchResult(None, reason=spent.args[0])
         return SearchResult(order is not None, order=order or ())
-    outcome, reason, order_bytes = _kernel.zones(*_row(columns), *_limits(limits))
+    outcome, reason, order_bytes = _kernel.zones(*_register_arguments(columns), *_limit_arguments(limits))
     if reason:
         return SearchResult(None, reason=StopReason(reason))
-    return None if outcome == _UNDECIDED else SearchResult(outcome == _VALID, order=_numbers("i", order_bytes))
+    return None if outcome == _UNDECIDED else SearchResult(outcome == _VALID, order=_to_array("i", order_bytes))
 
 
 def columns_of(model: Model, operations: Sequence[Operation], limits: Limits = NO_LIMITS) -> AnyColumns:
@@ -100,25 +100,25 @@ def search(
     columns: AnyColumns,
     limits: Limits = NO_LIMITS,
     rules: PruningRule = ALL_RULES,
-    way: SearchMethod = SearchMethod.ALL,
-    patience: int = PATIENCE,
+    method: SearchMethod = SearchMethod.ALL,
+    stall_threshold: int = STALL_CONFIGURATIONS,
 ) -> SearchResult:
     """Search for a linearization (wgl.py). Exceptions from the columns' `step` propagate, as does KeyboardInterrupt.
 
     Without limits, `SearchMethod.REPAIR` does not terminate on an invalid history.
     """
-    if way is SearchMethod.SEGMENT or (way is SearchMethod.REPAIR and not isinstance(columns, RegisterColumns)):
-        raise ValueError(f"{way.name} alone does not search these columns")
+    if method is SearchMethod.SEGMENT or (method is SearchMethod.REPAIR and not isinstance(columns, RegisterColumns)):
+        raise ValueError(f"{method.name} alone does not search these columns")
     if not NATIVE and not isinstance(columns, CellColumns):
         from .python import wgl
 
-        return wgl.search(columns, limits, rules, way, patience)
+        return wgl.search(columns, limits, rules, method, stall_threshold)
     configurations = _UNLIMITED if limits.configurations is None else limits.configurations
-    options = int(rules), int(way), patience, configurations, *_limits(limits)
+    options = int(rules), int(method), stall_threshold, configurations, *_limit_arguments(limits)
     if isinstance(columns, RegisterColumns):
-        result = _kernel.search_register(*_row(columns), *options)
+        result = _kernel.search_register(*_register_arguments(columns), *options)
     elif isinstance(columns, CellColumns):
-        result = _kernel.search_cells(_programs(columns), *options)
+        result = _kernel.search_cells(_cell_arguments(columns), *options)
     else:
         times = columns.times
         result = _kernel.search_table(
@@ -127,12 +127,12 @@ def search(
     outcome, decided_by, reason, order, operation, since, states, configurations = result
     return SearchResult(
         valid=None if outcome == _UNDECIDED else outcome == _VALID,
-        way=SearchMethod(decided_by),
+        method=SearchMethod(decided_by),
         reason=StopReason(reason),
-        order=_numbers("i", order),
+        order=_to_array("i", order),
         operation=None if operation < 0 else operation,
         since=None if since < 0 else since,
-        states=tuple(_numbers("i", states)),
+        states=tuple(_to_array("i", states)),
         configurations=configurations,
     )
 
@@ -144,8 +144,10 @@ def sweep(columns: RegisterColumns, counters: "array[int]", width: int, limits: 
 
         return frontier.sweep(columns, counters, width, limits, is_relaxed=is_relaxed)
     options = is_relaxed, width, _UNLIMITED if limits.configurations is None else limits.configurations
-    reason, work, stuck_at, is_exact, trail = _kernel.sweep(*_row(columns), counters, *options, *_limits(limits))
-    numbers = _numbers("i", trail)
+    reason, work, stuck_at, is_exact, trail = _kernel.sweep(
+        *_register_arguments(columns), counters, *options, *_limit_arguments(limits)
+    )
+    numbers = _to_array("i", trail)
     updates = [*zip(numbers[::2], numbers[1::2], strict=True)][::-1]
     return Sweep(StopReason(reason), work, None if stuck_at < 0 else stuck_at, bool(is_exact), updates)
 
@@ -156,7 +158,7 @@ def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Reg
     A linearization of the smaller history also linearizes the original. May raise LimitReachedError.
     """
     if NATIVE:
-        return _unpacked(columns, limits, *_kernel.tighten(*_row(columns), *_limits(limits)))
+        return _unpacked(columns, limits, *_kernel.tighten(*_register_arguments(columns), *_limit_arguments(limits)))
     from .python import tighten
 
     numbers, call, return_ = tighten.tightened(columns, Meter(limits))
@@ -174,18 +176,18 @@ def is_linearization(columns: AnyColumns, order: Sequence[int], limits: Limits =
     numbers = order if isinstance(order, array) else array("i", order)
     if isinstance(columns, TableColumns):
         step, code = cache(columns.step), columns.code
-        return _follows(columns, lambda state, operation: step(state, code[operation]), order, Meter(limits))
+        return _verify_in_python(columns, lambda state, operation: step(state, code[operation]), order, Meter(limits))
     if isinstance(columns, CellColumns):
-        is_valid, reason = _kernel.verify_cells(_programs(columns), numbers, *_limits(limits))
+        is_valid, reason = _kernel.verify_cells(_cell_arguments(columns), numbers, *_limit_arguments(limits))
     elif NATIVE:
-        is_valid, reason = _kernel.verify(*_row(columns), numbers, *_limits(limits))
+        is_valid, reason = _kernel.verify(*_register_arguments(columns), numbers, *_limit_arguments(limits))
     else:
-        return _follows(columns, columns.step, order, Meter(limits))
-    _raise(reason)
+        return _verify_in_python(columns, columns.step, order, Meter(limits))
+    _raise_if_stopped(reason)
     return bool(is_valid)
 
 
-def _follows(
+def _verify_in_python(
     columns: RegisterColumns | TableColumns, step: Callable[[int, int], int], order: Sequence[int], meter: Meter
 ) -> bool:
     call, return_ = columns.times.call, columns.times.return_
@@ -208,17 +210,17 @@ def registers(columns: "_History", values: "_Values", limits: Limits) -> "list[a
 
     May raise LimitReachedError.
     """
-    reason, well_formed, *buffers = _kernel.registers(*columns, *values, *_limits(limits))
-    _raise(reason)
+    reason, well_formed, *buffers = _kernel.registers(*columns, *values, *_limit_arguments(limits))
+    _raise_if_stopped(reason)
     return (
-        [_numbers(typecode, raw) for typecode, raw in zip("iiiiiBiiii", buffers, strict=True)] if well_formed else None
+        [_to_array(typecode, raw) for typecode, raw in zip("iiiiiBiiii", buffers, strict=True)] if well_formed else None
     )
 
 
 def reference_search(columns: CellColumns, limits: Limits = NO_LIMITS) -> bool | None:
     """Return whether up to 64 operations are linearizable according to reference.hpp, or None at a limit."""
     configurations = _UNLIMITED if limits.configurations is None else limits.configurations
-    valid, reason = _kernel.reference_search(_programs(columns), configurations, *_limits(limits))
+    valid, reason = _kernel.reference_search(_cell_arguments(columns), configurations, *_limit_arguments(limits))
     return None if reason else bool(valid)
 
 
@@ -236,7 +238,14 @@ def decide_registers(
     """
     per_register = ends, values, array("Q", configurations)
     return _decisions(
-        *_kernel.decide_registers(*_row(columns)[:5], rows, *per_register, ALL_RULES, PATIENCE, *_limits(limits))
+        *_kernel.decide_registers(
+            *_register_arguments(columns)[:5],
+            rows,
+            *per_register,
+            ALL_RULES,
+            STALL_CONFIGURATIONS,
+            *_limit_arguments(limits),
+        )
     )
 
 
@@ -247,11 +256,11 @@ def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", lim
     """
     columns = history.outcome, history.f, history.input, history.output, history.call, history.return_
     arrays = *(take_rows(column, rows) for column in columns), rows, ends
-    return _decisions(*_kernel.decide_strings(arrays, tuple(history.values), *_limits(limits)))
+    return _decisions(*_kernel.decide_strings(arrays, tuple(history.values), *_limit_arguments(limits)))
 
 
 def _decisions(*raw: bytes) -> Iterator[Decision]:
-    *per_key, rows = (_numbers("i", buffer) for buffer in raw)
+    *per_key, rows = (_to_array("i", buffer) for buffer in raw)
     begin = 0
     for outcome, searched, configurations, end in zip(*per_key, strict=False):
         valid = None if outcome == _UNDECIDED else outcome != _INVALID
@@ -259,7 +268,7 @@ def _decisions(*raw: bytes) -> Iterator[Decision]:
         begin = end
 
 
-def _programs(columns: CellColumns) -> "tuple[array[int], ...]":
+def _cell_arguments(columns: CellColumns) -> "tuple[array[int], ...]":
     times = columns.times
     lists = (columns.elements, columns.list_ends)
     return columns.code, times.call, times.return_, columns.ends, columns.instructions, columns.row, *lists
@@ -267,38 +276,38 @@ def _programs(columns: CellColumns) -> "tuple[array[int], ...]":
 
 _History: TypeAlias = "tuple[array[int], array[int], array[int], array[int], array[int], array[int], array[int]]"
 _Values: TypeAlias = "tuple[bytes, array[int], array[int], array[int], bytes, int]"
-_Row: TypeAlias = "tuple[array[int], array[int], array[int], array[int], array[int], int, int]"
+_RegisterArguments: TypeAlias = "tuple[array[int], array[int], array[int], array[int], array[int], int, int]"
 
 
-def _row(columns: RegisterColumns) -> _Row:
+def _register_arguments(columns: RegisterColumns) -> _RegisterArguments:
     times = columns.times
     return columns.kind, columns.a, columns.b, times.call, times.return_, columns.values, columns.initial
 
 
-def _limits(limits: Limits) -> tuple[float, int, bytearray]:
-    seconds = limits.left
+def _limit_arguments(limits: Limits) -> tuple[float, int, bytearray]:
+    seconds = limits.remaining_seconds
     return -1.0 if seconds is None else seconds, _UNLIMITED if limits.bytes is None else limits.bytes, limits.stop
 
 
 def _unpacked(
     columns: RegisterColumns, limits: Limits, reason: int, *rows: bytes
 ) -> tuple[RegisterColumns, "array[int]"]:
-    _raise(reason)
+    _raise_if_stopped(reason)
     meter = Meter(limits)
     arrays = []
     for typecode, row in zip("Biiiii", rows, strict=True):
-        arrays.append(_numbers(typecode, row))
-        meter.look()  # Touching new memory can be slow.
+        arrays.append(_to_array(typecode, row))
+        meter.check_limits()  # Touching new memory can be slow.
     kind, a, b, call, return_, numbers = arrays
     return replace(columns, times=Times(call, return_), kind=kind, a=a, b=b), numbers
 
 
-def _numbers(typecode: str, raw: bytes) -> "array[int]":
+def _to_array(typecode: str, raw: bytes) -> "array[int]":
     numbers: array[int] = array(typecode)
     numbers.frombytes(raw)
     return numbers
 
 
-def _raise(reason: int) -> None:
+def _raise_if_stopped(reason: int) -> None:
     if reason:
         raise LimitReachedError(StopReason(reason))

@@ -28,12 +28,12 @@ class Limits(Struct, frozen=True):
     configurations: int | None = None
     bytes: int | None = None
     stop: bytearray = field(default_factory=lambda: bytearray(1))
-    begun: float = field(default_factory=monotonic)
+    started_at: float = field(default_factory=monotonic)
 
     @property
-    def left(self) -> float | None:
+    def remaining_seconds(self) -> float | None:
         """The remaining seconds, or None if unlimited."""
-        return None if self.seconds is None else max(0.0, self.begun + self.seconds - monotonic())
+        return None if self.seconds is None else max(0.0, self.started_at + self.seconds - monotonic())
 
 
 NO_LIMITS: Final = Limits()
@@ -49,24 +49,24 @@ class Meter:
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
         self._ticks = 0
-        self._held: Callable[[], int] | None = None
+        self._used_bytes: Callable[[], int] | None = None
 
     def tick(self) -> None:
         """Count one step, and check the limits periodically."""
         self._ticks += 1
         if self._ticks % 64 == 0:
-            self.look()
+            self.check_limits()
 
-    def look(self) -> None:
+    def check_limits(self) -> None:
         """Raise LimitReachedError if a limit was reached or the search was cancelled."""
         limits = self._limits
         if limits.stop[0]:
             raise LimitReachedError(StopReason.STOPPED)
-        if limits.left == 0:
+        if limits.remaining_seconds == 0:
             raise LimitReachedError(StopReason.TIME)
-        if limits.bytes is not None and self._held is not None and self._held() > limits.bytes:
+        if limits.bytes is not None and self._used_bytes is not None and self._used_bytes() > limits.bytes:
             raise LimitReachedError(StopReason.MEMORY)
 
-    def watch(self, held: Callable[[], int]) -> None:
+    def track_memory(self, used_bytes: Callable[[], int]) -> None:
         """Set the function that reports the current memory use, in bytes."""
-        self._held = held
+        self._used_bytes = used_bytes

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.histories.column_functions import grouped, kinds, rows_with, take_rows
+from splitbrain.histories.column_functions import group_equal_rows, rows_with, sort_into_groups, take_rows
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.operation import Value
 
@@ -21,10 +21,10 @@ from .cells import CellColumns, cell_columns
 from .columns import TableColumns, Times, table_columns
 from .meter import Limits
 
-REPEATED: Final = 8
+MIN_AVERAGE_OCCURRENCES: Final = 8
 """A model without programs is searched here only if each distinct operation occurs this often on average."""
 
-STATES: Final = 2_000
+MAX_STATES: Final = 2_000
 """Maximum number of model states in that search."""
 
 
@@ -36,25 +36,25 @@ class Objects(Struct, frozen=True):
     ends: "array[int]"
     rows: "array[int]"
 
-    def rows_of(self, place: int) -> "array[int]":
+    def rows_of(self, index: int) -> "array[int]":
         """Return the rows of the object `keys[index]`."""
-        return self.rows[self.ends[place - 1] if place else 0 : self.ends[place]]
+        return self.rows[self.ends[index - 1] if index else 0 : self.ends[index]]
 
 
 def objects(model: Model, history: Columns) -> Objects:
     """Group rows by object, in order of first use. The model's partition must depend only on the key."""
-    key_of_row, first_rows = kinds(history.key)
+    key_of_row, first_rows = group_equal_rows(history.key)
     object_ids: dict[Value, int] = {}  # A key may have several numbers.
     object_of_key = [
         object_ids.setdefault(model.partition(each), len(object_ids)) for each in history.operations(first_rows)
     ]
     row_objects = take_rows(array("i", object_of_key), key_of_row)
-    rows, ends = grouped(row_objects, len(object_ids))
+    rows, ends = sort_into_groups(row_objects, len(object_ids))
     sizes = [end - begin for begin, end in zip((0, *ends), ends, strict=False)]
     unfailed_outcomes = history.outcomes - {OUTCOMES.index("fail")}
     if unfailed_outcomes != history.outcomes:
         unfailed_rows = rows_with(history.outcome, unfailed_outcomes)
-        rows, ends = grouped(take_rows(row_objects, unfailed_rows), len(object_ids))
+        rows, ends = sort_into_groups(take_rows(row_objects, unfailed_rows), len(object_ids))
         rows = take_rows(unfailed_rows, rows)
     return Objects([*object_ids], sizes, ends, rows)
 
@@ -64,15 +64,15 @@ def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limit
 
     May raise TooManyStatesError, LimitReachedError, or HistoryError for an operation that the model rejects.
     """
-    example_of_row, first_rows = kinds(
+    example_of_row, first_rows = group_equal_rows(
         *(take_rows(column, rows) for column in (history.f, history.outcome, history.input, history.output))
     )
     examples = history.operations(take_rows(rows, first_rows))
     columns: CellColumns | TableColumns | None = cell_columns(model, examples, repeats=len(rows) + 1)
     if columns is None:
-        if model.beside is not Model.beside or len(examples) * REPEATED > len(rows):
+        if model.beside is not Model.beside or len(examples) * MIN_AVERAGE_OCCURRENCES > len(rows):
             return None
-        columns = table_columns(model, examples, STATES, limits)
+        columns = table_columns(model, examples, MAX_STATES, limits)
     times = Times(take_rows(history.call, rows), take_rows(history.return_, rows))
     return replace(columns, times=times, code=take_rows(columns.code, example_of_row))
 

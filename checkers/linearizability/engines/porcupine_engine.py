@@ -11,7 +11,7 @@ from ...verdict import Validity
 from .engine import EngineResult, Problem, limit_reached
 from .meter import Limits, StopReason
 
-OF_A_CONFIGURATION = 1_000
+CONFIGURATION_BYTES = 1_000
 """Approximate bytes per configuration, including the path to it."""
 
 _VALIDITY = {"Ok": Validity.VALID, "Illegal": Validity.INVALID, "Unknown": Validity.UNKNOWN}
@@ -20,7 +20,9 @@ _VALIDITY = {"Ok": Validity.VALID, "Illegal": Validity.INVALID, "Unknown": Valid
 def decide(problem: Problem, limits: Limits) -> EngineResult:
     """Run `search` on the simplified operations."""
     operations = problem.simplified
-    return search(problem.model, operations, Budget(limits.left, limits.configurations, limits.bytes, limits.stop))
+    return search(
+        problem.model, operations, Budget(limits.remaining_seconds, limits.configurations, limits.bytes, limits.stop)
+    )
 
 
 def search(model: Model, operations: Sequence[Operation], budget: Budget) -> EngineResult:
@@ -39,14 +41,14 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
         porcupine.Model(init=lambda: table.initial, step=table.step),
         history,
         timeout=budget.seconds,
-        max_configurations=_most(budget),
+        max_configurations=_max_configurations(budget),
     )
     validity = _VALIDITY[result.name]
     work = info.statistics.steps
     if validity is Validity.UNKNOWN:
         completed = sum(operation.return_ is not None for operation in operations)
         reached = f"at most {info.statistics.deepest} of {completed} operations were linearized"
-        limit = _limit(result.reason, budget)
+        limit = _stop_reason(result.reason, budget)
         return EngineResult(
             validity, reason=f"{limit_reached(limit, budget.configurations)}; {reached}", limit=limit, work=work
         )
@@ -61,18 +63,18 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
     return EngineResult(validity, order=order, work=work)
 
 
-def _most(budget: Budget) -> int | None:
+def _max_configurations(budget: Budget) -> int | None:
     """Return the maximum number of configurations that the configuration and memory limits allow."""
-    limits = [budget.configurations, None if budget.bytes is None else budget.bytes // OF_A_CONFIGURATION]
+    limits = [budget.configurations, None if budget.bytes is None else budget.bytes // CONFIGURATION_BYTES]
     return min((each for each in limits if each is not None), default=None)
 
 
-def _limit(reason: str | None, budget: Budget) -> StopReason:
+def _stop_reason(reason: str | None, budget: Budget) -> StopReason:
     if budget.cancelled:
         return StopReason.STOPPED
     if reason is not None and reason.startswith("timeout"):
         return StopReason.TIME
-    if _most(budget) != budget.configurations:
+    if _max_configurations(budget) != budget.configurations:
         return StopReason.MEMORY
     return StopReason.CONFIGURATIONS
 

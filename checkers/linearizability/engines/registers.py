@@ -10,13 +10,13 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from splitbrain.histories.column_functions import distinct, grouped
+from splitbrain.histories.column_functions import distinct, sort_into_groups
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.operation import Value
 
 from ...models.model import Model
 from ...models.registers import register
-from ...models.values import SIMPLE, keys_of
+from ...models.values import SIMPLE_TYPES, keys_of
 from . import kernel
 from .columns import CAS, DIFFERS, NOWHERE, READ, WRITE, RegisterColumns, Times
 from .meter import NO_LIMITS, Limits, Meter
@@ -24,7 +24,7 @@ from .meter import NO_LIMITS, Limits, Meter
 OK, FAIL = OUTCOMES.index("ok"), OUTCOMES.index("fail")
 
 _KINDS: Final = {"read": READ, "write": WRITE, "cas": CAS}
-_NONE: Final = 255
+_UNSUPPORTED: Final = 255
 """The code of an operation that registers do not have."""
 
 
@@ -77,11 +77,11 @@ def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Reg
     """
     if not is_register(model) or not history.functions <= model.functions:
         return ()
-    values = Numbers(history, model.initial)
-    return _native(history, values, limits) if kernel.NATIVE else _python(history, values, limits)
+    values = ValueTables(history, model.initial)
+    return _split_natively(history, values, limits) if kernel.NATIVE else _split_in_python(history, values, limits)
 
 
-class Numbers:
+class ValueTables:
     """Lookup tables indexed by the history's value numbers, as registers.hpp expects them.
 
     Attributes:
@@ -95,26 +95,26 @@ class Numbers:
     def __init__(self, history: Columns, initial: Hashable) -> None:
         values, size = history.values, len(history.values)
         types = [*map(type, values)]
-        kind = bytearray([_NONE]) * size
+        kind = bytearray([_UNSUPPORTED]) * size
         truth = bytearray([2]) * size
         for index in distinct(history.f):
-            kind[index] = _KINDS.get(str(values[index]), _NONE)
+            kind[index] = _KINDS.get(str(values[index]), _UNSUPPORTED)
         present = {*types}
         if bool in present:
-            for index in _places(types, bool):
+            for index in _indices_of_type(types, bool):
                 truth[index] = bool(values[index])
         self.kind = bytes(kind)
         self.truth = bytes(truth)
         self.first = array("i", [NOWHERE]) * size
         self.second = array("i", [NOWHERE]) * size
         # Fast path: all values are distinct, and None has number 0.
-        if present <= SIMPLE and initial is None and len({*values}) == size:
+        if present <= SIMPLE_TYPES and initial is None and len({*values}) == size:
             # 0, 1, 2, … without creating int objects
-            self.same, _ = grouped(array("i", [0]) * size, 1)
+            self.same, _ = sort_into_groups(array("i", [0]) * size, 1)
             self.count = size
             return
         listed: Sequence[Any] = values
-        pair_indices = [index for index in _places(types, tuple) if len(listed[index]) == 2]
+        pair_indices = [index for index in _indices_of_type(types, tuple) if len(listed[index]) == 2]
         forms = keys_of([initial, *values, *itertools.chain.from_iterable(map(listed.__getitem__, pair_indices))])
         # A canonical number is the index of the value's first occurrence in `forms`.
         numbers = array("i", map(dict[Hashable, int]().setdefault, forms, itertools.count()))
@@ -124,11 +124,11 @@ class Numbers:
             self.first[index], self.second[index] = first, second
 
 
-def _places(types: Sequence[type], value_type: type) -> list[int]:
+def _indices_of_type(types: Sequence[type], value_type: type) -> list[int]:
     return [index for index, each in enumerate(types) if each is value_type]
 
 
-def _native(history: Columns, values: Numbers, limits: Limits) -> Registers | tuple[()]:
+def _split_natively(history: Columns, values: ValueTables, limits: Limits) -> Registers | tuple[()]:
     arrays = kernel.registers(
         (history.f, history.key, history.input, history.output, history.call, history.return_, history.outcome),
         (values.kind, values.same, values.first, values.second, values.truth, values.count),
@@ -137,14 +137,14 @@ def _native(history: Columns, values: Numbers, limits: Limits) -> Registers | tu
     return () if arrays is None else as_registers(history, arrays)
 
 
-def as_registers(history: Columns, found: "Sequence[array[int]]") -> Registers:
+def as_registers(history: Columns, arrays: "Sequence[array[int]]") -> Registers:
     """Wrap the arrays that `kernel.registers` returned for this history."""
-    ends, counts, examples, sizes, rows, kind, a, b, call, return_ = found
+    ends, counts, examples, sizes, rows, kind, a, b, call, return_ = arrays
     keys = [history.values[history.key[example]] for example in examples]
     return Registers(keys, sizes, ends, counts, rows, RegisterColumns(Times(call, return_), kind, a, b, 0, 0))
 
 
-def _python(history: Columns, values: Numbers, limits: Limits) -> Sequence[Register]:
+def _split_in_python(history: Columns, values: ValueTables, limits: Limits) -> Sequence[Register]:
     meter = Meter(limits)
     by_key: dict[int, list[int]] = {}
     for row, key in enumerate(history.key):
@@ -163,7 +163,7 @@ _Access = tuple[int, int, int, int]
 """(row, kind, number of the value read, number of the value written)."""
 
 
-def _accesses(history: Columns, values: Numbers, rows: Sequence[int], meter: Meter) -> Iterator[_Access | None]:
+def _accesses(history: Columns, values: ValueTables, rows: Sequence[int], meter: Meter) -> Iterator[_Access | None]:
     """Yield the access of each relevant operation, and None for a malformed one."""
     for row in rows:
         meter.tick()

@@ -9,13 +9,13 @@ class Engine(Struct, frozen=True):
     """An algorithm that decides whether the operations of one object are linearizable."""
 
     name: str
-    decides: str
+    model_kind: str
     """The kind of model that it supports (see `models/step_kinds.py`), or "" for any model."""
-    home: str
+    entry_point: str
     """Its `Decider`, as "module:attribute". The module is imported on first use."""
-    why: str = ""
+    choice_reason: str = ""
     """The reason reported for choosing this engine. By default, the report only says that it applies."""
-    share: float = 1.0
+    time_fraction: float = 1.0
     """The fraction of the remaining time that it may use. Below 1, an unknown result falls through to the next one."""
 
 
@@ -27,13 +27,23 @@ ENGINES: Final = (
     Engine("queues", "queue", ".specialized.queues:decide"),
     Engine("bags", "bag", ".specialized.bags:decide"),
     Engine("locks", "mutex", ".specialized.locks:decide"),
-    Engine("peeked-queues", "queue", ".specialized.unique_values:peeked_queues", share=0.5),
-    Engine("stacks", "stack", ".specialized.unique_values:stacks", share=0.5),
-    Engine("priority-queues", "priority-queue", ".specialized.unique_values:priority_queues", share=0.5),
+    Engine("peeked-queues", "queue", ".specialized.unique_values:peeked_queues", time_fraction=0.5),
+    Engine("stacks", "stack", ".specialized.unique_values:stacks", time_fraction=0.5),
+    Engine("priority-queues", "priority-queue", ".specialized.unique_values:priority_queues", time_fraction=0.5),
     Engine(
-        "ranks", "queue", ".specialized.repeated_value_queues:decide", "values are enqueued more than once", share=0.5
+        "ranks",
+        "queue",
+        ".specialized.repeated_value_queues:decide",
+        "values are enqueued more than once",
+        time_fraction=0.5,
     ),
-    Engine("sums", "counter", ".specialized.unequal_step_counters:decide", "the increments differ in size", share=0.5),
+    Engine(
+        "sums",
+        "counter",
+        ".specialized.unequal_step_counters:decide",
+        "the increments differ in size",
+        time_fraction=0.5,
+    ),
     Engine(
         "search",
         "",

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from .meter import StopReason
 
-PATIENCE: Final = 1_000
+STALL_CONFIGURATIONS: Final = 1_000
 """Number of configurations without progress before the depth-first search first checks a segment."""
 
 
@@ -54,7 +54,7 @@ class SearchResult(Struct, frozen=True):
     """
 
     valid: bool | None
-    way: SearchMethod = SearchMethod.ALL
+    method: SearchMethod = SearchMethod.ALL
     reason: StopReason = StopReason.NONE
     order: Sequence[int] = ()
     operation: int | None = None

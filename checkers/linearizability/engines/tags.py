@@ -9,14 +9,21 @@ from collections.abc import Sequence, Set
 from operator import itemgetter
 from typing import Any
 
-from splitbrain.histories.column_functions import among, distinct, grouped, kinds, rows_with, take_rows
+from splitbrain.histories.column_functions import (
+    distinct,
+    filter_rows,
+    group_equal_rows,
+    rows_with,
+    sort_into_groups,
+    take_rows,
+)
 from splitbrain.histories.columns import Columns
 
 from ...models.object_requests import EXISTS
 from . import kernel
 from .columns import CAS, NOWHERE, READ, WRITE
 from .meter import Limits
-from .registers import FAIL, OK, Numbers, Registers, as_registers
+from .registers import FAIL, OK, Registers, ValueTables, as_registers
 
 _KINDS = {"get": READ, "put": WRITE, "delete": WRITE, "create": CAS, "put-if": CAS, "delete-if": CAS}
 _TRUE, _NOT_BOOLEAN = 1, 2
@@ -25,35 +32,35 @@ _MISSING = 0
 """The number of null, which is the value of a key without an object."""
 
 
-def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | None:
+def registers_with_guessed_tags(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | None:
     """Return the registers, and the indices of the keys on which one tag has two contents.
 
     Return None if the history has unsupported operation shapes. May raise LimitReachedError.
     """
-    numbers, size = Numbers(history, None), len(history)
+    numbers, size = ValueTables(history, None), len(history)
     rows = _Rows(history, numbers)
-    if not rows.are_regular:
+    if not rows.are_supported:
         return None
     tagged, untagged = rows.split(rows.with_content)
     key = take_rows(rows.key, tagged + untagged)
     content = take_rows(rows.content, tagged + untagged)
     new_tags = array("i", range(numbers.count, numbers.count + len(untagged)))
     # Group by key and content. Tagged rows come first, so a group's first member has a recorded tag if any member has.
-    group_of, first_members = kinds(key, content)
+    group_of, first_members = group_equal_rows(key, content)
     candidates = take_rows(rows.tag, tagged) + new_tags
     guesses = take_rows(candidates, take_rows(first_members, group_of[len(tagged) :]))
-    tag = _with(rows.tag, untagged, guesses)
+    tag = _scatter(rows.tag, untagged, guesses)
 
     # Each row uses its row index as the value number of its name, input and output. The keys are numbered after the
     # rows.
-    own = _every(size)
-    keys = take_rows(_every(size + numbers.count)[size:], rows.key)
+    own = _range_array(size)
+    keys = take_rows(_range_array(size + numbers.count)[size:], rows.key)
     filler = array("i", [NOWHERE]) * numbers.count
     arrays = kernel.registers(
         (own, keys, own, own, history.call, history.return_, history.outcome),
         (
             rows.kind.tobytes() + bytes(numbers.count),
-            tag + _every(numbers.count),
+            tag + _range_array(numbers.count),
             rows.expected + filler,
             tag + filler,
             rows.is_done.tobytes() + bytes(numbers.count),
@@ -74,7 +81,7 @@ class _Rows:
     All work is on whole arrays: `take_rows` gathers, `among` filters rows by a column, and `+` concatenates.
     """
 
-    def __init__(self, history: Columns, numbers: Numbers) -> None:
+    def __init__(self, history: Columns, numbers: ValueTables) -> None:
         self._history = history
         nulls = array("i", [_MISSING]) * len(history)
         truth = take_rows(array("B", numbers.truth), history.output)
@@ -89,14 +96,14 @@ class _Rows:
         def part(table: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
             return take_rows(table, take_rows(column, rows))
 
-        gets = among(self._named("get"), history.outcome, {OK})
-        hits = _filled(gets, outputs)
-        plain_puts = self._named("put", "create")
-        replacing = self._named("put-if")
-        deleting = self._named("delete-if")
-        puts = self._named("put") + among(self._named("create", "put-if"), truth, {_TRUE, _NOT_BOOLEAN})
-        puts = among(puts, history.outcome, history.outcomes - {FAIL})
-        tagged = among(among(puts, history.outcome, {OK}), truth, {_NOT_BOOLEAN})
+        gets = filter_rows(self._rows_named("get"), history.outcome, {OK})
+        hits = _non_null_rows(gets, outputs)
+        plain_puts = self._rows_named("put", "create")
+        replacing = self._rows_named("put-if")
+        deleting = self._rows_named("delete-if")
+        puts = self._rows_named("put") + filter_rows(self._rows_named("create", "put-if"), truth, {_TRUE, _NOT_BOOLEAN})
+        puts = filter_rows(puts, history.outcome, history.outcomes - {FAIL})
+        tagged = filter_rows(filter_rows(puts, history.outcome, {OK}), truth, {_NOT_BOOLEAN})
         contents = part(numbers.first, history.output, hits)
         conditions = part(numbers.first, history.input, replacing) + part(numbers.same, history.input, deleting)
         tags = part(numbers.second, history.output, hits)
@@ -105,14 +112,14 @@ class _Rows:
             contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
             tags = array("i", [max(each, _MISSING) for each in tags])
         has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(replacing, deleting)
-        self.are_regular = has_tags and not among(rows_with(contents, {_MISSING}), tags, {_MISSING})
+        self.are_supported = has_tags and not filter_rows(rows_with(contents, {_MISSING}), tags, {_MISSING})
         written = part(numbers.same, history.input, plain_puts) + part(numbers.second, history.input, replacing)
-        self.content = _with(nulls, hits + plain_puts + replacing, contents + written)
-        self.tag = _with(nulls, hits + tagged, tags + take_rows(outputs, tagged))
-        self.expected = _with(nulls, replacing + deleting, conditions)
-        self.with_content = puts + _filled(hits, self.content) if self.are_regular else puts
+        self.content = _scatter(nulls, hits + plain_puts + replacing, contents + written)
+        self.tag = _scatter(nulls, hits + tagged, tags + take_rows(outputs, tagged))
+        self.expected = _scatter(nulls, replacing + deleting, conditions)
+        self.with_content = puts + _non_null_rows(hits, self.content) if self.are_supported else puts
 
-    def _named(self, *names: str) -> "array[int]":
+    def _rows_named(self, *names: str) -> "array[int]":
         history = self._history
         return rows_with(history.f, {number for number in distinct(history.f) if history.values[number] in names})
 
@@ -123,21 +130,21 @@ class _Rows:
 
     def split(self, rows: "array[int]") -> "tuple[array[int], array[int]]":
         """Split the rows into tagged and untagged ones."""
-        return _filled(rows, self.tag), among(rows, self.tag, {_MISSING})
+        return _non_null_rows(rows, self.tag), filter_rows(rows, self.tag, {_MISSING})
 
     def with_second_content(self, rows: "array[int]") -> "array[int]":
         """Return the rows that introduce a different content for an earlier row's tag."""
         key, tag, content = (take_rows(each, rows) for each in (self.key, self.tag, self.content))
-        tags, pairs = kinds(key, tag)[1], kinds(key, tag, content)[1]
+        tags, pairs = group_equal_rows(key, tag)[1], group_equal_rows(key, tag, content)[1]
         return take_rows(rows, array("i", {*pairs} - {*tags} if len(pairs) > len(tags) else ()))
 
 
-def _every(size: int) -> "array[int]":
+def _range_array(size: int) -> "array[int]":
     """Return the array 0, 1, 2, … without creating int objects."""
-    return grouped(array("i", [0]) * size, 1)[0]
+    return sort_into_groups(array("i", [0]) * size, 1)[0]
 
 
-def _filled(rows: "array[int]", column: "array[int]") -> "array[int]":
+def _non_null_rows(rows: "array[int]", column: "array[int]") -> "array[int]":
     """Return the rows in which the column is not null."""
     is_filled = array("B", [1]) * len(rows)
     for i in rows_with(take_rows(column, rows), {_MISSING}):
@@ -145,7 +152,7 @@ def _filled(rows: "array[int]", column: "array[int]") -> "array[int]":
     return take_rows(rows, rows_with(is_filled, {1}))
 
 
-def _with(column: "array[int]", rows: "array[int]", cells: "array[int]") -> "array[int]":
+def _scatter(column: "array[int]", rows: "array[int]", cells: "array[int]") -> "array[int]":
     """Return a copy of the column with `cells` written to `rows`."""
     changed = column[:]
     for row, cell in zip(rows, cells, strict=True):

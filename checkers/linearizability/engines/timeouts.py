@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from . import kernel
 from .columns import NEVER, NOWHERE, WRITE, RegisterColumns
 from .meter import Limits, StopReason
-from .python.configurations import in_order
+from .python.configurations import ordered_events
 from .search_result import SearchMethod, SearchResult
 
 MASK_BITS: Final = 64
@@ -28,7 +28,7 @@ CONFIGURATIONS_PER_OPERATION: Final = 4
 COUNTING_FACTOR: Final = 8
 """The counting searches get this multiple of each budget, because their configurations are cheaper."""
 FIRST_RESTRICTED_WIDTH: Final = 16
-GROWTH: Final = 4
+GROWTH_FACTOR: Final = 4
 """The factor by which budgets and widths grow."""
 
 
@@ -61,9 +61,9 @@ def search(columns: RegisterColumns, limits: Limits) -> SearchResult:
             if result.reason is not StopReason.NONE:
                 searches.append((is_relaxed, width))
                 break
-            searches.append((is_relaxed, width * GROWTH))
-        budget *= GROWTH
-        if limits.left == 0:
+            searches.append((is_relaxed, width * GROWTH_FACTOR))
+        budget *= GROWTH_FACTOR
+        if limits.remaining_seconds == 0:
             return replace(general, reason=StopReason.TIME, configurations=spent)
         if limits.configurations is not None and spent >= limits.configurations:
             # The limit is for the states held at once, and the general search has had only a fraction of it.
@@ -103,7 +103,7 @@ def counters_of(columns: RegisterColumns) -> "array[int] | None":
     classes = sorted({*class_of.values()})
     if not 0 < len(timed_out) <= MAX_TIMEOUTS or max(len(classes), columns.values) > MASK_BITS:
         return None
-    changes = (-1 if event < 0 else int(returns[event] != NEVER) for event in in_order(columns.times))
+    changes = (-1 if event < 0 else int(returns[event] != NEVER) for event in ordered_events(columns.times))
     if max(accumulate(changes)) > MASK_BITS:
         return None
     written = sorted({value for _, _, value in classes})
@@ -133,7 +133,7 @@ def _linearization(columns: RegisterColumns, counters: "array[int]", updates: It
         order.extend(read for read in reads if columns.step(value, read) != NOWHERE)
         reads[:] = [read for read in reads if columns.step(value, read) == NOWHERE]
 
-    for position, event in enumerate(in_order(columns.times)):
+    for position, event in enumerate(ordered_events(columns.times)):
         if event < 0:
             for update in updates_at.get(position, ()):
                 if columns.kind[update] == WRITE:

@@ -16,7 +16,7 @@ from ...models.values import canonical
 from ...verdict import weakened
 from ..remaining_budget import Deadline
 
-STEPS: Final = 10_000
+MAX_STEPS: Final = 10_000
 """Maximum number of steps of the model in one search."""
 
 
@@ -54,7 +54,7 @@ def return_of(operation: Operation) -> float:
     return inf if operation.return_ is None else operation.return_
 
 
-class _Meeting(NamedTuple):
+class _Attempt(NamedTuple):
     """The state in which a path linearized the stuck operation. `form` is its canonical form."""
 
     form: Hashable
@@ -70,10 +70,10 @@ class _Path(NamedTuple):
     done: int
     state: State
     left_by: Operation | None = None
-    meeting: _Meeting | None = None
+    attempt: _Attempt | None = None
 
 
-class Search:
+class DeadEndSearch:
     """Explores orders from the initial `states` up to the return of `stuck`, starting near a `known` order.
 
     `longest` is the order that gets furthest, and `unplaced` is the earliest-returning operation that it lacks.
@@ -98,22 +98,22 @@ class Search:
         # Sorted by return, so that a path's lowest clear bit is the operation that is due next.
         self._operations = sorted((each for each in operations if each.call < return_of(stuck)), key=return_of)
         self._bits = {each.index: 1 << i for i, each in enumerate(self._operations)}
-        self._awaited = {index: self._bits.get(before.get(index, -1), 0) for index in self._bits}
-        self._answered = (1 << sum(each.return_ is not None for each in self._operations)) - 1
+        self._predecessor_bits = {index: self._bits.get(before.get(index, -1), 0) for index in self._bits}
+        self._completed_mask = (1 << sum(each.return_ is not None for each in self._operations)) - 1
         self._goal = self._bits[stuck.index].bit_length()  # The reach of a path that gets past `stuck`.
         self._seen: defaultdict[Hashable, list[int]] = defaultdict(list)
-        self._waiting: list[tuple[int, int, int, _Path]] = []
-        self._numbers = count()
+        self._queue: list[tuple[int, int, int, _Path]] = []
+        self._tie_breaker = count()
         self._steps = 0
-        self._meetings: dict[Hashable, tuple[tuple[int, int], _Meeting]] = {}  # The best score and attempt per state.
+        self._attempts: dict[Hashable, tuple[tuple[int, int], _Attempt]] = {}  # The best score and attempt per state.
         self._best = _Path((), 0, states[0])
-        self._follow(states, known)
-        while self._waiting and self._steps < STEPS and not (self._meetings and clock.spent()):
-            pending_count, _, _, path = heappop(self._waiting)
-            for operation in self._next(path):
+        self._seed(states, known)
+        while self._queue and self._steps < MAX_STEPS and not (self._attempts and clock.spent()):
+            pending_count, _, _, path = heappop(self._queue)
+            for operation in self._enabled_operations(path):
                 for longer in self._extended(path, operation):
                     self._add(longer, pending_count + (operation.return_ is None))
-        self.is_complete = not self._waiting
+        self.is_complete = not self._queue
         self.longest = self._best.operations
         self.unplaced = self._operations[_reach(self._best)]
 
@@ -121,13 +121,13 @@ class Search:
     def refusals(self) -> list[Refusal]:
         """The candidate states, sorted by furthest progress and then by fewest pending operations."""
         found = []
-        for (reach, _), attempt in sorted(self._meetings.values(), key=itemgetter(0), reverse=True):
+        for (reach, _), attempt in sorted(self._attempts.values(), key=itemgetter(0), reverse=True):
             fits_others = reach >= self._goal
             if attempt.is_allowed != fits_others:
                 found.append(Refusal(attempt.state, attempt.left_by, None if fits_others else self._operations[reach]))
         return found
 
-    def _follow(self, states: Sequence[State], known: Sequence[Operation]) -> None:
+    def _seed(self, states: Sequence[State], known: Sequence[Operation]) -> None:
         """Seed the search with every prefix of the known order."""
         paths = [_Path((), 0, state) for state in states]
         for path in paths:
@@ -138,18 +138,20 @@ class Search:
             for path in paths:
                 self._add(path, 0)
 
-    def _next(self, path: _Path) -> Iterator[Operation]:
+    def _enabled_operations(self, path: _Path) -> Iterator[Operation]:
         """Return the operations that real time and `before` allow next."""
         due = self._operations[_reach(path) :]
         left = (operation for operation in due if not path.done & self._bits[operation.index])
-        return (each for each in left if not due[0].precedes(each) and not self._awaited[each.index] & ~path.done)
+        return (
+            each for each in left if not due[0].precedes(each) and not self._predecessor_bits[each.index] & ~path.done
+        )
 
     def _extended(self, path: _Path, operation: Operation) -> Iterator[_Path]:
         self._steps += 1
         states = self._model.after(path.state, operation)
-        attempt = path.meeting
+        attempt = path.attempt
         if operation is self.stuck:
-            attempt = _Meeting(canonical(path.state), path.state, path.left_by, is_allowed=bool(states))
+            attempt = _Attempt(canonical(path.state), path.state, path.left_by, is_allowed=bool(states))
             states = states or (*self._model.after(path.state, weakened(operation)), path.state)
         for state in states:
             left_by = path.left_by if state == path.state else operation
@@ -160,22 +162,24 @@ class Search:
 
         Paths to which the search added fewer pending operations go first, because their combinations explode.
         """
-        attempt, reach = path.meeting, _reach(path)
-        equivalent_masks = self._seen[path.done & self._answered, canonical(path.state), attempt and (attempt.form,)]
+        attempt, reach = path.attempt, _reach(path)
+        equivalent_masks = self._seen[
+            path.done & self._completed_mask, canonical(path.state), attempt and (attempt.form,)
+        ]
         if any(not done & ~path.done for done in equivalent_masks):
             return
         equivalent_masks.append(path.done)
         if attempt is not None:
-            score = min(reach, self._goal), -(path.done & ~self._answered).bit_count()
-            if attempt.form not in self._meetings or score > self._meetings[attempt.form][0]:
-                self._meetings[attempt.form] = score, attempt
+            score = min(reach, self._goal), -(path.done & ~self._completed_mask).bit_count()
+            if attempt.form not in self._attempts or score > self._attempts[attempt.form][0]:
+                self._attempts[attempt.form] = score, attempt
         if reach < self._goal:
             if attempt is None or attempt.is_allowed:
-                self._best = max(self._best, path, key=self._merit)
-            heappush(self._waiting, (pending_count, -len(path.operations), next(self._numbers), path))
+                self._best = max(self._best, path, key=self._score)
+            heappush(self._queue, (pending_count, -len(path.operations), next(self._tie_breaker), path))
 
-    def _merit(self, path: _Path) -> tuple[int, int, int]:
-        return _reach(path), (path.done & self._answered).bit_count(), -len(path.operations)
+    def _score(self, path: _Path) -> tuple[int, int, int]:
+        return _reach(path), (path.done & self._completed_mask).bit_count(), -len(path.operations)
 
 
 def _reach(path: _Path) -> int:

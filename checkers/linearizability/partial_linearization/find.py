@@ -18,12 +18,12 @@ from ...models.values import canonical
 from ...verdict import Validity, weakened
 from ..engines.choose import decide
 from ..prepare import relevant
-from ..remaining_budget import BETWEEN_LOOKS, Deadline
-from ..ties import remembering
+from ..remaining_budget import STEPS_PER_CLOCK_READ, Deadline
+from ..ties import with_client_order
 from ..verify import is_linearization
-from .dead_end import DeadEnd, Search, return_of
+from .dead_end import DeadEnd, DeadEndSearch, return_of
 
-WINDOW: Final = 60
+WINDOW_OPERATIONS: Final = 60
 """Number of operations at the end of an order whose states are recorded, and which may be reordered."""
 
 
@@ -61,11 +61,15 @@ def longest_order(
     """
     operations = relevant(model, operations)
     try:
-        if len(partial) > 2 * WINDOW and not before and (resumed := _resumed(model, operations, partial, clock)):
+        if (
+            len(partial) > 2 * WINDOW_OPERATIONS
+            and not before
+            and (resumed := _resumed(model, operations, partial, clock))
+        ):
             return resumed
         proposed, stuck = _until_first_failure(model, operations, before, clock, suspect)
         model = model.specialised(operations) if model.specialised else model
-        order = _followed(model, proposed, clock)
+        order = _accepted_prefix(model, proposed, clock)
     except TimeoutError:
         return None
     if stuck is not None:
@@ -77,13 +81,13 @@ def _resumed(model: Model, operations: Sequence[Operation], partial: Sequence[in
     """Keep the beginning of `partial`, and search only the rest, starting from the state at that point."""
     model = model.specialised(operations) if model.specialised else model
     remaining = {operation.index: operation for operation in operations}
-    start = _followed(model, [remaining.pop(index) for index in partial[: -2 * WINDOW]], clock)
+    start = _accepted_prefix(model, [remaining.pop(index) for index in partial[: -2 * WINDOW_OPERATIONS]], clock)
     if not start.points or len(start.points[-1].after) > 1:
         return None
     # The other hints may assume the model's own initial state.
     hints: dict[str, Any] = {"is_read": model.is_read, "agrees": model.agrees, "beside": model.beside}
     later = Model(model.name, model.functions, start.points[-1].after[0], model.step, **hints)
-    linearized = set(partial[-2 * WINDOW :])
+    linearized = set(partial[-2 * WINDOW_OPERATIONS :])
     suspect = min((operation for operation in remaining.values() if operation.index not in linearized), key=return_of)
     rest = longest_order(later, [*remaining.values()], clock, suspect)
     if rest is None or rest.dead_end is None:
@@ -109,10 +113,10 @@ def _until_first_failure(
         part = relevant(model, [each if return_of(each) <= cut else weakened(each) for each in begun])
         fitted = model.specialised(part) if model.specialised else model
         result = decide(fitted, part, clock.left())
-        if len(_in_turn(result.order, before)) < len(result.order):
+        if len(_prefix_in_client_order(result.order, before)) < len(result.order):
             present = {operation.index for operation in part}
             awaited = {later: earlier for later, earlier in before.items() if earlier in present}
-            result = decide(remembering(fitted, awaited), part, clock.left())
+            result = decide(with_client_order(fitted, awaited), part, clock.left())
         if result.validity is Validity.UNKNOWN or clock.spent():
             raise TimeoutError
         return result.order if result.validity is Validity.VALID else None
@@ -127,11 +131,11 @@ def _until_first_failure(
         else:
             possible, guess = responses, responses + stride
         stride *= 2
-    order = [by_index[index] for index in _in_turn(order_with(possible) or (), before)]
+    order = [by_index[index] for index in _prefix_in_client_order(order_with(possible) or (), before)]
     return order, returns[possible] if possible < len(returns) else None
 
 
-def _in_turn(order: Sequence[int], before: Mapping[int, int]) -> Sequence[int]:
+def _prefix_in_client_order(order: Sequence[int], before: Mapping[int, int]) -> Sequence[int]:
     """Truncate the order at the first operation that overtakes an earlier one of the same client."""
     placed: set[int | None] = {None}
     for i, index in enumerate(order):
@@ -141,13 +145,13 @@ def _in_turn(order: Sequence[int], before: Mapping[int, int]) -> Sequence[int]:
     return order
 
 
-def _followed(model: Model, proposed: Sequence[Operation], clock: Deadline) -> Order:
+def _accepted_prefix(model: Model, proposed: Sequence[Operation], clock: Deadline) -> Order:
     """Return the longest prefix that the model accepts. The engine did not see the responses after its cut."""
-    last: deque[Point] = deque(maxlen=WINDOW)
+    last: deque[Point] = deque(maxlen=WINDOW_OPERATIONS)
     length = 0
     for length, point in enumerate(_points(model, (model.initial,), proposed), 1):
         last.append(point)
-        if length % BETWEEN_LOOKS == 0 and clock.spent():
+        if length % STEPS_PER_CLOCK_READ == 0 and clock.spent():
             raise TimeoutError
     return Order(proposed[:length], tuple(last))
 
@@ -176,9 +180,11 @@ def _to_dead_end(
     states = order.points[0].before if order.points else (model.initial,)
     placed = {operation.index for operation in fixed}
     free = [operation for operation in operations if operation.index not in placed]
-    search = Search(model, free, before, stuck, states, order.operations[len(fixed) :], clock)
+    search = DeadEndSearch(model, free, before, stuck, states, order.operations[len(fixed) :], clock)
     dead_end = DeadEnd(stuck, search.unplaced, search.refusals, search.is_complete and not fixed)
-    return Order((*fixed, *search.longest), tuple(_points(model, states, search.longest))[-WINDOW:], dead_end)
+    return Order(
+        (*fixed, *search.longest), tuple(_points(model, states, search.longest))[-WINDOW_OPERATIONS:], dead_end
+    )
 
 
 def _is_verified(model: Model, operations: Sequence[Operation], order: Order) -> bool:

@@ -6,7 +6,7 @@ from typing import Final
 
 from splitbrain.errors import HistoryError
 
-from .excerpt import Excerpt, require_whole
+from .excerpt import Excerpt, require_no_ellipsis
 
 _TOKENS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|;.*|\\.|[(\[{}\])]')
 _FENCED: Final = re.compile(r"(?ms)^```\w*[ \t\r]*$(.*?)^```")
@@ -33,7 +33,7 @@ def records(path: str, text: str) -> Excerpt | None:
 
     rest = _REST_OF_LIST.match(text, previous_end)
     list_end = rest.end() if rest else previous_end
-    require_whole(path, text[list_start + 1 : list_end], text.count("\n", 0, list_start + 1) + 1)
+    require_no_ellipsis(path, text[list_start + 1 : list_end], text.count("\n", 0, list_start + 1) + 1)
     return Excerpt(" ".join(parts).encode())
 
 

@@ -22,8 +22,12 @@ from ..vocabulary import NEMESIS, READ_OPS, operation
 
 Event: TypeAlias = dict[Any, Any]
 
-_NO_CALLS: Final = "the file has no invocations, so each operation may have begun as soon as its process was free"
-_NO_ORDER: Final = "the file has no invocations, indexes or times, so only the operations of each process are ordered"
+_NO_CALLS_WARNING: Final = (
+    "the file has no invocations, so each operation may have begun as soon as its process was free"
+)
+_NO_ORDER_WARNING: Final = (
+    "the file has no invocations, indexes or times, so only the operations of each process are ordered"
+)
 
 
 def event_of(form: edn.Form) -> Event:
@@ -53,20 +57,20 @@ def _is_plain_completion(event: Event) -> bool:
 
 def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> History:
     """Build a history from completions. `read` parses events in JSON Lines. Raises `HistoryError`."""
-    if (order := order_of(events)) is not None:
+    if (order := ordering_field(events)) is not None:
         history = read(as_lines(with_invocations(events, order)))
-        return history.with_warnings((_NO_CALLS, *history.warnings))
+        return history.with_warnings((_NO_CALLS_WARNING, *history.warnings))
     invocations = [*invocations_of(events)]
     equal_times = [0] * len(events)
     event_order, coarse = in_time_order([event["process"] for event in events], equal_times, equal_times)
     history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in event_order))
     labels = Labels("none", clients=history.labels.clients)
-    warnings = (_NO_ORDER, *history.warnings)
+    warnings = (_NO_ORDER_WARNING, *history.warnings)
     unordered = History.from_columns(history.columns, history.nemesis, warnings, coarse=coarse, initial=history.initial)
     return unordered.with_labels(labels).with_source(reading=history.reading)
 
 
-def order_of(events: Sequence[Event]) -> str | None:
+def ordering_field(events: Sequence[Event]) -> str | None:
     """The field that puts the completions in order; None if there is none."""
     for name in ("index", "time"):
         if len({event[name] for event in events if type(event.get(name)) is int}) == len(events):

@@ -7,7 +7,7 @@ from splitbrain.support.loading import resolve
 
 from .excerpt import Excerpt
 
-SIZE: Final = 1 << 16
+HEAD_BYTES: Final = 1 << 16
 """The number of leading bytes to search."""
 
 _NOTATIONS: Final = (
@@ -22,9 +22,9 @@ _NOTATIONS: Final = (
 """For each notation: a substring for a fast first test, a pattern, and the converter function."""
 
 
-def unwrapped(path: str, data: bytes) -> Excerpt:
+def extract_excerpt(path: str, data: bytes) -> Excerpt:
     """Convert an excerpt to records. Other data is passed through unchanged. Raises `HistoryError`."""
-    head = data[:SIZE]
+    head = data[:HEAD_BYTES]
     for substring, pattern, converter in _NOTATIONS:
         if substring in head and re.search(pattern, head):
             excerpt: Excerpt | None = resolve(converter, __package__)(path, data.decode(errors="replace"))

@@ -14,14 +14,14 @@ from splitbrain.errors import HistoryError
 
 from ..parsers import edn
 from ..parsers.forms import are_steps, value_of
-from .completions import Event, as_lines, event_of, invocations_of, order_of, with_invocations
-from .excerpt import Excerpt, require_whole
+from .completions import Event, as_lines, event_of, invocations_of, ordering_field, with_invocations
+from .excerpt import Excerpt, require_no_ellipsis
 
 _TRANSACTION: Final = re.compile(r"\b(T\d+) = (?=(?:#[\w.]+)?\{)")
 _INVOCATION: Final = re.compile(r"before the invocation of (T\d+),? at index (\d+)")
 _APPENDED: Final = re.compile(r"T\d+ appended ([\w:-]+) after T\d+ appended ([\w:-]+) to (:?[\w-]+)")
 _WARNING: Final = "only the {} transactions that Elle names are known; placeholder processes represent the rest"
-_UNJUDGED: Final = "this is only an excerpt, in which Elle found a cycle: check the whole history"
+_INCONCLUSIVE_REASON: Final = "this is only an excerpt, in which Elle found a cycle: check the whole history"
 
 
 def records(path: str, text: str) -> Excerpt:
@@ -45,21 +45,21 @@ def records(path: str, text: str) -> Excerpt:
     if len({*indexes}) < len(indexes):
         raise HistoryError("two transactions have the same index: save each history's cycles in a separate file", path)
 
-    steps = [("info", step) for step in _unwritten(events)] + [("ok", step) for step in _final_reads(events, text)]
+    steps = [("info", step) for step in _missing_writes(events)] + [("ok", step) for step in _final_reads(events, text)]
     numbered = enumerate(steps, 1 + max(event["process"] for event in events))
     synthetic = [
         {"process": process, "type": type_, "f": "txn", "value": [step]} for process, (type_, step) in numbered
     ]
-    if order := order_of(events):
+    if order := ordering_field(events):
         all_events = [*invocations_of(synthetic), *with_invocations(events, order, calls), *synthetic]
     else:
         all_events = synthetic + events
-    return Excerpt(as_lines(all_events), _WARNING.format(len(events)), _UNJUDGED)
+    return Excerpt(as_lines(all_events), _WARNING.format(len(events)), _INCONCLUSIVE_REASON)
 
 
 def _transaction(path: str, line: int, text: str) -> Event:
     text = _TRANSACTION.split(text.partition("\nThen:")[0])[0]
-    require_whole(path, text[: text.rfind("}")], line)
+    require_no_ellipsis(path, text[: text.rfind("}")], line)
     event = event_of(edn.first(path, line, text)[0])
     has_steps = are_steps(event.get("value")) and all(len(step) == 3 for step in event["value"])
     if not has_steps or type(event.get("process")) is not int or event.get("type") not in ("ok", "info"):
@@ -67,7 +67,7 @@ def _transaction(path: str, line: int, text: str) -> Event:
     return {name: event[name] for name in ("process", "type", "value", "index", "time") if name in event} | {"f": "txn"}
 
 
-def _unwritten(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
+def _missing_writes(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
     """A write or an append for each value that was read, and that none of these transactions wrote."""
     steps = [step for event in events for step in event["value"]]
     known = {*steps}

@@ -15,10 +15,10 @@ class Excerpt(Struct, frozen=True):
 
     records: bytes
     warning: str = ""
-    unjudged: str = ""
+    inconclusive_reason: str = ""
 
 
-def require_whole(path: str, text: str, line: int = 1) -> None:
+def require_no_ellipsis(path: str, text: str, line: int = 1) -> None:
     """Raise `HistoryError` if the EDN text has an ellipsis outside strings and comments."""
     for token in _TOKENS.finditer(text):
         if token[1]:

@@ -37,7 +37,7 @@ def records(path: str, text: str) -> Excerpt:
     """Convert each operation to a JSON record. Raises `HistoryError` for any other page or notation."""
     partitions = _partitions(path, text)
     entries = [(number, entry) for number, partition in enumerate(partitions) for entry in partition.history]
-    calls = [_call(path, entry) for _, entry in entries]
+    calls = [_parse_description(path, entry) for _, entry in entries]
 
     has_reads = any(operation(f) in READ_OPS for f, _, _ in calls)
     max_put_arguments = max((len(args) for f, args, _ in calls if operation(f) in ("put", "write")), default=0)
@@ -48,9 +48,9 @@ def records(path: str, text: str) -> Excerpt:
     for (number, entry), (f, arguments, results) in zip(entries, calls, strict=True):
         partition_key = number if len(partitions) > 1 else None
         key = arguments.pop(0) if are_keyed else partition_key
-        fields = _with_version(f, arguments, results) if has_versions else _plain(f, arguments, results)
+        fields = _versioned_fields(f, arguments, results) if has_versions else _plain_fields(f, arguments, results)
         if fields is None:
-            raise _unknown(path, entry)
+            raise _description_error(path, entry)
         record = {"client": entry.client_id, "op": f, "key": key, **fields}
         lines.append(msgspec.json.encode(record | {"call": entry.start, "return": entry.end}))
     warning = "the operations were taken from the descriptions on Porcupine's page, without its model"
@@ -70,7 +70,7 @@ def _partitions(path: str, text: str) -> list[_Partition]:
     return partitions
 
 
-def _call(path: str, entry: _Operation) -> tuple[str, list[Any], list[Any]]:
+def _parse_description(path: str, entry: _Operation) -> tuple[str, list[Any], list[Any]]:
     """Parse a description into the operation's name, arguments and results."""
     if match := _CALL.fullmatch(entry.description):
         f, *texts = match.groups("")
@@ -78,20 +78,20 @@ def _call(path: str, entry: _Operation) -> tuple[str, list[Any], list[Any]]:
         if not any(_PART.sub("", text).strip() for text in texts):
             arguments, results = ([*map(_value, _PART.findall(text))] for text in texts)
             return f, arguments, results
-    raise _unknown(path, entry)
+    raise _description_error(path, entry)
 
 
-def _unknown(path: str, entry: _Operation) -> HistoryError:
+def _description_error(path: str, entry: _Operation) -> HistoryError:
     why = f"the description {shorten(entry.description)!r} does not have the form `get('k') -> 'a'`"
     return HistoryError(f"{why}: save the operations themselves with json.Marshal", path)
 
 
-def _plain(f: str, arguments: list[Any], results: list[Any]) -> dict[str, Any] | None:
+def _plain_fields(f: str, arguments: list[Any], results: list[Any]) -> dict[str, Any] | None:
     """Return the input and output fields. A get may return a status after its value; anything more gives None."""
     if operation(f) != "get" or not results[1:]:
-        return {"in": _one(arguments), "out": _one(results)}
+        return {"in": _unwrap_single(arguments), "out": _unwrap_single(results)}
     if len(results) == 2 and isinstance(results[1], str) and (meaning := known_meaning(results[1])):
-        return {"in": _one(arguments), "out": results[0] if meaning in ("ok", "null") else results[1]}
+        return {"in": _unwrap_single(arguments), "out": results[0] if meaning in ("ok", "null") else results[1]}
     return None
 
 
@@ -99,7 +99,7 @@ def _is_versioned(f: str, arguments: list[Any], results: list[Any]) -> bool:
     return operation(f) == "get" and len(results) > 1 and _version(results[1]) is not None
 
 
-def _with_version(f: str, arguments: list[Any], results: list[Any]) -> dict[str, Any] | None:
+def _versioned_fields(f: str, arguments: list[Any], results: list[Any]) -> dict[str, Any] | None:
     """Return the input and output fields for the `versioned` model, or None if the operation does not fit it."""
     status = results[-1] if results else None
     meaning = "fail" if status is False else known_meaning(status)
@@ -126,5 +126,5 @@ def _value(text: str) -> Any:
         return text
 
 
-def _one(values: list[Any]) -> Any:
+def _unwrap_single(values: list[Any]) -> Any:
     return values if values[1:] else next(iter(values), None)

@@ -3,15 +3,15 @@
 from typing import Any, Final
 
 from ...field_mapping import field_option
-from ..field_names import LISTS
+from ..field_names import ARGUMENT_LISTS
 from ..mapping.cells import PARTS
-from ..vocabulary import COUNTER_OPS, OF_HASHES, READ_OPS, WRITE_OPS, stems
-from .draft import UNUSED_ARGUMENT
+from ..vocabulary import COUNTER_OPS, READ_OPS, REDIS_HASH_COMMANDS, WRITE_OPS, stems
+from .builder import UNUSED_ARGUMENT
 from .hints import types
 from .preview import FilePreview
 from .sample import Field, Sample
 
-_ARGUMENTS: Final = {
+_ARGUMENT_COUNTS: Final = {
     **dict.fromkeys(READ_OPS | {"delete", "acquire", "release"}, (0,)),
     **dict.fromkeys(WRITE_OPS - {"put-if"}, (1,)),
     **dict.fromkeys(COUNTER_OPS, (0, 1)),
@@ -22,22 +22,26 @@ _ARGUMENTS: Final = {
 
 def list_of_arguments(sample: Sample) -> None:
     """`write args=["x", 3]` and `read args=["x"]` have the key and the input in one list."""
-    if sample.builder.is_given("input") or sample.builder.is_given("value") or not sample.present <= _ARGUMENTS.keys():
+    if (
+        sample.builder.is_user_specified("input")
+        or sample.builder.is_user_specified("value")
+        or not sample.present_kinds <= _ARGUMENT_COUNTS.keys()
+    ):
         return
     candidates = [field for field in sample.free() if _may_be_arguments(sample, field)]
     for field in candidates:
-        are_hashes = all(stems(f)[0] in OF_HASHES for f in sample.functions)
+        are_hashes = all(stems(f)[0] in REDIS_HASH_COMMANDS for f in sample.functions)
         key_counts = (0, 1, 2) if are_hashes else (0, 1)
         for key_count in key_counts:
-            if _have_lengths(sample, field, key_count):
-                _split(sample, field, key_count)
+            if _has_exact_arguments(sample, field, key_count):
+                _assign_elements(sample, field, key_count)
                 return
         key_count = 2 if are_hashes else 1
         if _other_keys(sample, field):
             key_count -= 1
-        if field.stem in LISTS and _have_more(sample, field, key_count):
-            _split(sample, field, key_count)
-            _ask_about_the_rest(sample, field, key_count)
+        if field.stem in ARGUMENT_LISTS and _has_extra_arguments(sample, field, key_count):
+            _assign_elements(sample, field, key_count)
+            _ask_about_extra_arguments(sample, field, key_count)
             return
 
 
@@ -52,79 +56,81 @@ def guess_keys_in_arguments(preview: FilePreview) -> bool:
 
 def _may_be_arguments(sample: Sample, field: Field) -> bool:
     """Whether the field has lists. Without reads, their lengths prove little, so it needs a name such as `args`."""
-    kinds = sample.present
+    kinds = sample.present_kinds
     is_unclear = kinds.isdisjoint(READ_OPS) and (kinds <= WRITE_OPS or sample.table.format != "records")
     is_other = dict in sample.table.types[field.name] or field.suggests("output", "key", "error")
-    return tuple in types(field.asked) and not is_other and (field.stem in LISTS or not is_unclear)
+    return tuple in types(field.in_invocations) and not is_other and (field.stem in ARGUMENT_LISTS or not is_unclear)
 
 
-def _have_lengths(sample: Sample, field: Field, key_count: int) -> bool:
+def _has_exact_arguments(sample: Sample, field: Field, key_count: int) -> bool:
     """Return whether each operation's list consists of `key_count` keys followed by its arguments."""
     written = field.inputs(WRITE_OPS)
-    lists_are_read_back = "add" not in sample.present and any(
-        written & other.answers(READ_OPS) for other in sample.free()
+    lists_are_read_back = "add" not in sample.present_kinds and any(
+        written & other.responses(READ_OPS) for other in sample.free()
     )
     is_named = field.suggests("input") or (field.suggests("value") and sample.builder.invocations)
-    may_omit_list = is_named and (key_count or (field.stem in LISTS and not lists_are_read_back))
-    cells = zip(field.asked, sample.kinds, strict=True)
-    return all(_fits(_listed(field, cell, kind) if may_omit_list else cell, kind, key_count) for cell, kind in cells)
-
-
-def _have_more(sample: Sample, field: Field, key_count: int) -> bool:
-    """Whether each list has at least the keys and arguments, like `["lock", "w1", "NX"]`, and is not read back."""
-    lists_are_read_back = any(field.inputs(WRITE_OPS) & other.answers(READ_OPS) for other in sample.free())
-    cells = zip(field.asked, sample.kinds, strict=True)
-    return not lists_are_read_back and all(
-        type(cell or ()) is tuple and len(cell or ()) >= key_count + min(_ARGUMENTS[kind]) for cell, kind in cells
+    may_omit_list = is_named and (key_count or (field.stem in ARGUMENT_LISTS and not lists_are_read_back))
+    cells = zip(field.in_invocations, sample.kinds, strict=True)
+    return all(
+        _fits(_as_argument_list(field, cell, kind) if may_omit_list else cell, kind, key_count) for cell, kind in cells
     )
 
 
-def _ask_about_the_rest(sample: Sample, field: Field, key_count: int) -> None:
+def _has_extra_arguments(sample: Sample, field: Field, key_count: int) -> bool:
+    """Whether each list has at least the keys and arguments, like `["lock", "w1", "NX"]`, and is not read back."""
+    lists_are_read_back = any(field.inputs(WRITE_OPS) & other.responses(READ_OPS) for other in sample.free())
+    cells = zip(field.in_invocations, sample.kinds, strict=True)
+    return not lists_are_read_back and all(
+        type(cell or ()) is tuple and len(cell or ()) >= key_count + min(_ARGUMENT_COUNTS[kind]) for cell, kind in cells
+    )
+
+
+def _ask_about_extra_arguments(sample: Sample, field: Field, key_count: int) -> None:
     """Map an extra `NX` argument to a condition.
 
     Ask about others, such as `PX 30000`, which may change the semantics.
     """
     builder = sample.builder
     rest = dict[str, set[str]]()
-    for cell, kind in zip(field.asked, sample.kinds, strict=True):
-        for index in range(key_count + max(_ARGUMENTS[kind]), len(cell or ())):
+    for cell, kind in zip(field.in_invocations, sample.kinds, strict=True):
+        for index in range(key_count + max(_ARGUMENT_COUNTS[kind]), len(cell or ())):
             rest.setdefault(f"{field.name}.{index}", set()).add(str(cell[index]))
     flags = [name for name, values in rest.items() if {*map(str.lower, values)} == {"nx"}]
-    builder.give("ifabsent", *builder.free(flags))
-    if others := [name for name in sorted(rest) if name not in builder.having("ifabsent", "ifmatch", "none")]:
-        builder.give("none", *others)
+    builder.assign("ifabsent", *builder.free(flags))
+    if others := [name for name in sorted(rest) if name not in builder.fields_for("ifabsent", "ifmatch", "none")]:
+        builder.assign("none", *others)
         subject = f"what `{min(rest[others[0]])}` in `{field.name}` is"
         builder.ask(subject, {"irrelevant": field_option("none", *others)}, UNUSED_ARGUMENT)
 
 
 def _other_keys(sample: Sample, field: Field) -> list[str]:
     """The field called `key`, unless the lists begin with the same key."""
-    firsts = [*map(str, sample.field(f"{field.name}.0").asked)]
-    keys = (*sample.free("key"), *map(sample.field, sample.builder.having("key")))
+    firsts = [*map(str, sample.field(f"{field.name}.0").in_invocations)]
+    keys = (*sample.free("key"), *map(sample.field, sample.builder.fields_for("key")))
     return [
         key_field.name
         for key_field in keys
-        if key_field.stem in ("key", "k") and [*map(str, key_field.asked)] != firsts
+        if key_field.stem in ("key", "k") and [*map(str, key_field.in_invocations)] != firsts
     ][:1]
 
 
-def _split(sample: Sample, field: Field, key_count: int) -> None:
+def _assign_elements(sample: Sample, field: Field, key_count: int) -> None:
     """Map the list's elements to the key and the inputs."""
     builder = sample.builder
     first = f"{field.name}.{key_count}"
     second = f"{field.name}.{key_count + 1}"
-    if not key_count and sample.present <= COUNTER_OPS and all(field.asked):
+    if not key_count and sample.present_kinds <= COUNTER_OPS and all(field.in_invocations):
         builder.ask(
             f"what `{first}` is", {f"the {meaning}": field_option(meaning, first) for meaning in ("input", "key")}
         )
     if key_count:
-        builder.give("key", *_other_keys(sample, field), *(f"{field.name}.{index}" for index in range(key_count)))
-    builder.give("input", first)
+        builder.assign("key", *_other_keys(sample, field), *(f"{field.name}.{index}" for index in range(key_count)))
+    builder.assign("input", first)
     sample.leaves = [name for name in sample.leaves if name != field.name]
-    if field.answers(READ_OPS) - field.inputs(READ_OPS):
-        builder.give("output", field.name)
+    if field.responses(READ_OPS) - field.inputs(READ_OPS):
+        builder.assign("output", field.name)
     if any(len(arguments) >= 2 + key_count for arguments in field.inputs(PARTS)):
-        builder.choose("", [{"expected": first, "new": second}])
+        builder.choose_fields("", [{"expected": first, "new": second}])
 
 
 def _fits(arguments: Any, kind: str, key_count: int) -> bool:
@@ -132,10 +138,10 @@ def _fits(arguments: Any, kind: str, key_count: int) -> bool:
     if type(arguments) is not tuple or tuple in types(arguments[:key_count]):
         return False
     is_pair = kind == "cas" and types(arguments[-1:]) == {tuple} and types(arguments[:-1]) <= {int, str}
-    return len(arguments) - key_count in ((1,) if is_pair else _ARGUMENTS[kind])
+    return len(arguments) - key_count in ((1,) if is_pair else _ARGUMENT_COUNTS[kind])
 
 
-def _listed(field: Field, cell: Any, kind: str) -> Any:
+def _as_argument_list(field: Field, cell: Any, kind: str) -> Any:
     """The arguments as a list. An operation without an input may have null, a key alone, or `[key, null]`."""
     if type(cell) is tuple:
         return cell[:1] if cell[1:] == (None,) and kind in READ_OPS and field.suggests("input") else cell

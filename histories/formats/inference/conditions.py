@@ -13,15 +13,15 @@ from ..vocabulary import CONDITIONAL, READ_OPS, known_meaning, stems
 from .preview import FilePreview
 from .sample import Field, Sample
 
-_CHANGES: Final = PUTS | CONDITIONAL | {"delete"}
+_UPDATES: Final = PUTS | CONDITIONAL | {"delete"}
 
-_OF_ONE_OBJECT: Final = ("etag", "generation", "versionid", "modrevision", "resourceversion")
+_PER_OBJECT_TAGS: Final = ("etag", "generation", "versionid", "modrevision", "resourceversion")
 """Names that always denote a per-object version. A `revision` may instead count the changes of a whole store."""
 
 
 def infer_conditions(sample: Sample) -> None:
     """`put if_match=t1`: assign the meanings `ifabsent`, `ifmatch` and `tag`."""
-    if not sample.builder.having("versionfound") and not sample.present.isdisjoint(_CHANGES):
+    if not sample.builder.fields_for("versionfound") and not sample.present_kinds.isdisjoint(_UPDATES):
         for rule in RULES:
             rule(sample)
 
@@ -33,46 +33,50 @@ def _flag_for_a_missing_key(sample: Sample) -> None:
         values = {str(tag_of(cell)).lower() for cell in field.inputs(PUTS | {"create"}) if is_set(cell)}
         is_flag = len(values) == 1 and values <= {"*", "true", "1", "yes", "nx"}
         if is_flag and not any(map(is_set, field.inputs({"delete"}))):
-            sample.give("ifabsent", [field])
+            sample.assign("ifabsent", [field])
 
 
 def _expected_tag(sample: Sample) -> None:
     """`put if_match=t1`. If no field has tags and `t1` was written, it may also be the expected value of a cas."""
     builder = sample.builder
-    fields = [field for field in sample.free("ifmatch") if field.inputs(_CHANGES) and not field.inputs(READ_OPS)]
+    fields = [field for field in sample.free("ifmatch") if field.inputs(_UPDATES) and not field.inputs(READ_OPS)]
     for field in fields[:1]:
-        may_be_values = field.inputs(PUTS) & sample.written() and not _named_tags(sample) and not builder.having("tag")
-        meanings = ["expected", "ifmatch"] if may_be_values and "cas" not in sample.present else ["ifmatch"]
-        builder.choose(f"what `{field.name}` is", [{meaning: field.name} for meaning in meanings])
+        may_be_values = (
+            field.inputs(PUTS) & sample.written() and not _named_tags(sample) and not builder.fields_for("tag")
+        )
+        meanings = ["expected", "ifmatch"] if may_be_values and "cas" not in sample.present_kinds else ["ifmatch"]
+        builder.choose_fields(f"what `{field.name}` is", [{meaning: field.name} for meaning in meanings])
 
 
 def _tags_that_conditions_name(sample: Sample) -> None:
     """`etag=t1`, and later `if_match=t1`. If the tag field's name is not recognized, ask about it."""
-    if not sample.builder.having("ifmatch"):
+    if not sample.builder.fields_for("ifmatch"):
         return
     named = _named_tags(sample)
-    expected_tags = _tags_in(sample.having("ifmatch").inputs())
-    sharing = [field for field in named or sample.free() if expected_tags & _tags_in(field.answers())]
+    expected_tags = _tags_in(sample.field_for("ifmatch").inputs())
+    sharing = [field for field in named or sample.free() if expected_tags & _tags_in(field.responses())]
     if not named:
-        sharing += filter(_answers_tags, map(sample.field, sample.builder.having("output")))
-    choices = _joined(sharing or named, are_named=bool(named))
-    sample.builder.choose("which field holds the tags", [{"tag": name} for name in choices])
+        sharing += filter(_updates_return_tags, map(sample.field, sample.builder.fields_for("output")))
+    choices = _tag_choices(sharing or named, are_named=bool(named))
+    sample.builder.choose_fields("which field holds the tags", [{"tag": name} for name in choices])
 
 
-def _answers_tags(field: Field) -> bool:
+def _updates_return_tags(field: Field) -> bool:
     """Return whether updates, but not reads, return values in the field other than known statuses, 0 and 1."""
-    tags = (response for response in field.answers(_CHANGES) if response not in (0, 1) and not known_meaning(response))
-    return any(tags) and not field.answers(READ_OPS)
+    tags = (
+        response for response in field.responses(_UPDATES) if response not in (0, 1) and not known_meaning(response)
+    )
+    return any(tags) and not field.responses(READ_OPS)
 
 
-def _joined(fields: list[Field], are_named: bool) -> list[str]:
+def _tag_choices(fields: list[Field], are_named: bool) -> list[str]:
     """Return the choices for the tag field.
 
     Fields with recognized names are merged if no row fills more than one. For other fields, "no tag" is the first
     choice.
     """
     names = [field.name for field in fields]
-    rows = zip(*(field.answered for field in fields), strict=True)
+    rows = zip(*(field.in_completions for field in fields), strict=True)
     if not are_named:
         return ["", *names]
     return ["+".join(names)] if all(sum(tag is not None for tag in row) <= 1 for row in rows) else names
@@ -83,10 +87,10 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
 
     In many stores, version 0 means a missing object. In others, it is the first version.
     """
-    conditions = sample.having("ifmatch")
-    if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.builder.having("ifabsent"):
+    conditions = sample.field_for("ifmatch")
+    if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.builder.fields_for("ifabsent"):
         return
-    rows = zip(sample.kinds, sample.having("tag").answered, sample.proofs(), strict=True)
+    rows = zip(sample.kinds, sample.field_for("tag").in_completions, sample.proofs(), strict=True)
     found_value_at_zero = {proof is not None for kind, tag, proof in rows if kind in READ_OPS and tag_of(tag) == 0}
     if True in found_value_at_zero:
         choices = [""]
@@ -94,20 +98,22 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
         choices = [conditions.name]
     else:
         choices = [conditions.name, ""]
-    sample.builder.choose(f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices])
+    sample.builder.choose_fields(
+        f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices]
+    )
 
 
 def _condition_that_is_no_tag(sample: Sample) -> None:
     """`put expected_version=-1` is any version in ZooKeeper. Other stores write it for a missing object."""
     builder = sample.builder
-    conditions = sample.having("ifmatch")
+    conditions = sample.field_for("ifmatch")
     observed_tags = {
-        tag_of(tag) for tag, proof in zip(sample.having("tag").answered, sample.proofs(), strict=True) if proof
+        tag_of(tag) for tag, proof in zip(sample.field_for("tag").in_completions, sample.proofs(), strict=True) if proof
     }
-    has_creates = builder.having("ifabsent") or "create" in sample.present
-    for token, tag in sorted((option_token(tag), tag) for tag in _tags_in(conditions.inputs(_CHANGES)) - observed_tags):
+    has_creates = builder.fields_for("ifabsent") or "create" in sample.present_kinds
+    for token, tag in sorted((option_token(tag), tag) for tag in _tags_in(conditions.inputs(_UPDATES)) - observed_tags):
         is_negative = type(tag) is int and tag < 0
-        if user_meaning := builder.given_meaning("ifmatch", token, anywhere=False):
+        if user_meaning := builder.user_meaning("ifmatch", token, anywhere=False):
             builder.conditions[token] = user_meaning
         elif is_negative or token.lower() == "any":
             builder.conditions[token] = "null"
@@ -119,24 +125,24 @@ def _condition_that_is_no_tag(sample: Sample) -> None:
 
 def _condition_of_reads(sample: Sample) -> None:
     """`get if_none_match=t1` requests the content only if the object's tag has changed."""
-    fields = [field for field in sample.free("ifabsent") if field.inputs() and not field.inputs(_CHANGES)]
-    if not sample.builder.having("ifabsent"):
-        sample.give("ifabsent", fields[:1])
+    fields = [field for field in sample.free("ifabsent") if field.inputs() and not field.inputs(_UPDATES)]
+    if not sample.builder.fields_for("ifabsent"):
+        sample.assign("ifabsent", fields[:1])
 
 
 def _tags_without_expected_tags(sample: Sample) -> None:
     """`put etag=t1`, `get etag=t1`. Ask about the tags, unless the store has conditions and the name is unambiguous."""
     builder = sample.builder
-    kinds = {"get" if "head" in stems(kind) else kind for kind in sample.present}
-    if builder.having("ifmatch", "tag") or not kinds <= {"put", "write", "create", "delete", "get", "read"}:
+    kinds = {"get" if "head" in stems(kind) else kind for kind in sample.present_kinds}
+    if builder.fields_for("ifmatch", "tag") or not kinds <= {"put", "write", "create", "delete", "get", "read"}:
         return
-    has_conditions = builder.having("ifabsent") or "create" in kinds
+    has_conditions = builder.fields_for("ifabsent") or "create" in kinds
     named = _named_tags(sample)
-    if sure := [field for field in named if field.stem in _OF_ONE_OBJECT and has_conditions]:
-        choices = _joined(sure, are_named=True)
+    if sure := [field for field in named if field.stem in _PER_OBJECT_TAGS and has_conditions]:
+        choices = _tag_choices(sure, are_named=True)
     else:
-        choices = _joined([field for field in named if _reads_show_tags_of_writes(sample, field)], are_named=False)
-    builder.choose("which field holds the tags", [{"tag": name} for name in choices])
+        choices = _tag_choices([field for field in named if _reads_show_tags_of_writes(sample, field)], are_named=False)
+    builder.choose_fields("which field holds the tags", [{"tag": name} for name in choices])
 
 
 def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
@@ -144,30 +150,37 @@ def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
 
     With a vague field name, half of the read tags must match writes.
     """
-    rows = [*zip(sample.joined(sample.builder.having("key")), map(tag_of, field.answered), sample.kinds, strict=True)]
-    written_tags = {(key, tag) for key, tag, kind in rows if tag and kind in _CHANGES}
-    read_tags = {(key, tag) for key, tag, kind in rows if tag and kind not in _CHANGES}
-    if field.stem in _OF_ONE_OBJECT:
+    rows = [
+        *zip(
+            sample.joined(sample.builder.fields_for("key")),
+            map(tag_of, field.in_completions),
+            sample.kinds,
+            strict=True,
+        )
+    ]
+    written_tags = {(key, tag) for key, tag, kind in rows if tag and kind in _UPDATES}
+    read_tags = {(key, tag) for key, tag, kind in rows if tag and kind not in _UPDATES}
+    if field.stem in _PER_OBJECT_TAGS:
         return bool(written_tags and read_tags)
-    is_constant = len(field.answers()) == 1  # it may be the version of the recorder
+    is_constant = len(field.responses()) == 1  # it may be the version of the recorder
     return 2 * len(read_tags & written_tags) >= len(read_tags) > 0 and not is_constant
 
 
 def guess_tags(preview: FilePreview) -> bool:
     """Mirrors `_tags_without_expected_tags`: an `etag` may be checked even without a condition."""
-    return any(stem(field) in _OF_ONE_OBJECT for field in preview.unused)
+    return any(stem(field) in _PER_OBJECT_TAGS for field in preview.unused)
 
 
 def _flag_for_a_met_condition(sample: Sample) -> None:
     """`put if_match=t1 applied=false`."""
-    if sample.builder.having("ifabsent", "ifmatch") or not sample.present.isdisjoint(CONDITIONAL):
-        sample.give("swapped", [field for field in sample.free("swapped") if field.answers() <= {False, True}][:1])
+    if sample.builder.fields_for("ifabsent", "ifmatch") or not sample.present_kinds.isdisjoint(CONDITIONAL):
+        sample.assign("swapped", [field for field in sample.free("swapped") if field.responses() <= {False, True}][:1])
 
 
 def _head_is_a_get(sample: Sample) -> None:
     """`HeadObject etag=t1` is a get that does not return the content."""
     builder = sample.builder
-    head_requests = [f for f in builder.names if builder.having("tag") and "head" in stems(f)]
+    head_requests = [f for f in builder.names if builder.fields_for("tag") and "head" in stems(f)]
     for f in head_requests:
         builder.names[f] = builder.options.get(("f", f), "get")
 
@@ -175,25 +188,25 @@ def _head_is_a_get(sample: Sample) -> None:
 def _only_empty_contents(sample: Sample) -> None:
     """`get body="" etag=t1`. If no other field has the contents of gets, the input field also holds the responses."""
     builder = sample.builder
-    inputs = sample.having("input")
+    inputs = sample.field_for("input")
     if (
-        not builder.having("tag")
-        or builder.having("output", "value")
+        not builder.fields_for("tag")
+        or builder.fields_for("output", "value")
         or builder.invocations
-        or builder.is_given("input")
+        or builder.is_user_specified("input")
     ):
         return
-    cells = values_at(sample.table.first(builder.having("input"), sample.leaves), sample.rows[1])
+    cells = values_at(sample.table.first_filled(builder.fields_for("input"), sample.leaves), sample.rows[1])
     is_empty = any(cell == "" and kind in READ_OPS for cell, kind in zip(cells, sample.kinds, strict=True))
-    if is_empty and not any(field.answers(READ_OPS) & inputs.inputs(PUTS) for field in sample.free()):
-        builder.give("value", *builder.fields.pop("input"))
+    if is_empty and not any(field.responses(READ_OPS) & inputs.inputs(PUTS) for field in sample.free()):
+        builder.assign("value", *builder.fields.pop("input"))
 
 
 def _tagged_reads_and_writes(sample: Sample) -> None:
     """`write etag=t1` and `read etag=t1` are a put and a get of an object, since a register has no tags."""
     builder = sample.builder
     ours = {"read": "get", "write": "put"}
-    if builder.having("tag") and not builder.having("ifmatch"):
+    if builder.fields_for("tag") and not builder.fields_for("ifmatch"):
         builder.names |= {
             f: builder.options.get(("f", f), ours[kind]) for f, kind in builder.names.items() if kind in ours
         }
@@ -219,7 +232,7 @@ def _named_tags(sample: Sample) -> list[Field]:
     """Return the fields named like tags, including those nested in a free map such as `headers`."""
     builder = sample.builder
     inner = [name for name in builder.free(sample.table.raw) if name.rpartition(".")[0] in builder.free(sample.leaves)]
-    return [field for field in (*sample.free(), *map(sample.field, inner)) if field.stem in TAGS and field.answers()]
+    return [field for field in (*sample.free(), *map(sample.field, inner)) if field.stem in TAGS and field.responses()]
 
 
 def _tags_in(cells: set[Any]) -> set[Any]:

@@ -7,51 +7,51 @@ from ..vocabulary import WRITE_OPS, stems, words
 from .hints import types
 from .response_index import ResponseIndex
 
-_COUNTED: Final = {
+_COUNT_LABELS: Final = {
     "add": "whether the element was new",
     "put": "whether the key was new",
     "write": "whether the key was new",
     "delete": "whether the key existed",
     **dict.fromkeys(("append", "enqueue", "push"), "the new length"),
 }
-_OF_REDIS: Final = words("sadd hset rpush del hdel")
+_REDIS_COMMANDS: Final = words("sadd hset rpush del hdel")
 
 
 def counts_in_responses(index: ResponseIndex, f: str) -> None:
     """`SADD → 1` may say that the element was new, and `RPUSH → 3` that the queue has three elements."""
     builder = index.builder
     kind = index.names[f]
-    if kind not in _COUNTED or (index.is_sum(f) and stems(f)[0] not in _OF_REDIS):
+    if kind not in _COUNT_LABELS or (index.updates_counter(f) and stems(f)[0] not in _REDIS_COMMANDS):
         return
 
-    meaning = builder.given_meaning(f, ALL, anywhere=False)
+    meaning = builder.user_meaning(f, ALL, anywhere=False)
     subject = f"what the responses to {f} mean"
     key = ("answers", f"{option_token(f)}:{ALL}")
-    numbers = {response for response in index.said[f] if isinstance(response, int)}
+    numbers = {response for response in index.responses[f] if isinstance(response, int)}
     may_count = meaning is None and _may_count(index, f, numbers)
-    if may_count and not any(builder.given_meaning(f, option_token(number)) for number in numbers):
-        choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
-        builder.questions[subject] = Ambiguity(subject, choices, only_adds=True)
+    if may_count and not any(builder.user_meaning(f, option_token(number)) for number in numbers):
+        choices = {"only success": {key: "ok"}, _COUNT_LABELS[kind]: {key: COUNT}}
+        builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
         meaning = "ok"
     # For a missing key, memcached returns a different word.
-    elif meaning is None and kind == "delete" and index.said[f] == {"DELETED"}:
+    elif meaning is None and kind == "delete" and index.responses[f] == {"DELETED"}:
         deleted_key = ("answers", f"{option_token(f)}:DELETED")
-        choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT, deleted_key: "1"}}
-        builder.questions[subject] = Ambiguity(subject, choices, only_adds=True)
+        choices = {"only success": {key: "ok"}, _COUNT_LABELS[kind]: {key: COUNT, deleted_key: "1"}}
+        builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
 
     if meaning in ("ok", COUNT):
-        builder.answers.setdefault(f, {})[ALL] = meaning
-        if meaning == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
-            index.said[f] -= numbers  # none of them reports a failure
+        builder.responses.setdefault(f, {})[ALL] = meaning
+        if meaning == COUNT or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
+            index.responses[f] -= numbers  # none of them reports a failure
 
 
 def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
     kind = responses.names[f]
-    if not numbers or not responses.kinds.isdisjoint(("put-if", "delete-if")) or responses.builder.having("tag"):
+    if not numbers or not responses.kinds.isdisjoint(("put-if", "delete-if")) or responses.builder.fields_for("tag"):
         return False
     if kind == "delete":
         return _may_count_deleted(responses, f, numbers)
-    if stems(f)[0] in _OF_REDIS:
+    if stems(f)[0] in _REDIS_COMMANDS:
         return True
 
     echoes_inputs = all(argument == response for argument, response in responses.pairs(f) if type(response) is int)
@@ -75,10 +75,10 @@ def _may_count_deleted(responses: ResponseIndex, f: str, numbers: set[int]) -> b
         return False
     confirmations = {
         repr(response)
-        for name in responses.named(WRITE_OPS - {"create", "append"})
-        for response in responses.said[name]
+        for name in responses.names_of(WRITE_OPS - {"create", "append"})
+        for response in responses.responses[name]
     }
     are_informative = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
-    is_of_redis = stems(f)[0] in _OF_REDIS and types(numbers) == {int}
+    is_of_redis = stems(f)[0] in _REDIS_COMMANDS and types(numbers) == {int}
     has_placeholders = "0" in confirmations and stems(f)[0] != "hdel"  # Go records 0 for every operation.
     return are_informative or (is_of_redis and not has_placeholders)

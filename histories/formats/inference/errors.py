@@ -9,11 +9,11 @@ from typing import Final
 
 from ...field_mapping import MEANINGS, OTHER, OWN, Ambiguity, option_token
 from ..error_texts import is_lost, is_silent_on_key
-from ..vocabulary import MUTATING_OPS, READ_OPS, TAKING, UNSPECIFIC, is_known_word, stems
-from .draft import MappingBuilder
-from .response_index import TESTING
+from ..vocabulary import MUTATING_OPS, READ_OPS, REMOVING_READS, UNSPECIFIC, is_known_word, stems
+from .builder import MappingBuilder
+from .response_index import TESTING_OPS
 
-_NAMED: Final = 4
+_MAX_NAMED_ERRORS: Final = 4
 """If an operation has more ambiguous errors than this, the option refers to all of them as `<other>`."""
 
 
@@ -22,21 +22,21 @@ def is_unspecific(error: object) -> bool:
     return stems(str(error))[0] in UNSPECIFIC
 
 
-def answers_in(error: object, kind: str) -> Sequence[str]:
+def definite_meanings(error: object, kind: str) -> Sequence[str]:
     """Return the definite meanings that the error may have for this operation kind."""
     if is_lost(error) or (is_known_word(error) and not is_unspecific(error)):
         return []
     if kind in READ_OPS - {"generate", "size"}:
         meanings = [] if is_silent_on_key(error) else ["absent"]
-        return [*meanings, "fail"] if kind in TAKING else meanings
-    if kind in TESTING and not is_silent_on_key(error):
+        return [*meanings, "fail"] if kind in REMOVING_READS else meanings
+    if kind in TESTING_OPS and not is_silent_on_key(error):
         return ["fail", "false"]
     if kind == "delete" and not is_silent_on_key(error):
         return ["fail", "absent"]
     return ["fail"] if kind in MUTATING_OPS | {"txn", OWN} else []
 
 
-class DoubtfulErrors:
+class AmbiguousErrors:
     """Collects the errors that may be definite results, and combines them into one ambiguity.
 
     A definite result only adds constraints. A history that is valid with all errors as results is therefore valid with
@@ -47,20 +47,20 @@ class DoubtfulErrors:
         self.builder = builder
         self.meanings: dict[str, dict[str, Sequence[str]]] = {}
 
-    def decide(self, f: str, said: str, meanings: Sequence[str]) -> str:
+    def decide(self, f: str, token: str, meanings: Sequence[str]) -> str:
         """Return the user's meaning for `<other>` if there is one. Otherwise, record the error and return its first
         meaning.
         """
-        if user_meaning := self.builder.given_meaning(f, OTHER):
+        if user_meaning := self.builder.user_meaning(f, OTHER):
             return user_meaning
-        self.meanings.setdefault(f, {})[said] = meanings
+        self.meanings.setdefault(f, {})[token] = meanings
         return meanings[0]
 
     def ask(self) -> None:
         """Record the ambiguity. Choice n gives each error its nth meaning, or its last if it has fewer."""
         entries: dict[str, Sequence[str]] = {}
         for f, errors in self.meanings.items():
-            named = errors if len(errors) <= _NAMED else {OTHER: max(errors.values(), key=len)}
+            named = errors if len(errors) <= _MAX_NAMED_ERRORS else {OTHER: max(errors.values(), key=len)}
             entries |= {f"{option_token(f)}:{token}": meanings for token, meanings in named.items()}
         choices = {}
         for index in range(max(map(len, entries.values()), default=0)):
@@ -70,8 +70,10 @@ class DoubtfulErrors:
         if len(choices) > 1:
             # For a read, `fail` and `info` both drop the operation. For an update, `fail` is the stronger claim.
             firsts = ((f, meanings[0]) for f, errors in self.meanings.items() for meanings in errors.values())
-            only_adds = all(first == "info" or self.builder.names.get(f) in READ_OPS - TAKING for f, first in firsts)
-            self.builder.questions[self._subject()] = Ambiguity(self._subject(), choices, only_adds=only_adds)
+            only_adds = all(
+                first == "info" or self.builder.names.get(f) in READ_OPS - REMOVING_READS for f, first in firsts
+            )
+            self.builder.ambiguities[self._subject()] = Ambiguity(self._subject(), choices, only_adds=only_adds)
 
     def _subject(self) -> str:
         first, *others = sorted({token for errors in self.meanings.values() for token in errors})

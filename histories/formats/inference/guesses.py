@@ -24,5 +24,5 @@ RULES: Final = (
 
 def needs_inference(preview: FilePreview, records: int) -> bool:
     """Return whether any rule calls for full inference. `records` is the number of records in the file."""
-    unused = [field for field in preview.unused if not unknown_fields.is_inert(preview, field, records)]
+    unused = [field for field in preview.unused if not unknown_fields.is_irrelevant(preview, field, records)]
     return any_holds(RULES, replace(preview, unused=unused))

@@ -4,7 +4,7 @@ import re
 from collections.abc import Collection, Iterable
 from typing import Any, Final
 
-from ..vocabulary import INVOKE, TAKEN, is_blank, parts_of, stems
+from ..vocabulary import INVOKE, LOCK_HELD_TOKENS, is_blank, parts_of, stems
 
 _NEGATIVE: Final = (
     r"\b(?:no|not|non|never|cannot|too|bad|wrong|invalid|only|down|full|busy|lost|hung|nack|stuck|exceeded|exhausted"
@@ -17,17 +17,17 @@ def is_negative(value: object) -> bool:
     return isinstance(value, str) and re.search(_NEGATIVE, " ".join(parts_of(value))) is not None
 
 
-def invokes(said: object) -> bool:
+def is_invocation_word(token: object) -> bool:
     """Whether this is a known word for an invocation."""
-    return isinstance(said, str) and not INVOKE.isdisjoint(stems(said))
+    return isinstance(token, str) and not INVOKE.isdisjoint(stems(token))
 
 
-def is_taken(value: object) -> bool:
+def means_lock_held(value: object) -> bool:
     """Return whether the token means that a lock is held."""
-    return stems(str(value))[0] in TAKEN
+    return stems(str(value))[0] in LOCK_HELD_TOKENS
 
 
-def proves_answer(value: Any, written: Collection[Any]) -> bool:
+def proves_success(value: Any, written: Collection[Any]) -> bool:
     """Return whether the value proves that a read succeeded. Failed reads often record 0, -1 or a status word."""
     if type(value) is str:
         return value in written and not is_blank(value)

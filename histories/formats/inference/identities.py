@@ -4,15 +4,24 @@ from collections.abc import Collection
 from typing import Final
 
 from ...field_mapping import UnsupportedChoice, field_option
-from ..field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, TAGS, stem
+from ..field_names import (
+    CONTEXT_FIELDS,
+    IGNORABLE_FIELDS,
+    MACHINES,
+    NAMESPACES,
+    NUMBERED_NAMESPACES,
+    STANDARD_NAMES,
+    TAGS,
+    stem,
+)
 from ..mapping.urls import Url, holds_urls, objects_in, parse
-from ..vocabulary import MUTATING_OPS, OF_HASHES, stems, words
+from ..vocabulary import MUTATING_OPS, REDIS_HASH_COMMANDS, stems, words
 from .hints import types
 from .intervals import overlap
 from .sample import Field, Sample
 
 _SETTINGS: Final = (
-    IGNORABLE_FIELDS | CIRCUMSTANCES | words("consistent quorum sync wait w dw pw refresh pretty token node")
+    IGNORABLE_FIELDS | CONTEXT_FIELDS | words("consistent quorum sync wait w dw pw refresh pretty token node")
 )
 """Parameters of a request that do not change what it does to the object."""
 
@@ -40,23 +49,23 @@ def _choose(sample: Sample, meaning: str) -> None:
     """Choose the most likely field. Merge it with fields that are never filled in the same row, or ask about its
     rivals.
     """
-    fields = [field for field in sample.free(meaning) if not field.is_thing]
+    fields = [field for field in sample.free(meaning) if not field.has_ambiguous_name]
     fields = [field for field in fields if not _are_endpoints(sample, field, has_rivals=len(fields) > 1)]
-    if not fields or sample.builder.having(meaning):
+    if not fields or sample.builder.fields_for(meaning):
         return
-    best, *rest = sorted(fields, key=_doubtfulness)
+    best, *rest = sorted(fields, key=_sort_key)
     others = [field.name for field in rest if field.inputs()]
     if disjoint := [name for name in others if all(None in pair for pair in sample.joined([best.name, name]))]:
         choices = ["+".join((best.name, *disjoint))]
     else:
-        rivals = [] if best.stem in OFFICIAL else others
+        rivals = [] if best.stem in STANDARD_NAMES else others
         choices = [best.name, *(name for name in rivals if not sample.determines([best.name], name))]
-    sample.builder.choose(f"which field is the {meaning}", [{meaning: field} for field in choices])
+    sample.builder.choose_fields(f"which field is the {meaning}", [{meaning: field} for field in choices])
 
 
-def _doubtfulness(field: Field) -> tuple[bool, bool]:
+def _sort_key(field: Field) -> tuple[bool, bool]:
     """Return a sort key that ranks constant fields, and then fields with gaps, as less likely."""
-    return len(field.inputs()) <= 1 and field.stem not in OFFICIAL, None in field.asked
+    return len(field.inputs()) <= 1 and field.stem not in STANDARD_NAMES, None in field.in_invocations
 
 
 def _urls_in(field: Field, kinds: Collection[str] | None = None) -> set[Url]:
@@ -69,21 +78,25 @@ def _are_endpoints(sample: Sample, field: Field, *, has_rivals: bool) -> bool:
     """Return whether the field has URLs such as `/v3/kv/put`, which name the operation instead of the object."""
     if not any(url.ends_with_operation or url.others for url in _urls_in(field)):
         return False
-    return has_rivals or len({*objects_in(field.asked, sample.kinds)}) <= 1
+    return has_rivals or len({*objects_in(field.in_invocations, sample.kinds)}) <= 1
 
 
 def _key_in_the_name_of_the_operation(sample: Sample) -> None:
     """`url=/kv/a/get`, and no other field for the operation or the key."""
-    field = sample.having("f")
-    if not sample.builder.having("key") and _urls_in(field) and len({*objects_in(field.asked, field.asked)}) > 1:
-        sample.builder.give("key", *sample.builder.having("f"))
+    field = sample.field_for("f")
+    if (
+        not sample.builder.fields_for("key")
+        and _urls_in(field)
+        and len({*objects_in(field.in_invocations, field.in_invocations)}) > 1
+    ):
+        sample.builder.assign("key", *sample.builder.fields_for("f"))
 
 
 def _unexplained_parts_of_urls(sample: Sample) -> None:
     """`PUT /kv/a?cas=7` may have a condition, and `GET /kv/a?version=3` may ask for an old value."""
     builder = sample.builder
-    keys = [*map(sample.field, builder.having("key"))]
-    if builder.is_given("key"):
+    keys = [*map(sample.field, builder.fields_for("key"))]
+    if builder.is_user_specified("key"):
         return
     for field in keys or sample.free("key"):
         urls = _urls_in(field)
@@ -100,20 +113,20 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
 def _space_of_keys(sample: Sample) -> None:
     """`table=users key=1` and `table=orders key=1` are two objects."""
     builder = sample.builder
-    if builder.is_given("key"):
+    if builder.is_user_specified("key"):
         return
     for field in sample.free():
         values = field.inputs()
-        is_space = field.stem in NUMBERED_SPACES or (field.stem in SPACES and int not in types(values))
+        is_space = field.stem in NUMBERED_NAMESPACES or (field.stem in NAMESPACES and int not in types(values))
         if is_space and 1 < len(values) < len(sample.kinds):
-            things = [other.name for other in sample.free("key") if other.is_thing and sample.free("value")]
-            builder.fields["key"] = (field.name, *(builder.having("key") or things[:1]))
+            things = [other.name for other in sample.free("key") if other.has_ambiguous_name and sample.free("value")]
+            builder.fields["key"] = (field.name, *(builder.fields_for("key") or things[:1]))
 
 
 def _field_of_a_hash(sample: Sample) -> None:
     """`HSET key=u1 field=a` and `HSET key=u1 field=b` are two objects."""
-    if all(stems(f)[0] in OF_HASHES for f in sample.functions) and not sample.builder.is_for_own_model:
-        sample.give("key", [field for field in sample.free() if field.stem in ("hash", "field")])
+    if all(stems(f)[0] in REDIS_HASH_COMMANDS for f in sample.functions) and not sample.builder.is_for_own_model:
+        sample.assign("key", [field for field in sample.free() if field.stem in ("hash", "field")])
 
 
 def _machine_of_clients(sample: Sample) -> None:
@@ -122,7 +135,7 @@ def _machine_of_clients(sample: Sample) -> None:
     if builder.invocations:
         return
     for field in sample.free():
-        client = builder.having("client")
+        client = builder.fields_for("client")
         if field.stem not in MACHINES | {"host"} or not client or sample.determines(client, field.name):
             continue
         machine_and_client = [field.name, *client]
@@ -130,17 +143,17 @@ def _machine_of_clients(sample: Sample) -> None:
         overlap_after = overlap(sample.joined(machine_and_client), sample.invoked, sample.completed)
         explains_overlap = overlap_before > 0 and overlap_after == 0
         if field.stem != "host" or builder.fields.get("node") == () or explains_overlap:
-            builder.choose(f"what `{field.name}` is", [{"client": "+".join(machine_and_client)}])
-        elif "release" in sample.present:  # it matters who holds a lock
-            builder.choose(
+            builder.choose_fields(f"what `{field.name}` is", [{"client": "+".join(machine_and_client)}])
+        elif "release" in sample.present_kinds:  # it matters who holds a lock
+            builder.choose_fields(
                 f"what `{field.name}` is", [{"client": "+".join(names)} for names in (client, machine_and_client)]
             )
 
 
 def _named_server(sample: Sample) -> None:
     """`node=n1` is the server if there is a client field. Otherwise, it may be the client."""
-    if sample.builder.having("client"):
-        sample.give("node", sample.free("node")[:1])
+    if sample.builder.fields_for("client"):
+        sample.assign("node", sample.free("node")[:1])
 
 
 RULES: Final = (

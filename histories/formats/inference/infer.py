@@ -4,8 +4,8 @@ from typing import TYPE_CHECKING
 
 from ...field_mapping import NO_OPTIONS, FieldMapping, Options
 from ...history import History
-from .draft import MappingBuilder
-from .responses import infer_answers
+from .builder import MappingBuilder
+from .responses import infer_responses
 
 if TYPE_CHECKING:
     from ..rows.table import Table
@@ -18,8 +18,8 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
     """
     if isinstance(records, History):
         builder = MappingBuilder(options, records.reading or FieldMapping())
-        infer_answers(builder, records)
-        return builder.reading()
+        infer_responses(builder, records)
+        return builder.build()
     from ..mapping.operations import operations_of  # known formats need none of these modules
     from .fields import infer_fields
     from .layout import infer_layout
@@ -31,5 +31,5 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
     for step in (infer_layout, infer_fields, infer_spellings, infer_rounding, infer_outcomes):
         step(builder, records)
     builder.is_jepsen = records.format == "jepsen" and builder.invocations == ("invoke",)
-    infer_answers(builder, operations_of(builder.reading(), records))
-    return builder.reading()
+    infer_responses(builder, operations_of(builder.build(), records))
+    return builder.build()

@@ -15,16 +15,25 @@ from splitbrain.errors import HistoryError
 from splitbrain.support.units import MILLISECOND
 
 from ...field_mapping import field_option
-from ..field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, OFFICIAL, candidate_meanings, named, stem
-from ..parsers.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, resolution, span, unit_of
+from ..field_names import CONTEXT_FIELDS, IGNORABLE_FIELDS, STANDARD_NAMES, candidate_meanings, fields_suggesting, stem
+from ..parsers.times import (
+    duration_ns,
+    is_missing_time,
+    is_recent,
+    is_since_1970,
+    is_time,
+    nanoseconds,
+    resolution,
+    unit_of,
+)
 from ..rows.table import Table, values_at
 from ..vocabulary import UNITS, known_meaning, normalize_name, parts_of
-from .draft import MappingBuilder
-from .rounding import MEASURED
-from .rules import Choices, first
+from .builder import MappingBuilder
+from .rounding import MIN_MEASURED_OPERATIONS
+from .rules import Choices, first_result
 
 
-class Intervals:
+class IntervalSearch:
     """Searches a table for time fields. This runs before the records are grouped into operations."""
 
     def __init__(self, builder: MappingBuilder, table: Table) -> None:
@@ -32,43 +41,43 @@ class Intervals:
         self.table = table
         self.columns = {field: table.column(field, table.raw) for field in table.raw if table.types[field] != {dict}}
 
-    def missing(self, what: str, option: str) -> HistoryError:
+    def missing_field_error(self, what: str, option: str) -> HistoryError:
         """Build the error for a required field that was not found."""
         why = f"cannot find a field for {what}: pass --fields {option} (available fields: {', '.join(self.columns)})"
         return HistoryError(why, self.table.source.path)
 
     def candidates(self, meaning: str, fits: Callable[[str], object]) -> list[str]:
         """Return the field that the user specified, or otherwise the free fields whose names and values fit."""
-        if self.builder.is_given(meaning):
-            return self.builder.having(meaning)[:1]
-        return [field for field in named(meaning, self.builder.free(self.columns)) if fits(field)]
+        if self.builder.is_user_specified(meaning):
+            return self.builder.fields_for(meaning)[:1]
+        return [field for field in fields_suggesting(meaning, self.builder.free(self.columns)) if fits(field)]
 
     def times(self, field: str, rows: Sequence[int]) -> list[Any]:
         """Return a field's times, with numbers unscaled and dates in nanoseconds.
 
         Return [] if it holds other values.
         """
-        values = [None if never_came(cell) else cell for cell in values_at(self.table.column(field), rows)]
+        values = [None if is_missing_time(cell) else cell for cell in values_at(self.table.column(field), rows)]
         try:
             return [value if type(value) in (int, float, type(None)) else nanoseconds(value, 1) for value in values]
         except HistoryError:
             return []
 
-    def interval(self, rows: Sequence[int], *, by_name: bool) -> bool:
+    def find_interval(self, rows: Sequence[int], *, by_name: bool) -> bool:
         """Find two times, or a time and a duration, in each record. With `by_name`, the call needs a known name."""
         time_fields = _TimeFields(self, rows, by_name=by_name)
-        if by_name and not time_fields.calls and not self.builder.having("return"):
+        if by_name and not time_fields.calls and not self.builder.fields_for("return"):
             return False
-        choices = first(RULES, time_fields) or []
-        self.builder.choose("which fields hold the times", choices)
+        choices = first_result(RULES, time_fields) or []
+        self.builder.choose_fields("which fields hold the times", choices)
         if choices:
-            self.units(rows, time_fields.clients)
+            self.infer_units(rows, time_fields.clients)
         return bool(choices)
 
-    def _timed(self, fields: Iterable[str], rows: Sequence[int], clients: Sequence[Any]) -> list[tuple[Any, ...]]:
+    def _timings(self, fields: Iterable[str], rows: Sequence[int], clients: Sequence[Any]) -> list[tuple[Any, ...]]:
         """The client, the time and the duration of each operation that ended."""
         cells = zip(clients, *(values_at(self.table.column(field), rows) for field in fields), strict=True)
-        return [timing for timing in cells if not any(map(never_came, timing[1:]))]
+        return [timing for timing in cells if not any(map(is_missing_time, timing[1:]))]
 
     def is_sequential(self, fields: dict[str, str], rows: Sequence[int], clients: Sequence[Any]) -> bool:
         """Return whether no client has overlapping operations.
@@ -76,18 +85,22 @@ class Intervals:
         `fields` names a call or return time, then a duration.
         """
         (clock, time_field), (_, duration_field) = fields.items()
-        timed = self._timed(fields.values(), rows, clients)
+        timed = self._timings(fields.values(), rows, clients)
         unit = normalize_name(time_field)[1] or unit_of([time for _, time, _ in timed])
         units = {clock: unit, "duration": normalize_name(duration_field)[1] or unit} | self.builder.units
-        return not timed or _load(timed, units, clock, tolerance=0, slack=_slack(timed, units, clock)) is not None
+        return (
+            not timed
+            or _mean_concurrency(timed, units, clock, tolerance=0, slack=_rounding_slack_ns(timed, units, clock))
+            is not None
+        )
 
-    def units(self, rows: Sequence[int], clients: Sequence[Any]) -> None:
+    def infer_units(self, rows: Sequence[int], clients: Sequence[Any]) -> None:
         """Find the units of the times. Where a duration is added to a time, the verdict depends on them."""
         builder = self.builder
         fields = {
-            meaning: builder.having(meaning)[0]
+            meaning: builder.fields_for(meaning)[0]
             for meaning in ("time", "call", "return", "duration")
-            if builder.having(meaning)
+            if builder.fields_for(meaning)
         }
         stated = {meaning: builder.units.get(meaning) or normalize_name(field)[1] for meaning, field in fields.items()}
         clocks = [meaning for meaning in fields if meaning != "duration"]
@@ -96,14 +109,14 @@ class Intervals:
         )
         builder.units = {meaning: unit or usual for meaning, unit in stated.items()}
         if "duration" in fields and len(clocks) == 1:
-            self._doubt_units(self._timed(fields.values(), rows, clients), clocks[0], stated)
+            self._ask_about_units(self._timings(fields.values(), rows, clients), clocks[0], stated)
 
     def _unit_by_size(self, fields: Sequence[str]) -> str:
         rows = zip(*map(self.table.column, fields), strict=True)
-        times = [time for row in rows for time in row if time and not never_came(time)]
+        times = [time for row in rows for time in row if time and not is_missing_time(time)]
         return unit_of(times, self.table.count_times(fields))
 
-    def _doubt_units(self, timed: Sequence[tuple[Any, ...]], clock: str, stated: dict[str, str]) -> None:
+    def _ask_about_units(self, timed: Sequence[tuple[Any, ...]], clock: str, stated: dict[str, str]) -> None:
         """Choose the unit of the time or the duration if it is not stated, and ask about the plausible alternatives."""
         if len(timed) <= 1:
             return
@@ -114,13 +127,13 @@ class Intervals:
         if stated[ambiguous] or (ambiguous == clock and is_since_1970(time, usual)):
             return
 
-        loads = {unit: _load(timed, builder.units | {ambiguous: unit}, clock) for unit in (usual, *UNITS)}
+        loads = {unit: _mean_concurrency(timed, builder.units | {ambiguous: unit}, clock) for unit in (usual, *UNITS)}
         possible = {unit: load for unit, load in loads.items() if load is not None}
         facts = _Units(usual, possible, time if ambiguous == clock else None)
-        likely = first(UNIT_RULES, facts) or [usual]
+        likely = first_result(UNIT_RULES, facts) or [usual]
         likely += [unit for rule in FURTHER_UNIT_RULES for unit in rule(facts) if unit not in likely]
 
-        name = builder.having(ambiguous)[0]
+        name = builder.fields_for(ambiguous)[0]
         builder.units[ambiguous] = likely[0]
         builder.ask(f"the unit of `{name}`", {unit: field_option(ambiguous, name, unit=unit) for unit in likely})
 
@@ -128,22 +141,24 @@ class Intervals:
 class _TimeFields:
     """The fields that may hold the times of these rows, by their names and their values."""
 
-    def __init__(self, search: Intervals, rows: Sequence[int], *, by_name: bool) -> None:
+    def __init__(self, search: IntervalSearch, rows: Sequence[int], *, by_name: bool) -> None:
         self.search = search
         self.builder = search.builder
         self.rows = rows
         self.by_name = by_name
         self.values = cache(lambda field: values_at(search.table.column(field), rows))
         self.times = cache(lambda field: search.times(field, rows))
-        varied = search.candidates("client", lambda field: len({*self.values(field)}) > 1 or stem(field) in OFFICIAL)
-        self.clients = values_at(search.table.first(varied[:1]), rows)
+        varied = search.candidates(
+            "client", lambda field: len({*self.values(field)}) > 1 or stem(field) in STANDARD_NAMES
+        )
+        self.clients = values_at(search.table.first_filled(varied[:1]), rows)
         self.calls = search.candidates("call", self.may_be_call)
         self.ends = search.candidates("return", lambda field: not self._holds_status_codes(field))
 
     @cached_property
     def sure_ends(self) -> list[str]:
         """The end fields that hold times and whose names are unambiguous."""
-        ends = [field for field in self.ends if self.builder.is_given("return") or _has_one_meaning(field)]
+        ends = [field for field in self.ends if self.builder.is_user_specified("return") or _has_one_meaning(field)]
         return [field for field in ends if self.times(field) or any(map(is_time, self.values(field)))]
 
     @cached_property
@@ -155,16 +170,18 @@ class _TimeFields:
             for f in free
             if candidate_meanings(f).keys() <= {"time", "call", "return"} and stem(f) not in IGNORABLE_FIELDS
         ]
-        return [field for field in clocks if CIRCUMSTANCES.isdisjoint(parts_of(field)) and self.times(field)]
+        return [field for field in clocks if CONTEXT_FIELDS.isdisjoint(parts_of(field)) and self.times(field)]
 
     @cached_property
     def durations(self) -> list[str]:
         """The fields that are named like durations, or else those whose names only give a unit."""
-        fields = named("duration", self.builder.free(self.search.columns))
+        fields = fields_suggesting("duration", self.builder.free(self.search.columns))
         fields = fields or [
             field for field in self.clocks if normalize_name(field)[1] and not candidate_meanings(field)
         ]
-        return self.builder.having("duration") or [field for field in fields if any(map(is_time, self.values(field)))]
+        return self.builder.fields_for("duration") or [
+            field for field in fields if any(map(is_time, self.values(field)))
+        ]
 
     def may_be_call(self, field: str) -> bool:
         """Return whether over 90% of the values are times. One suffices in a gapless `call` or `start` column."""
@@ -173,14 +190,14 @@ class _TimeFields:
 
     def is_ordered(self, call: str, end: str) -> bool:
         """Whether no operation ends before its call, and some end after it."""
-        both = self._both(call, end)
+        both = self._time_pairs(call, end)
         return not any(a > b for a, b in both) and not all(a == b for a, b in both)
 
     def is_interval(self, call: str, end: str) -> bool:
         """Return whether the fields are ordered, use the same clock, and give no client overlapping operations."""
         if not self.is_ordered(call, end):
             return False
-        both = self._both(call, end)
+        both = self._time_pairs(call, end)
         are_close = min(b for _, b in both) <= max(a for a, _ in both) and 2 * len(both) >= len(self.rows)
         return are_close and not overlap(self.clients, self.times(call), self.times(end))
 
@@ -188,7 +205,7 @@ class _TimeFields:
         """The pairs of these fields that are intervals."""
         return [pair for pair in product(calls, ends) if self.is_interval(*pair)]
 
-    def _both(self, call: str, end: str) -> list[tuple[Any, Any]]:
+    def _time_pairs(self, call: str, end: str) -> list[tuple[Any, Any]]:
         return [(a, b) for a, b in zip(self.times(call), self.times(end), strict=False) if a is not None and b]
 
     def _holds_status_codes(self, field: str) -> bool:
@@ -202,9 +219,9 @@ def _named_call_and_return(fields: _TimeFields) -> Choices:
         return None
     call = fields.calls[0]
     pairs = [(call, fields.sure_ends[0])]
-    if stem(call) not in OFFICIAL and not re.search("mono|perf", stem(call)):
+    if stem(call) not in STANDARD_NAMES and not re.search("mono|perf", stem(call)):
         pairs += [pair for pair in fields.intervals(fields.calls, fields.sure_ends) if pair != pairs[0]]
-    if not any(fields.is_interval(*pair) or stem(pair[0]) in OFFICIAL for pair in pairs):  # a name may mislead
+    if not any(fields.is_interval(*pair) or stem(pair[0]) in STANDARD_NAMES for pair in pairs):  # a name may mislead
         pairs += fields.intervals(filter(fields.may_be_call, fields.clocks), fields.sure_ends)
     return _as_choices(pairs)
 
@@ -216,13 +233,15 @@ def _ambiguous_return(fields: _TimeFields) -> Choices:
 
 def _unnamed_clocks(fields: _TimeFields) -> Choices:
     """`a` and `b`: any two clocks that form an interval. If a duration is recorded too, they must agree with it."""
-    if fields.builder.having("duration"):
+    if fields.builder.fields_for("duration"):
         return None
-    recorded = named("duration", fields.durations)
+    recorded = fields_suggesting("duration", fields.durations)
     clocks = [field for field in fields.clocks if not (recorded and "time" in candidate_meanings(field))]
     pairs = fields.intervals(fields.calls or filter(fields.may_be_call, clocks), fields.sure_ends or clocks)
     if recorded:
-        pairs = [(a, b) for a, b in pairs if _measure(fields.times(a), fields.times(b), fields.values(recorded[0]))]
+        pairs = [
+            (a, b) for a, b in pairs if _matches_durations(fields.times(a), fields.times(b), fields.values(recorded[0]))
+        ]
     return _as_choices(pairs)
 
 
@@ -236,7 +255,7 @@ def _merely_ordered(fields: _TimeFields) -> Choices:
 
 def _time_and_duration(fields: _TimeFields) -> Choices:
     """`timestamp` and `latency`. The time may be the call or the return."""
-    stamps = named("time", fields.clocks)
+    stamps = fields_suggesting("time", fields.clocks)
     if not stamps and not fields.by_name:
         stamps = [field for field in fields.clocks if field not in fields.durations]
     min_distinct = 2 if len(fields.rows) > 1 else 1
@@ -279,7 +298,7 @@ def _as_choices(pairs: Iterable[tuple[str, str]]) -> Choices:
 
 
 def _has_one_meaning(field: str) -> bool:
-    return len(candidate_meanings(field)) == 1 or stem(field) in OFFICIAL
+    return len(candidate_meanings(field)) == 1 or stem(field) in STANDARD_NAMES
 
 
 class _Units(NamedTuple):
@@ -287,7 +306,7 @@ class _Units(NamedTuple):
 
     usual: str
     """The unit that the size of the times suggests."""
-    loads: dict[str, float]
+    concurrency: dict[str, float]
     """For each possible unit, how many operations would be open on average."""
     first_time: Any
     """None if the unit is that of the duration."""
@@ -295,15 +314,15 @@ class _Units(NamedTuple):
 
 def _units_that_keep_clients_busy(units: _Units) -> list[str] | None:
     """`time=0.5 latency=80`: in milliseconds, clients work most of the time; in microseconds they would only wait."""
-    busy = [unit for unit, load in units.loads.items() if load > 1 / 50]
+    busy = [unit for unit, load in units.concurrency.items() if load > 1 / 50]
     if units.usual in busy:
         return [units.usual]
-    return [*busy, *{units.usual} & units.loads.keys()] if busy else None
+    return [*busy, *{units.usual} & units.concurrency.keys()] if busy else None
 
 
 def _any_possible_unit(units: _Units) -> list[str] | None:
     """`time=1000 latency=2`, with long pauses in any unit: all units are offered in which no client overlaps itself."""
-    return [*units.loads] or None
+    return [*units.concurrency] or None
 
 
 UNIT_RULES: Final = (_units_that_keep_clients_busy, _any_possible_unit)
@@ -311,7 +330,7 @@ UNIT_RULES: Final = (_units_that_keep_clients_busy, _any_possible_unit)
 
 def _unit_of_a_recent_date(units: _Units) -> list[str]:
     """`time=1700000000000` may be a recent Unix time in some unit, regardless of the durations."""
-    return [] if units.first_time is None else [unit for unit in units.loads if is_recent(units.first_time, unit)]
+    return [] if units.first_time is None else [unit for unit in units.concurrency if is_recent(units.first_time, unit)]
 
 
 FURTHER_UNIT_RULES: Final = (_unit_of_a_recent_date,)
@@ -328,18 +347,18 @@ def overlap(clients: Iterable[Any], calls: Iterable[Any], ends: Iterable[Any]) -
     return sum(overlaps) / max(len(overlaps), 1)
 
 
-def _measure(calls: Sequence[Any], ends: Sequence[Any], durations: Sequence[Any]) -> bool:
+def _matches_durations(calls: Sequence[Any], ends: Sequence[Any], durations: Sequence[Any]) -> bool:
     """Return whether `end - call` is roughly proportional to the recorded duration, which may have any unit."""
     rows = [row for row in zip(calls, ends, durations, strict=True) if all(map(is_time, row))]
-    ratios = sorted((end - call) / max(span(duration, 1000), 1) for call, end, duration in rows)
+    ratios = sorted((end - call) / max(duration_ns(duration, 1000), 1) for call, end, duration in rows)
     outliers = len(ratios) // 10  # at each end
     return bool(ratios) and 0 < ratios[-1 - outliers] < 1.5 * ratios[outliers]
 
 
-def _slack(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
+def _rounding_slack_ns(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
     """Return the summed resolutions of times and durations in nanoseconds, or 0 if they may be handwritten."""
     _, times, durations = zip(*timed, strict=True)
-    if len(timed) < MEASURED and not is_since_1970(times[0], units[clock]):
+    if len(timed) < MIN_MEASURED_OPERATIONS and not is_since_1970(times[0], units[clock]):
         return 0
     try:
         both = (times, units[clock]), (durations, units["duration"])
@@ -348,7 +367,7 @@ def _slack(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
         return 0
 
 
-def _load(
+def _mean_concurrency(
     timed: Sequence[Any], units: dict[str, str], clock: str, tolerance: float = 1 / 2, slack: int = 0
 ) -> float | None:
     """Return the average number of pending operations under these units, or None if the units are implausible.
@@ -357,7 +376,7 @@ def _load(
     timestamps. Each duration is first reduced by `slack` nanoseconds.
     """
     try:
-        durations = [max(span(duration, UNITS[units["duration"]]) - slack, 0) for _, _, duration in timed]
+        durations = [max(duration_ns(duration, UNITS[units["duration"]]) - slack, 0) for _, _, duration in timed]
         timestamps = [nanoseconds(time, UNITS[units[clock]]) for _, time, _ in timed]
     except HistoryError:
         return None

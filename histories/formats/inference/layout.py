@@ -6,46 +6,46 @@ from typing import Final
 
 from splitbrain.errors import HistoryError, NoTimesError
 
-from ..field_names import candidate_meanings, named
+from ..field_names import candidate_meanings, fields_suggesting
 from ..mapping.layout import functions_of
 from ..parsers.times import is_time
 from ..rows.table import Table, values_at
 from ..vocabulary import UNITS, normalize_name
-from .draft import MappingBuilder
-from .events import SAMPLE, Events
+from .builder import MappingBuilder
+from .events import SAMPLE_RECORDS, EventSearch
 from .function_field import infer_function_field
 
 _TIMES: Final = frozenset(("time", "call", "return", "duration"))
-_WRITE_TIMES: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
+_TIME_FORMAT_ADVICE: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
 
 
 def infer_layout(builder: MappingBuilder, table: Table) -> None:
     """Infer the fields that `mapping.layout` needs. Raises `HistoryError` if the records are not a history."""
-    if table.source.torn and not table.lines:
-        raise table.source.torn
-    take_options(builder, table)
-    search = Events(builder, table)
+    if table.source.truncation_error and not table.lines:
+        raise table.source.truncation_error
+    apply_field_options(builder, table)
+    search = EventSearch(builder, table)
     infer_function_field(builder, search.columns)
-    f = functions_of(builder.reading(), table)
+    f = functions_of(builder.build(), table)
     if not any(f):
-        raise search.missing("the operation name", "f=NAME")
+        raise search.missing_field_error("the operation name", "f=NAME")
 
-    rows = [row for row, name in enumerate(f) if name][:SAMPLE]
-    is_whole = bool(builder.having("call", "return")) or table.format == "paired"
-    are_events = bool(builder.having("type")) and not is_whole
+    rows = [row for row, name in enumerate(f) if name][:SAMPLE_RECORDS]
+    is_whole = bool(builder.fields_for("call", "return")) or table.format == "paired"
+    are_events = bool(builder.fields_for("type")) and not is_whole
     for by_name in (True, False):
-        if not are_events and search.interval(rows, by_name=by_name):
+        if not are_events and search.find_interval(rows, by_name=by_name):
             require_readable_times(builder, table)
             return
-        if not is_whole and search.events(f, by_word=by_name):
+        if not is_whole and search.find_events(f, by_word=by_name):
             require_readable_times(builder, table)
             return
 
-    if builder.is_given("call") and not builder.having("call", "return", "duration", "type"):
+    if builder.is_user_specified("call") and not builder.fields_for("call", "return", "duration", "type"):
         return  # `--fields call=` selects line order.
-    for field in named("call", search.columns)[:1]:
-        _blame_times(table, field, rows)
-    error = search.missing("the start and end times", "call=NAME,return=NAME, or for events type=NAME")
+    for field in fields_suggesting("call", search.columns)[:1]:
+        _require_valid_times(table, field, rows)
+    error = search.missing_field_error("the start and end times", "call=NAME,return=NAME, or for events type=NAME")
     raise NoTimesError(error.reason, error.path)
 
 
@@ -54,43 +54,50 @@ def require_readable_times(builder: MappingBuilder, table: Table) -> None:
 
     Only warn for events, which can use line order, and for a single time field, which cannot define intervals.
     """
-    _refuse_days(builder, table)
-    has_times = builder.having("time") if builder.invocations else len(builder.having("call", "return", "duration")) > 1
+    _reject_spreadsheet_days(builder, table)
+    has_times = (
+        builder.fields_for("time") if builder.invocations else len(builder.fields_for("call", "return", "duration")) > 1
+    )
     if has_times:
         return
 
     recognized = filter(candidate_meanings, builder.free(table.raw))
     time_fields = [field for field in recognized if candidate_meanings(field).keys() <= _TIMES]
-    may_be_interval = not builder.invocations and len(time_fields) + len(builder.having(*_TIMES)) > 1
+    may_be_interval = not builder.invocations and len(time_fields) + len(builder.fields_for(*_TIMES)) > 1
     for field in time_fields:
-        for row, cell in enumerate(table.column(field)[:SAMPLE]):
+        for row, cell in enumerate(table.column(field)[:SAMPLE_RECORDS]):
             if not re.search(r"\d", str(cell)) or is_time(cell):
                 continue
             why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
             if may_be_interval:
-                raise table.blame(row, f"{why}: {_WRITE_TIMES}, or pass --fields none={field}")
+                raise table.error_at(row, f"{why}: {_TIME_FORMAT_ADVICE}, or pass --fields none={field}")
             table.source.warnings.append(f"{why}, so line order is used")
             break
 
 
-def _refuse_days(builder: MappingBuilder, table: Table) -> None:
+def _reject_spreadsheet_days(builder: MappingBuilder, table: Table) -> None:
     """Reject spreadsheet dates in days, such as 46085.41667. Read as seconds, all operations would seem to overlap."""
-    clocks = builder.having("call", "return")
-    durations = table.first(builder.having("duration"))[:SAMPLE]
-    if len(clocks) != 1 or builder.is_given("call") or builder.is_given("return") or normalize_name(clocks[0])[1]:
+    clocks = builder.fields_for("call", "return")
+    durations = table.first_filled(builder.fields_for("duration"))[:SAMPLE_RECORDS]
+    if (
+        len(clocks) != 1
+        or builder.is_user_specified("call")
+        or builder.is_user_specified("return")
+        or normalize_name(clocks[0])[1]
+    ):
         return
-    days = table.column(clocks[0])[:SAMPLE]
+    days = table.column(clocks[0])[:SAMPLE_RECORDS]
     if len(days) > 2 and all(type(day) is float and 40_000 < day < 60_000 for day in days):
         unit = UNITS[builder.units.get("duration", "ns")] / UNITS["s"]
         if max(days) - min(days) < unit * max(
             (duration for duration in durations if type(duration) in (int, float)), default=0
         ):
-            option = f"{'call' if builder.having('call') else 'return'}={clocks[0]}:s"
+            option = f"{'call' if builder.fields_for('call') else 'return'}={clocks[0]}:s"
             advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass --fields {option} if these are seconds"
-            raise table.blame(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
+            raise table.error_at(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
 
 
-def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
+def _require_valid_times(table: Table, field: str, rows: Sequence[int]) -> None:
     """Raise `HistoryError` for the first invalid or empty cell in a time field such as `start`."""
     if len(candidate_meanings(field)) > 1:
         return
@@ -98,13 +105,13 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
     for row, cell in cells.items():
         if cell and not is_time(cell):
             why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
-            raise table.blame(row, f"{why}: {_WRITE_TIMES}")
+            raise table.error_at(row, f"{why}: {_TIME_FORMAT_ADVICE}")
     empty = [row for row, cell in cells.items() if cell is None]
     if 0 < 2 * len(empty) < len(rows):
-        raise table.blame(empty[0], f"`{field}` is empty: record the operation's start time")
+        raise table.error_at(empty[0], f"`{field}` is empty: record the operation's start time")
 
 
-def take_options(builder: MappingBuilder, table: Table) -> None:
+def apply_field_options(builder: MappingBuilder, table: Table) -> None:
     """Apply the user's `--fields` options. Raises `HistoryError` for a field that no record has."""
     for (flag, name), text in builder.options.items():
         if flag == "none":

@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from functools import cache
 from typing import Any, Final
 
-from ..field_names import IGNORABLE_FIELDS, MACHINES, OFFICIAL, candidate_meanings, stem
+from ..field_names import IGNORABLE_FIELDS, MACHINES, STANDARD_NAMES, candidate_meanings, stem
 from ..rows.table import values_at
-from .intervals import Intervals
-from .rules import first
+from .intervals import IntervalSearch
+from .rules import first_result
 
 
 class Pairing:
@@ -17,66 +17,83 @@ class Pairing:
     """
 
     def __init__(
-        self, search: Intervals, type_: str, rows: Sequence[int], opens: list[bool], f: Sequence[Any], *, is_sure: bool
+        self,
+        search: IntervalSearch,
+        type_: str,
+        rows: Sequence[int],
+        is_invocation: list[bool],
+        f: Sequence[Any],
+        *,
+        is_sure: bool,
     ) -> None:
         self.search = search
         self.builder = search.builder
         self.free = search.builder.free(search.columns)
-        self.type = type_
-        self.opens = opens
+        self.type_field = type_
+        self.is_invocation = is_invocation
         self.f = f
         self.is_sure = is_sure
         self.values = cache(lambda field: values_at(search.table.joined(field.split("+")), rows))
-        self.named = self._named_clients()
-        self.ids = self._ids()
+        self.named_clients = self._named_clients()
+        self.id_fields = self._ids()
 
     def choose(self) -> bool:
         """Assign the meanings `client` and `id`, and return whether the records are events. Raises `HistoryError`."""
         builder = self.builder
-        client_field = "+".join(self.builder.having("client"))
-        clients = [] if builder.is_given("client") else first(CLIENT_RULES, self) or []
-        if not self.ids and self.is_sure and not clients and not client_field:
-            raise self.search.missing("the client", "client=NAME")
-        if not self.ids and not self.is_sure and not (self.pairs(client_field) if client_field else clients):
+        client_field = "+".join(self.builder.fields_for("client"))
+        clients = [] if builder.is_user_specified("client") else first_result(CLIENT_RULES, self) or []
+        if not self.id_fields and self.is_sure and not clients and not client_field:
+            raise self.search.missing_field_error("the client", "client=NAME")
+        if (
+            not self.id_fields
+            and not self.is_sure
+            and not (self.pairs_events(client_field) if client_field else clients)
+        ):
             return False
-        builder.choose("which field is the client", [{"client": field} for field in clients])
-        if not builder.having("client") or not self.pairs("+".join(builder.having("client"))):
-            builder.give("id", *builder.free(self.ids)[:1])
+        builder.choose_fields("which field is the client", [{"client": field} for field in clients])
+        if not builder.fields_for("client") or not self.pairs_events("+".join(builder.fields_for("client"))):
+            builder.assign("id", *builder.free(self.id_fields)[:1])
         return True
 
-    def pairs(self, field: str) -> bool:
+    def pairs_events(self, field: str) -> bool:
         """Whether each completion follows an invocation of the same operation, with the same value in the field."""
         waiting: dict[Any, str] = {}
-        for owner, is_invocation, name in zip(self.values(field), self.opens, self.f, strict=True):
+        for owner, is_invocation, name in zip(self.values(field), self.is_invocation, self.f, strict=True):
             if is_invocation and owner is not None:
                 waiting[owner] = name
             elif owner not in waiting or name not in (None, waiting.pop(owner)):
                 return False
-        return field != self.type and (self.is_sure or 5 * self.opens.count(False) > 2 * len(self.opens))
+        return field != self.type_field and (
+            self.is_sure or 5 * self.is_invocation.count(False) > 2 * len(self.is_invocation)
+        )
 
-    def count(self, field: str) -> int:
+    def distinct_count(self, field: str) -> int:
         """How many distinct values the field has."""
         return len({*self.values(field)})
 
     def is_constant(self, field: str) -> bool:
         """Whether the field has one value. Under a name such as `client`, there is simply one client."""
-        return self.count(field) <= 1 and stem(field) not in OFFICIAL
+        return self.distinct_count(field) <= 1 and stem(field) not in STANDARD_NAMES
 
     def _named_clients(self) -> list[str]:
         """Return the fields named like clients. If machines share client ids, `machine+client` comes first."""
         fields = sorted(self.search.candidates("client", bool), key=self.is_constant)
-        if fields and not self.builder.is_given("client"):
+        if fields and not self.builder.is_user_specified("client"):
             for machine in self.free:
-                is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(fields[0]))
+                is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs_events(fields[0]))
                 combined = f"{machine}+{fields[0]}"
-                if is_machine and self.count(combined) > self.count(fields[0]):
+                if is_machine and self.distinct_count(combined) > self.distinct_count(fields[0]):
                     fields.insert(0, combined)
         return fields
 
     def _ids(self) -> list[str]:
         """Return the fields that pair the events and have a unique value per operation."""
         fields = [field for field in self.free if candidate_meanings(field).keys() <= {"id", "index"}]
-        fields = [field for field in fields if self.pairs(field) and self.count(field) == sum(self.opens)]
+        fields = [
+            field
+            for field in fields
+            if self.pairs_events(field) and self.distinct_count(field) == sum(self.is_invocation)
+        ]
         return self.search.candidates("id", fields.__contains__) or fields
 
     def unnamed_clients(self) -> list[str]:
@@ -84,20 +101,30 @@ class Pairing:
         fields = [
             f for f in self.free if candidate_meanings(f).keys() <= {"node", "id"} and stem(f) not in IGNORABLE_FIELDS
         ]
-        fields = [field for field in fields if self.pairs(field) and self.count(field) > 1]
-        return [field for field in fields if field not in self.ids or (self.ids == [field] and not self.named)]
+        fields = [field for field in fields if self.pairs_events(field) and self.distinct_count(field) > 1]
+        return [
+            field
+            for field in fields
+            if field not in self.id_fields or (self.id_fields == [field] and not self.named_clients)
+        ]
 
 
 def _named_client_that_pairs(pairing: Pairing) -> list[str] | None:
     """`thread` pairs the events, and `process` does not, because its threads overlap."""
-    return [field for field in pairing.named if pairing.pairs(field) and not pairing.is_constant(field)][:1] or None
+    return [field for field in pairing.named_clients if pairing.pairs_events(field) and not pairing.is_constant(field)][
+        :1
+    ] or None
 
 
 def _named_client_that_overlaps(pairing: Pairing) -> list[str] | None:
     """`client=1` has two operations open, and `id` tells them apart."""
-    if not pairing.named or not (pairing.is_sure or pairing.ids):
+    if not pairing.named_clients or not (pairing.is_sure or pairing.id_fields):
         return None
-    return pairing.named[:1] if pairing.count(pairing.named[0]) > 1 or not pairing.unnamed_clients() else None
+    return (
+        pairing.named_clients[:1]
+        if pairing.distinct_count(pairing.named_clients[0]) > 1 or not pairing.unnamed_clients()
+        else None
+    )
 
 
 def _any_field_that_pairs(pairing: Pairing) -> list[str] | None:

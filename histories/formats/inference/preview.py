@@ -20,7 +20,7 @@ from ..vocabulary import MUTATING_OPS, READ_OPS, operation
 _FILLED: Final = rb"""(?!(?i:null|nil|false|0\b(?!\.)|-1|"(?:none|null|nil|n/?a|-|)"))("[^"]*"|[^,}\s]*)"""
 """Matches a field's value, unless it is null or a placeholder."""
 
-FIRST: Final = 1000
+MAX_INSPECTED_VALUES: Final = 1000
 """The number of values to inspect per field."""
 
 
@@ -42,7 +42,7 @@ class FilePreview:
         return {*map(operation, self.columns.functions)}
 
     @property
-    def has_single_changes(self) -> bool:
+    def has_plain_updates(self) -> bool:
         """Whether the file has updates, and no transactions."""
         return not MUTATING_OPS.isdisjoint(self.kinds) and "txn" not in self.kinds
 
@@ -58,10 +58,10 @@ class FilePreview:
 
     def is_read(self, line: bytes) -> bool:
         """Whether the line has the name of a read."""
-        return self._reads is not None and self._reads.search(line) is not None
+        return self._read_pattern is not None and self._read_pattern.search(line) is not None
 
     @cached_property
-    def _reads(self) -> re.Pattern[bytes] | None:
+    def _read_pattern(self) -> re.Pattern[bytes] | None:
         names = [_escaped(f) for f in self.columns.functions if operation(f) in READ_OPS]
         return re.compile(rb'[":](?:%s)\b' % b"|".join(names)) if names else None
 
@@ -69,20 +69,22 @@ class FilePreview:
         """The lines of a file of JSON that have the field."""
         return (self._line_at(match.start()) for match in re.finditer(b'"%s"' % _escaped(field), self.data))
 
-    def asked(self, field: str) -> Iterator[tuple[bytes, bytes]]:
+    def invocation_values(self, field: str) -> Iterator[tuple[bytes, bytes]]:
         """Each value of the field in an invocation, with its line."""
         name = (rb":%s[\s,]++" if self.format == "jepsen" else rb'"%s"\s*:\s*+') % _escaped(field)
         matches = ((match[1], self._line_at(match.start())) for match in re.finditer(name + _FILLED, self.data))
         return ((value, line) for value, line in matches if self.format == "paired" or b"invoke" in line)
 
-    def first_asked(self, field: str) -> list[bytes]:
+    def first_invocation_values(self, field: str) -> list[bytes]:
         """The first values of the field in invocations."""
-        if field not in self._first:
-            self._first[field] = [value for value, _ in islice(self.asked(field), FIRST)]
-        return self._first[field]
+        if field not in self._first_values_cache:
+            self._first_values_cache[field] = [
+                value for value, _ in islice(self.invocation_values(field), MAX_INSPECTED_VALUES)
+            ]
+        return self._first_values_cache[field]
 
     @cached_property
-    def _first(self) -> dict[str, list[bytes]]:
+    def _first_values_cache(self) -> dict[str, list[bytes]]:
         return {}
 
     def _line_at(self, offset: int) -> bytes:

@@ -6,7 +6,7 @@ from itertools import groupby
 from typing import Any, Final
 
 from ...field_mapping import UnsupportedChoice
-from ..field_names import IGNORABLE_FIELDS, LONGEST_GROUP, MACHINES, head, names_transaction
+from ..field_names import IGNORABLE_FIELDS, MACHINES, MAX_MEAN_TRANSACTION_SIZE, base_name, names_transaction
 from ..vocabulary import MUTATING_OPS, known_meaning, words
 from .preview import FilePreview
 from .rules import any_holds
@@ -23,65 +23,71 @@ _CONDITION_WORDS: Final = r"(?i)(?<![a-z])(?:if|unless|only|when|[nx]x|cas|ttl)(
 _LOCKING: Final = words("acquire release")
 
 
-def doubt_about(sample: Sample, field: Field) -> UnsupportedChoice | None:
+def unsupported_meaning(sample: Sample, field: Field) -> UnsupportedChoice | None:
     """Return the unsupported meaning that the field may have, or None if it can safely be ignored."""
-    if "txn" in sample.present or any(map(sample.builder.is_given, field.meanings & {"outcome", "input", "value"})):
+    if "txn" in sample.present_kinds or any(
+        map(sample.builder.is_user_specified, field.meanings & {"outcome", "input", "value"})
+    ):
         return None
     if _only_writes_have(sample, field):
         return CONDITION
-    return TRANSACTION if _groups(sample, field) else None
+    return TRANSACTION if _may_identify_transactions(sample, field) else None
 
 
-def is_known(field: Field) -> bool:
+def is_metadata(field: Field) -> bool:
     """Return whether the field's name identifies it as metadata. This breaks ties when its values are inconclusive."""
     is_named = (
         field.stem in IGNORABLE_FIELDS | MACHINES
-        or head(field.name) in IGNORABLE_FIELDS
+        or base_name(field.name) in IGNORABLE_FIELDS
         or known_meaning(field.stem) == "fail"
     )
-    return is_named or field.is_circumstance or field.suggests("node", "client", "remark", "id", "index", "time")
+    return is_named or field.is_context or field.suggests("node", "client", "remark", "id", "index", "time")
 
 
 def _only_writes_have(sample: Sample, field: Field) -> bool:
     """Return whether some update has a value in the field, while other operations have none or a placeholder."""
-    changes = sample.present & MUTATING_OPS - _LOCKING
-    own = field.inputs(changes) | (set() if sample.builder.invocations else field.answers(changes))
-    others = field.inputs(sample.present - changes)
-    if not own - others or field.name == "logged" or _names_requests(field, changes):
+    changes = sample.present_kinds & MUTATING_OPS - _LOCKING
+    own = field.inputs(changes) | (set() if sample.builder.invocations else field.responses(changes))
+    others = field.inputs(sample.present_kinds - changes)
+    if not own - others or field.name == "logged" or _is_request_id(field, changes):
         return False
     if field.stem in _ANNOTATIONS and not any(re.search(_CONDITION_WORDS, str(value)) for value in own):
         return False
-    rows = zip(sample.having("key").of(changes), field.of(changes), strict=True)
+    rows = zip(sample.field_for("key").values_for(changes), field.values_for(changes), strict=True)
     writes = [(key, value) for key, value in rows if value is not None]
     if field.suggests("version", "expected") and len({*writes}) < len(writes):  # each write makes a new version
         return True
-    if sample.present == changes:  # nothing to compare with
-        return not is_known(field) and not changes.isdisjoint(("write", "put", "insert"))
-    return not others or (field.is_only_of(changes) and not is_known(field))
+    if sample.present_kinds == changes:  # nothing to compare with
+        return not is_metadata(field) and not changes.isdisjoint(("write", "put", "insert"))
+    return not others or (field.is_exclusive_to(changes) and not is_metadata(field))
 
 
-def _names_requests(field: Field, changes: set[str]) -> bool:
+def _is_request_id(field: Field, changes: set[str]) -> bool:
     """Return whether the field is a unique id such as `request_id`. A repeated id may mark a deduplicated retry."""
     is_named = field.suggests("id") or field.stem in ("traceid", "spanid", "idempotencykey", "msgid", "messageid")
-    ids = [value for value in field.of(changes) if value is not None]
+    ids = [value for value in field.values_for(changes) if value is not None]
     return is_named and field.stem != "id" and len({*ids}) == len(ids)
 
 
 def guess_condition(preview: FilePreview) -> bool:
     """Mirrors `_only_writes_have`: a write has `revision=4`, and no read has that field."""
-    filled = filter(preview.first_asked, preview.unused if preview.has_single_changes else ())
-    return any(not any(preview.is_read(line) for _, line in preview.asked(field)) for field in filled)
+    filled = filter(preview.first_invocation_values, preview.unused if preview.has_plain_updates else ())
+    return any(not any(preview.is_read(line) for _, line in preview.invocation_values(field)) for field in filled)
 
 
 def guess_argument_of_jepsen(preview: FilePreview) -> bool:
     """Mirrors `unsupported_meaning`: `:guard 4` in Jepsen invocations may qualify them, even if reads have it too."""
-    return preview.format == "jepsen" and preview.has_single_changes and any(map(preview.first_asked, preview.unknown))
+    return (
+        preview.format == "jepsen"
+        and preview.has_plain_updates
+        and any(map(preview.first_invocation_values, preview.unknown))
+    )
 
 
-def _groups(sample: Sample, field: Field) -> bool:
+def _may_identify_transactions(sample: Sample, field: Field) -> bool:
     """Whether each value of the field marks a few consecutive operations of a client."""
     runs = _Runs(sample, field)
-    if max(runs.sizes, default=0) <= 1 or not sample.present.isdisjoint(_LOCKING):
+    if max(runs.sizes, default=0) <= 1 or not sample.present_kinds.isdisjoint(_LOCKING):
         return False
     return any_holds(TRANSACTION_RULES, runs)
 
@@ -92,7 +98,9 @@ class _Runs:
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample = sample
         self.field = field
-        rows = zip(sample.invoked, sample.joined(sample.builder.having("client")), field.asked, strict=True)
+        rows = zip(
+            sample.invoked, sample.joined(sample.builder.fields_for("client")), field.in_invocations, strict=True
+        )
         self.timed = [(client, value) for _, client, value in sorted(rows, key=lambda row: row[0] or 0)]
         self.by_client: defaultdict[Any, list[Any]] = defaultdict(list)
         for client, value in self.timed:
@@ -105,8 +113,8 @@ class _Runs:
     @property
     def are_short(self) -> bool:
         """Whether the field varies, no client returns to an earlier value, and the runs are short enough."""
-        is_short = sum(self.sizes) <= LONGEST_GROUP * len(self.sizes)
-        return is_short and len({*self.owners}) == len(self.owners) and len({*self.field.asked}) > 1
+        is_short = sum(self.sizes) <= MAX_MEAN_TRANSACTION_SIZE * len(self.sizes)
+        return is_short and len({*self.owners}) == len(self.owners) and len({*self.field.in_invocations}) > 1
 
     @property
     def are_shared(self) -> bool:
@@ -123,17 +131,17 @@ def _values_of_one_client_each(runs: _Runs) -> bool:
     """`batch=a` twice, then `batch=b` twice. Under a known name such as `trace`, a client needs several runs."""
     field = runs.field
     has_several = len(runs.owners) > len(dict(runs.owners))
-    is_of_test = field.is_circumstance or field.suggests("node", "remark", "time") or len(runs.by_client) == 1
-    return runs.are_short and not runs.are_shared and (not is_known(field) or (has_several and not is_of_test))
+    is_of_test = field.is_context or field.suggests("node", "remark", "time") or len(runs.by_client) == 1
+    return runs.are_short and not runs.are_shared and (not is_metadata(field) or (has_several and not is_of_test))
 
 
 def _numbers_that_each_client_counts(runs: _Runs) -> bool:
     """`round=1` twice, then `round=2` twice, for each client at its own pace, unlike a phase of the whole test."""
     sample, field = runs.sample, runs.field
-    if not runs.are_short or not runs.are_shared or is_known(field):
+    if not runs.are_short or not runs.are_shared or is_metadata(field):
         return False
-    is_phase = len([*groupby(value for _, value in runs.timed)]) == len({*field.asked})
-    is_of_keys = sample.determines(sample.builder.having("key"), field.name)
+    is_phase = len([*groupby(value for _, value in runs.timed)]) == len({*field.in_invocations})
+    is_of_keys = sample.determines(sample.builder.fields_for("key"), field.name)
     return not is_phase and not is_of_keys and 2 * sum(size > 1 for size in runs.sizes) >= len(runs.sizes)
 
 
@@ -142,5 +150,5 @@ TRANSACTION_RULES: Final = (_named_like_transactions, _values_of_one_client_each
 
 def guess_transaction(preview: FilePreview) -> bool:
     """Mirrors `_may_identify_transactions`: two operations have `trace=a`, and then two have `trace=b`."""
-    samples = filter(None, map(preview.first_asked, preview.unused if preview.has_single_changes else ()))
-    return any(1 < len(values) / len({*values}) <= LONGEST_GROUP for values in samples)
+    samples = filter(None, map(preview.first_invocation_values, preview.unused if preview.has_plain_updates else ()))
+    return any(1 < len(values) / len({*values}) <= MAX_MEAN_TRANSACTION_SIZE for values in samples)

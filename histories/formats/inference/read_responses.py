@@ -13,25 +13,25 @@ from typing import Any, Final
 
 from ...field_mapping import ALL
 from ..vocabulary import COUNTER_OPS, FAILURE, MUTATING_OPS, READ_OPS, UNSPECIFIC, is_blank, parts_of, stems
-from .errors import answers_in
+from .errors import definite_meanings
 from .hints import is_negative, types
-from .response_index import Answer, ResponseIndex
-from .rules import Meanings, first
+from .response_index import DistinctResponse, ResponseIndex
+from .rules import Meanings, first_result
 
 
 def meanings_for_read(index: ResponseIndex, f: str, value: Any) -> Sequence[str]:
     """Return the possible meanings of a read's response, most likely first."""
-    response = _ReadAnswer(index, f, value)
+    response = _ReadResponse(index, f, value)
     if response.kind not in READ_OPS | MUTATING_OPS or response.kind == "generate":
-        return first(OPAQUE_RULES, response) or ["value"]
+        return first_result(OPAQUE_RULES, response) or ["value"]
     if type(value) is str:
-        return first(TEXT_RULES, response) or ["value", response.nothing, "info"]
-    return first(NON_TEXT_RULES, response) or ["value"]
+        return first_result(TEXT_RULES, response) or ["value", response.absent_meaning, "info"]
+    return first_result(NON_TEXT_RULES, response) or ["value"]
 
 
-class _ReadAnswer(Answer):
+class _ReadResponse(DistinctResponse):
     @property
-    def takes(self) -> bool:
+    def removes_element(self) -> bool:
         """Whether the read removes the element that it returns."""
         return self.kind in ("dequeue", "pop", "take")
 
@@ -42,41 +42,41 @@ class _ReadAnswer(Answer):
     @property
     def is_decoded(self) -> bool:
         """Whether the operation's responses may be encoded differently from the written values."""
-        return ALL in self.index.builder.answers.get(self.f, ())
+        return ALL in self.index.builder.responses.get(self.f, ())
 
     @cached_property
-    def empty(self) -> str:
+    def empty_value(self) -> str:
         """An object's value before its first update: `[]` for a set, 0 for a counter, and otherwise null."""
         index = self.index
         if "add" in index.kinds and index.has_lists:
             return "[]"
-        only_counts = index.counts and index.kinds <= COUNTER_OPS | READ_OPS | {"add"}
-        return "0" if only_counts and (index.kinds & COUNTER_OPS or int in types(index.read)) else "null"
+        only_counts = index.has_counter and index.kinds <= COUNTER_OPS | READ_OPS | {"add"}
+        return "0" if only_counts and (index.kinds & COUNTER_OPS or int in types(index.read_responses)) else "null"
 
     @property
-    def nothing(self) -> str:
+    def absent_meaning(self) -> str:
         """The meaning of a "not found" token. A bank always has balances, so there the outcome is unknown."""
-        return "info" if "transfer" in self.index.kinds else self.empty
+        return "info" if "transfer" in self.index.kinds else self.empty_value
 
     @cached_property
     def looks_written(self) -> bool:
         """Whether written values have the same kinds of characters, as with `pending` where words are written."""
-        return _shape(self.value) in map(_shape, islice(self.index.written, 1000))
+        return _character_classes(self.value) in map(_character_classes, islice(self.index.written, 1000))
 
     @property
-    def is_habit(self) -> bool:
+    def is_recurring(self) -> bool:
         """Whether this is the only unwritten response, and it recurs. A bug in the system would be rare."""
         index = self.index
-        unwritten = {value for value in self.said - index.written if type(value) is not tuple}
-        responses = map(index.values.__getitem__, index.of(self.f, index.columns.output))
+        unwritten = {value for value in self.all_responses - index.written if type(value) is not tuple}
+        responses = map(index.values.__getitem__, index.cells_of(self.f, index.columns.output))
         return unwritten == {self.value} and countOf(responses, self.value) > 1
 
 
-def _shape(value: Any) -> tuple[bool, ...]:
+def _character_classes(value: Any) -> tuple[bool, ...]:
     return tuple(re.search(pattern, str(value)) is not None for pattern in (r"\d", "[a-z]", "[A-Z]", r"[\W_]"))
 
 
-def _error_instead_of_any_value(response: _ReadAnswer) -> Meanings:
+def _error_instead_of_any_value(response: _ReadResponse) -> Meanings:
     """`generate → timeout`. An id, or the response to an unknown operation, may be any text except an obvious error."""
     return ["info"] if response.known == "info" and re.match("(?i)err|time", response.value) else None
 
@@ -84,33 +84,33 @@ def _error_instead_of_any_value(response: _ReadAnswer) -> Meanings:
 OPAQUE_RULES: Final = (_error_instead_of_any_value,)
 
 
-def _null_is_empty(response: _ReadAnswer) -> Meanings:
+def _null_is_empty(response: _ReadResponse) -> Meanings:
     """`read → null` is 0 for a counter, and `[]` for a set."""
     if response.value is not None:
         return None
-    return ["value" if response.empty == "null" else response.empty]
+    return ["value" if response.empty_value == "null" else response.empty_value]
 
 
-def _query_without_rows(response: _ReadAnswer) -> Meanings:
+def _query_without_rows(response: _ReadResponse) -> Meanings:
     """`read → []` found nothing, where other reads return one row, as in `[[5]]`."""
-    applies = response.value == () and response.is_decoded and tuple not in types(response.said - {()})
-    return [response.nothing] if applies else None
+    applies = response.value == () and response.is_decoded and tuple not in types(response.all_responses - {()})
+    return [response.absent_meaning] if applies else None
 
 
-def _empty_queue(response: _ReadAnswer) -> Meanings:
+def _empty_queue(response: _ReadResponse) -> Meanings:
     """`dequeue → false` or `[]` found the queue empty. 0 and -1 may also be elements that were never enqueued."""
-    if not response.takes or response.value == 1:
+    if not response.removes_element or response.value == 1:
         return None
     return ["null", "value"] if type(response.value) is int else ["null"]
 
 
-def _number_for_nothing(response: _ReadAnswer) -> Meanings:
+def _number_for_nothing(response: _ReadResponse) -> Meanings:
     """`read → -1`, false or 0 may stand for an empty register. Jepsen has nil for that, so its 0 is a value."""
     index, value = response.index, response.value
-    if response.kind not in ("read", "get") or index.counts or not index.kinds & MUTATING_OPS:
+    if response.kind not in ("read", "get") or index.has_counter or not index.kinds & MUTATING_OPS:
         return None
     if value is False or value == -1 or (value == 0 and response.is_placeholder):
-        if not response.is_habit:
+        if not response.is_recurring:
             return ["value", "null"]
         return ["null"] if response.is_placeholder else ["null", "value"]
     is_unknown_recorder = index.builder.format == "records" and not index.builder.is_jepsen
@@ -120,68 +120,70 @@ def _number_for_nothing(response: _ReadAnswer) -> Meanings:
 NON_TEXT_RULES: Final = (_null_is_empty, _query_without_rows, _empty_queue, _number_for_nothing)
 
 
-def _empty_text_is_a_value(response: _ReadAnswer) -> Meanings:
+def _empty_text_is_a_value(response: _ReadResponse) -> Meanings:
     """`get → ""` is a value in a store of texts, or where another field says whether the key was found."""
     index = response.index
-    has_texts = index.builder.having("found") or "append" in index.kinds or index.kinds <= {"get", "put", "delete"}
+    has_texts = index.builder.fields_for("found") or "append" in index.kinds or index.kinds <= {"get", "put", "delete"}
     return ["value"] if response.value == "" and has_texts else None
 
 
-def _empty_text_beside_tags(response: _ReadAnswer) -> Meanings:
+def _empty_text_beside_tags(response: _ReadResponse) -> Meanings:
     """`get → "" etag=t2` may have found an empty object. The recorder may also have left the content out."""
-    applies = response.value == "" and response.index.builder.having("tag") and "head" not in stems(response.f)
+    applies = response.value == "" and response.index.builder.fields_for("tag") and "head" not in stems(response.f)
     return ["null", "value"] if applies else None
 
 
-def _word_for_nothing(response: _ReadAnswer) -> Meanings:
+def _word_for_nothing(response: _ReadResponse) -> Meanings:
     """`read → nil`, `not_found`, or `queue is empty`. Where such words are written, `missing` may be a value too."""
-    is_empty_queue = response.takes and "empty" in response.value.lower()
+    is_empty_queue = response.removes_element and "empty" in response.value.lower()
     if response.known not in ("null", "absent") and not response.is_placeholder and not is_empty_queue:
         return None
     may_be_value = response.looks_written and not is_blank(response.value) and not response.is_placeholder
-    return [response.nothing, "value"] if may_be_value else [response.nothing]
+    return [response.absent_meaning, "value"] if may_be_value else [response.absent_meaning]
 
 
-def _word_for_failure(response: _ReadAnswer) -> Meanings:
+def _word_for_failure(response: _ReadResponse) -> Meanings:
     """`read → timeout`. It may be a value if the file records outcomes separately, or if similar words are written."""
     value = response.value
     if response.known not in ("fail", "info") or len(value) <= 2:
         return None
-    meaning = response.known if response.takes else "info"  # a refused dequeue has taken nothing
+    meaning = response.known if response.removes_element else "info"  # a refused dequeue has taken nothing
     is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
     is_sure = is_error and not response.looks_written and not response.index.has_outcomes
     is_plain = (
         response.known == "fail" or not re.search(FAILURE, " ".join(parts_of(value))) or stems(value)[0] in UNSPECIFIC
     )
-    may_mean_absent = not is_plain and "absent" in answers_in(value, response.kind) and response.nothing != meaning
+    may_mean_absent = (
+        not is_plain and "absent" in definite_meanings(value, response.kind) and response.absent_meaning != meaning
+    )
     meanings = [meaning]
     if may_mean_absent:
-        meanings.append(response.nothing)
+        meanings.append(response.absent_meaning)
     if not is_sure:
         meanings.append("value")
     return meanings
 
 
-def _spelled_value(response: _ReadAnswer) -> Meanings:
+def _spelled_value(response: _ReadResponse) -> Meanings:
     """`read → "b'5'"` is a value if it may be an encoding of a written one."""
     return ["value"] if response.is_decoded and response.index.decoded(response.value) != response.value else None
 
 
-def _like_written_values(response: _ReadAnswer) -> Meanings:
+def _like_written_values(response: _ReadResponse) -> Meanings:
     """`read → v9`, where `v1` and `v2` were written, is a value. Without a digit, it may mean "not found"."""
     index = response.index
-    is_word = any(response.value in index.said[f] for f in index.named(MUTATING_OPS))
+    is_word = any(response.value in index.responses[f] for f in index.names_of(MUTATING_OPS))
     if (is_word or not response.looks_written) and not response.value.lstrip("-").isdecimal():
         return None
-    return ["value"] if re.search(r"\d", response.value) else ["value", response.nothing]
+    return ["value"] if re.search(r"\d", response.value) else ["value", response.absent_meaning]
 
 
-def _recurring_word(response: _ReadAnswer) -> Meanings:
+def _recurring_word(response: _ReadResponse) -> Meanings:
     """`read → vacant` most likely means "not found" if it recurs and all other responses were written."""
-    if not response.is_habit:
+    if not response.is_recurring:
         return None
     may_be_error = not response.index.has_outcomes or is_negative(response.value)
-    return [response.nothing, "value", "info"] if may_be_error else [response.nothing, "value"]
+    return [response.absent_meaning, "value", "info"] if may_be_error else [response.absent_meaning, "value"]
 
 
 TEXT_RULES: Final = (

@@ -5,19 +5,19 @@ from typing import Any, Final
 
 from ...field_mapping import UnsupportedChoice
 from ...history import History
-from ..mapping.responses import Answers
+from ..mapping.responses import ResponseViews
 from ..vocabulary import CONDITIONAL, COUNTER_OPS, READ_OPS, WRITE_OPS, known_meaning
-from .draft import MappingBuilder
+from .builder import MappingBuilder
 from .hints import types
 
-FEW: Final = 4
+MAX_STATUS_TOKENS: Final = 4
 """If an operation returns more distinct unknown strings than this, they are values, not status tokens."""
 
-TESTING: Final = CONDITIONAL | {"cas"}
+TESTING_OPS: Final = CONDITIONAL | {"cas"}
 """Operations that return false if their condition does not hold."""
 
 
-class ResponseIndex(Answers):
+class ResponseIndex(ResponseViews):
     """The distinct responses of a history.
 
     Attributes:
@@ -27,47 +27,58 @@ class ResponseIndex(Answers):
     """
 
     def __init__(self, builder: MappingBuilder, history: History) -> None:
-        super().__init__(history, builder.reading())
+        super().__init__(history, builder.build())
         self.builder = builder
         self.initial = history.initial
-        self.said = {f: self.distinct(self.of(f, self.columns.output)) for f in self.names if self.names[f] != "txn"}
-        self.read = set[Any]().union(*map(self.said.__getitem__, self.named(READ_OPS)))
-        self.has_lists = tuple in types(self.read)
-        self.has_outcomes = bool(builder.having("outcome", "type", "error"))
-        read_inputs = set[Any]().union(*map(self.inputs, self.named(READ_OPS)))
+        self.responses = {
+            f: self.distinct(self.cells_of(f, self.columns.output)) for f in self.names if self.names[f] != "txn"
+        }
+        self.read_responses = set[Any]().union(*map(self.responses.__getitem__, self.names_of(READ_OPS)))
+        self.has_lists = tuple in types(self.read_responses)
+        self.has_outcomes = bool(builder.fields_for("outcome", "type", "error"))
+        read_inputs = set[Any]().union(*map(self.inputs, self.names_of(READ_OPS)))
         self.placeholders = read_inputs - {None} if len(read_inputs) == 1 else set()
-        self.placeholders |= {0 for f in self.named(WRITE_OPS) if types(self.said[f]) == {int} and self.said[f] == {0}}
+        self.placeholders |= {
+            0 for f in self.names_of(WRITE_OPS) if types(self.responses[f]) == {int} and self.responses[f] == {0}
+        }
         self.kinds = {*self.names.values()}
         """The operation kinds in the history."""
 
     @property
-    def counts(self) -> bool:
+    def has_counter(self) -> bool:
         """Whether the history has a counter."""
         return bool(self.kinds & COUNTER_OPS) or ("add" in self.kinds and not self.has_lists and self.are_numbers)
 
-    def named(self, kinds: Collection[str]) -> list[str]:
+    def names_of(self, kinds: Collection[str]) -> list[str]:
         """The recorded names of the operations of these kinds."""
         return [f for f, kind in self.names.items() if kind in kinds]
 
-    def is_sum(self, f: str) -> bool:
+    def updates_counter(self, f: str) -> bool:
         """Return whether the operation updates a counter, and so may return its total."""
-        return self.counts and self.names[f] in COUNTER_OPS | {"add"}
+        return self.has_counter and self.names[f] in COUNTER_OPS | {"add"}
 
     def has_codes(self, f: str) -> bool:
         """Return whether this is an acquire that may use C conventions: 0 for success, otherwise an error number."""
-        responses = self.said[f]
-        return self.names[f] == "acquire" and 0 in responses and len(responses) <= FEW and responses.isdisjoint((1, -1))
+        responses = self.responses[f]
+        return (
+            self.names[f] == "acquire"
+            and 0 in responses
+            and len(responses) <= MAX_STATUS_TOKENS
+            and responses.isdisjoint((1, -1))
+        )
 
     def pairs(self, f: str) -> list[tuple[Any, Any]]:
         """Return the operation's distinct (input, response) pairs, omitting null responses."""
-        id_pairs = dict.fromkeys(zip(self.of(f, self.columns.input), self.of(f, self.columns.output), strict=True))
+        id_pairs = dict.fromkeys(
+            zip(self.cells_of(f, self.columns.input), self.cells_of(f, self.columns.output), strict=True)
+        )
         return [(self.values[input_id], self.values[output_id]) for input_id, output_id in id_pairs if output_id]
 
     def rename(self, f: str, *kinds: str) -> None:
         """Assign the first kind to the operation and ask about the others, unless the user has chosen one."""
         is_user_specified = ("f", f) in self.builder.options
         if len(kinds) > 1 or is_user_specified:
-            self.builder.doubted += (f,)
+            self.builder.ambiguous_names += (f,)
         if not is_user_specified:
             self.builder.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
             self.builder.names[f] = kinds[0]
@@ -75,21 +86,21 @@ class ResponseIndex(Answers):
     def decide(
         self,
         f: str,
-        said: str,
+        token: str,
         meanings: Sequence[str],
         *,
         anywhere: bool = True,
-        doubt: UnsupportedChoice | None = None,
+        unsupported: UnsupportedChoice | None = None,
     ) -> str:
         """Record and return a token's meaning: the user's, or the first of `meanings`, asking about the others."""
-        user_meaning = self.builder.given_meaning(f, said, anywhere=anywhere)
-        meaning = user_meaning or self.builder.meaning(said, meanings, f, doubt)
-        if user_meaning or doubt or meanings != ["value"]:
-            self.builder.answers.setdefault(f, {})[said] = meaning
+        user_meaning = self.builder.user_meaning(f, token, anywhere=anywhere)
+        meaning = user_meaning or self.builder.choose_meaning(token, meanings, f, unsupported)
+        if user_meaning or unsupported or meanings != ["value"]:
+            self.builder.responses.setdefault(f, {})[token] = meaning
         return meaning
 
 
-class Answer:
+class DistinctResponse:
     """One distinct response to operation `f`. `known` is its usual meaning, if it is a known token."""
 
     def __init__(self, index: ResponseIndex, f: str, value: Any) -> None:
@@ -97,10 +108,10 @@ class Answer:
         self.f = f
         self.value = value
         self.kind = index.names[f]
-        self.said = index.said[f]
-        self.known = known_text(value)
+        self.all_responses = index.responses[f]
+        self.known = known_text_meaning(value)
 
 
-def known_text(answer: Any) -> str | None:
+def known_text_meaning(response: Any) -> str | None:
     """Return a string's known meaning. A number in a response is not treated as an HTTP status."""
-    return known_meaning(answer) if type(answer) is str and not answer.isdecimal() else None
+    return known_meaning(response) if type(response) is str and not response.isdecimal() else None

@@ -10,11 +10,11 @@ from splitbrain.errors import HistoryError
 from ...field_mapping import ALL, ECHO, UnsupportedChoice, field_option, option_token
 from ...history import History
 from ..jepsen.kafka_steps import are_kafka_steps
-from ..mapping.responses import Answers
+from ..mapping.responses import ResponseViews
 from ..vocabulary import (
     COMPARING,
     COUNTER_OPS,
-    LONGEST_WORD,
+    MAX_TOKEN_CHARS,
     MUTATING_OPS,
     READ_OPS,
     WRITE_OPS,
@@ -22,40 +22,42 @@ from ..vocabulary import (
     known_meaning,
     words,
 )
+from .builder import UNUSED_ARGUMENT, MappingBuilder
 from .counts import counts_in_responses
 from .deletes import ask_about_deletes
-from .draft import UNUSED_ARGUMENT, MappingBuilder
 from .hints import types
-from .kinds import rename_by_answers, rename_by_company
+from .kinds import rename_by_context, rename_by_responses
 from .read_responses import meanings_for_read
-from .response_index import FEW, TESTING, ResponseIndex, known_text
-from .write_responses import meanings_for_change
+from .response_index import MAX_STATUS_TOKENS, TESTING_OPS, ResponseIndex, known_text_meaning
+from .write_responses import meanings_for_update
 
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
 """Non-string responses that may be status tokens. 0 and 1 also match false and true."""
 
-_SPELLED: Final = UnsupportedChoice("written values inside other text", "record only the value that each read returned")
+_EMBEDDED_VALUES: Final = UnsupportedChoice(
+    "written values inside other text", "record only the value that each read returned"
+)
 
-_OPTIONS_OF_SET: Final = words("nx xx get ex px exat pxat keepttl ifeq")
+_REDIS_SET_OPTIONS: Final = words("nx xx get ex px exat pxat keepttl ifeq")
 _OPTION: Final = UnsupportedChoice(
     "an option of the command", "record only the value, under a name such as SETNX or GETSET"
 )
 
 
-def infer_answers(builder: MappingBuilder, history: History) -> None:
+def infer_responses(builder: MappingBuilder, history: History) -> None:
     """Decide the meanings of a history's responses. Raises `HistoryError` if the written values are missing."""
     if builder.is_for_own_model:
-        from .own_operations import infer_own_answers  # known formats need none of its rules
+        from .own_operations import infer_own_responses  # known formats need none of its rules
 
-        infer_own_answers(builder, history)
+        infer_own_responses(builder, history)
         return
     if are_kafka_steps(history.columns):
         builder.names = {f: builder.options.get(("f", f), f) for f in sorted(history.columns.functions)}
         return
     # Conditional writes have already been renamed, so their recorded names must be added.
-    has_conditions = bool(builder.having("ifabsent", "ifmatch", "expected"))
-    builder.name({*history.columns.functions, *(builder.names if has_conditions else ())})
-    responses = Answers(history, builder.reading())
+    has_conditions = bool(builder.fields_for("ifabsent", "ifmatch", "expected"))
+    builder.assign_kinds({*history.columns.functions, *(builder.names if has_conditions else ())})
+    responses = ResponseViews(history, builder.build())
     names_only_fields = all(flag in ("fields", "none") for flag, _ in builder.options)
     if (names_only_fields and responses.are_all_written()) or (not builder.options and responses.are_all_tags()):
         return
@@ -63,22 +65,22 @@ def infer_answers(builder: MappingBuilder, history: History) -> None:
     if builder.is_set:
         _decide_set_responses(index)
         return
-    rename_by_company(index)
+    rename_by_context(index)
     _require_inputs(index)
     _ask_about_options(index)
-    for step in (*WHOLE_OPERATION_RULES, rename_by_answers, _decide_words, *INPUT_RULES):
-        for f in index.said:
+    for step in (*WHOLE_OPERATION_RULES, rename_by_responses, _decide_tokens, *INPUT_RULES):
+        for f in index.responses:
             step(index, f)
     ask_about_deletes(index)
 
 
 def _decide_set_responses(index: ResponseIndex) -> None:
     """Booleans say whether a set changed. If a change always returns true, that may only report its success."""
-    for f, responses in index.said.items():
+    for f, responses in index.responses.items():
         is_change = index.names[f] in ("add", "remove")
         scalars = [value for value in responses if type(value) in (bool, int, str)]
         for value in sorted(scalars, key=repr):
-            known = None if value in index.inputs(f) else known_text(value)
+            known = None if value in index.inputs(f) else known_text_meaning(value)
             meanings = ["value"]
             if type(value) is str and value.lower() in ("true", "false"):
                 meanings = [value.lower()]
@@ -91,34 +93,34 @@ def _decide_set_responses(index: ResponseIndex) -> None:
 
 def _require_inputs(index: ResponseIndex) -> None:
     builder = index.builder
-    has_only_tags = bool(builder.having("tag")) and index.read <= {None}
-    writes = [] if builder.is_given("input") or has_only_tags else index.named(WRITE_OPS)
-    is_lost = writes and not any(any(index.of(f, index.columns.input, ok=False)) for f in writes)
-    if is_lost and all(known_meaning(response) for f in writes for response in index.said[f]):
+    has_only_tags = bool(builder.fields_for("tag")) and index.read_responses <= {None}
+    writes = [] if builder.is_user_specified("input") or has_only_tags else index.names_of(WRITE_OPS)
+    is_lost = writes and not any(any(index.cells_of(f, index.columns.input, ok=False)) for f in writes)
+    if is_lost and all(known_meaning(response) for f in writes for response in index.responses[f]):
         why = "every write writes null: specify the value field, as in --fields input=NAME"
-        unused = ", ".join(builder.having("none"))
+        unused = ", ".join(builder.fields_for("none"))
         raise HistoryError(f"{why} (unmapped fields: {unused})" if unused else why)
 
 
 def _ask_about_options(index: ResponseIndex) -> None:
     """`SET ["b", "GET"]` may write `b` with an option of Redis, unless a read finds a whole list."""
     builder = index.builder
-    meaning = "input" if builder.having("input") else "value"
-    if index.has_lists or builder.is_jepsen or builder.is_given(meaning):
+    meaning = "input" if builder.fields_for("input") else "value"
+    if index.has_lists or builder.is_jepsen or builder.is_user_specified(meaning):
         return
-    for f in index.named({"write", "put"}):
+    for f in index.names_of({"write", "put"}):
         seconds = (argument[1] for argument in index.inputs(f) if type(argument) is tuple and len(argument) > 1)
         if options := {
-            argument for argument in seconds if type(argument) is str and argument.lower() in _OPTIONS_OF_SET
+            argument for argument in seconds if type(argument) is str and argument.lower() in _REDIS_SET_OPTIONS
         }:
-            choices = {"a part of the value": field_option(meaning, *builder.having(meaning))}
+            choices = {"a part of the value": field_option(meaning, *builder.fields_for(meaning))}
             builder.ask(f"what `{min(options)}` in the input of {f} is", choices, _OPTION)
 
 
 def _echoes(index: ResponseIndex, f: str) -> None:
     """`write 5 → 5` echoes its input. A counter may also return a total that equals its input."""
     kind = index.names[f]
-    responses = index.said[f]
+    responses = index.responses[f]
     may_echo = kind in MUTATING_OPS - {"exchange", "fetch-add"}
     if not may_echo or types(responses - {None}) <= {bool} or all(map(is_blank, responses)):
         return
@@ -126,48 +128,57 @@ def _echoes(index: ResponseIndex, f: str) -> None:
     others = {response for argument, response in pairs if argument != response}
     has_echo = any(argument == response and not is_blank(argument) for argument, response in pairs)
     if not has_echo or (
-        kind != "cas" and not all(type(response) is bool or known_text(response) for response in others)
+        kind != "cas" and not all(type(response) is bool or known_text_meaning(response) for response in others)
     ):
         return
-    if index.decide(f, ECHO, ["value", "ok"] if index.is_sum(f) else ["ok"]) == "ok":
-        index.said[f] = others | (responses & {None})
+    if index.decide(f, ECHO, ["value", "ok"] if index.updates_counter(f) else ["ok"]) == "ok":
+        index.responses[f] = others | (responses & {None})
 
 
 def _other_spelling(index: ResponseIndex, f: str) -> None:
     """`read → "5"`, where 5 was written. Clients get texts or bytes from many servers, and record them as they are."""
-    unexplained = _strange_answers(index, f)
+    unexplained = _unexplained_responses(index, f)
     encoded = {text for text in unexplained if not index.is_written(text) and index.decoded(text) != text}
     if encoded:
-        recurs = sum(index.values[cell] in encoded for cell in index.of(f, index.columns.output)) > 1
-        is_clear = recurs or index.counts or "b'" in str(encoded)  # A single such response may be a bug in the system.
+        recurs = sum(index.values[cell] in encoded for cell in index.cells_of(f, index.columns.output)) > 1
+        is_clear = (
+            recurs or index.has_counter or "b'" in str(encoded)
+        )  # A single such response may be a bug in the system.
         is_clear &= not index.builder.is_jepsen  # Jepsen's checkers distinguish "5" from 5.
         if index.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
-            index.said[f] = {*map(index.decoded, index.said[f])}
+            index.responses[f] = {*map(index.decoded, index.responses[f])}
             return
     elif any(_mentions_written(index, text) for text in unexplained):
-        index.decide(f, ALL, ["value"], doubt=_SPELLED)
+        index.decide(f, ALL, ["value"], unsupported=_EMBEDDED_VALUES)
         return
-    texts = [text for text in unexplained if type(text) is str and not known_text(text)]
-    if not index.counts and len(texts) > FEW:  # they may be the messages of errors
+    texts = [text for text in unexplained if type(text) is str and not known_text_meaning(text)]
+    if not index.has_counter and len(texts) > MAX_STATUS_TOKENS:  # they may be the messages of errors
         index.decide(f, ALL, ["value"] if any(map(index.is_written, texts)) else ["value", "info"])
 
 
-def _strange_answers(index: ResponseIndex, f: str) -> list[Any]:
+def _unexplained_responses(index: ResponseIndex, f: str) -> list[Any]:
     """Return up to 50 responses to `f`, if no read returns a written value or a counter returns non-integers."""
-    returns_values = index.names[f] in READ_OPS or index.is_sum(f)
+    returns_values = index.names[f] in READ_OPS or index.updates_counter(f)
     if not returns_values or not index.kinds & MUTATING_OPS or "transfer" in index.kinds:
         return []
-    if index.counts:
-        are_plain = types(index.said[f] - {None}) <= {int}
+    if index.has_counter:
+        are_plain = types(index.responses[f] - {None}) <= {int}
     else:
-        lists = (response for response in index.read if type(response) is tuple and index.kinds & {"add", "drain"})
-        are_plain = not all(map(index.written.isdisjoint, chain([index.read], lists)))
-    return [] if are_plain else sorted(filter(None, index.said[f]), key=repr)[:50]
+        lists = (
+            response for response in index.read_responses if type(response) is tuple and index.kinds & {"add", "drain"}
+        )
+        are_plain = not all(map(index.written.isdisjoint, chain([index.read_responses], lists)))
+    return [] if are_plain else sorted(filter(None, index.responses[f]), key=repr)[:50]
 
 
 def _mentions_written(index: ResponseIndex, response: Any) -> bool:
     """Return whether an unrecognized string contains a written value, as `n=4` and `4;9` do."""
-    if type(response) is not str or known_text(response) or "append" in index.kinds or index.is_written(response):
+    if (
+        type(response) is not str
+        or known_text_meaning(response)
+        or "append" in index.kinds
+        or index.is_written(response)
+    ):
         return False
     pieces = re.findall(r"[^\s,;:=|/@#\'\"()\[\]{}<>]+", response[:1000])
     return any(index.is_written(index.decoded(piece)) for piece in pieces)
@@ -175,7 +186,7 @@ def _mentions_written(index: ResponseIndex, response: Any) -> bool:
 
 def _length_after_append(index: ResponseIndex, f: str) -> None:
     """`append "ab" → 0` returns a number, which cannot be the new text."""
-    if index.names[f] == "append" and types(index.said[f]) & {int, str} == {int} and not index.are_numbers:
+    if index.names[f] == "append" and types(index.responses[f]) & {int, str} == {int} and not index.are_numbers:
         index.decide(f, ALL, ["ok"], anywhere=False)
 
 
@@ -183,15 +194,15 @@ def _text_before_append(index: ResponseIndex, f: str) -> None:
     """`append "c" → "ab"` returns the old text, as in one of MIT's labs. A few such responses may also be bugs."""
     if index.names[f] != "append" or types(index.inputs(f)) != {str}:
         return
-    candidates = index.pairs(f) if any(map(index.is_written, index.said[f])) else []
+    candidates = index.pairs(f) if any(map(index.is_written, index.responses[f])) else []
     pairs = [
         (suffix, response) for suffix, response in candidates if type(response) is str and index.is_written(response)
     ]
     old_text_count = sum(not response.endswith(suffix) for suffix, response in pairs)
-    if 2 * old_text_count >= len(pairs) > 0 or index.builder.given_meaning(f, ALL, anywhere=False) == "previous":
-        meanings = ["previous"] if old_text_count > FEW else ["previous", "value"]
+    if 2 * old_text_count >= len(pairs) > 0 or index.builder.user_meaning(f, ALL, anywhere=False) == "previous":
+        meanings = ["previous"] if old_text_count > MAX_STATUS_TOKENS else ["previous", "value"]
         if index.decide(f, ALL, meanings, anywhere=False) == "previous":
-            index.said[f] -= {"", *(response for _, response in pairs)}
+            index.responses[f] -= {"", *(response for _, response in pairs)}
 
 
 WHOLE_OPERATION_RULES: Final = (
@@ -204,16 +215,16 @@ WHOLE_OPERATION_RULES: Final = (
 """Rules that consider all responses of one operation together."""
 
 
-def _decide_words(index: ResponseIndex, f: str) -> None:
+def _decide_tokens(index: ResponseIndex, f: str) -> None:
     """Decide the meaning of each response that may be a status token. By default, a written value is not one."""
-    responses = _AnswersOf(index, f)
+    responses = _OperationResponses(index, f)
     builder = index.builder
-    meanings_for = meanings_for_read if responses.is_read else meanings_for_change
-    possible_tokens = set[Any]().union(*(rule(responses) for rule in WORD_RULES))
+    meanings_for = meanings_for_read if responses.is_read else meanings_for_update
+    possible_tokens = set[Any]().union(*(rule(responses) for rule in TOKEN_RULES))
     for value in sorted(possible_tokens, key=repr):
-        if index.names[f] in TESTING and type(value) is bool:
+        if index.names[f] in TESTING_OPS and type(value) is bool:
             continue
-        is_written = value not in responses.strange
+        is_written = value not in responses.unexplained
         is_value = is_written or (value is not None and value == index.initial)
         # An option without the name of an operation, such as `done=ok`, may be meant for another use of the word.
         is_for_changes = is_written or builder.options.get(("answers", option_token(value))) == "ok"
@@ -223,20 +234,20 @@ def _decide_words(index: ResponseIndex, f: str) -> None:
         index.decide(f, option_token(value), meanings, anywhere=anywhere)
 
 
-class _AnswersOf:
+class _OperationResponses:
     """The distinct responses of one operation. `unexplained` excludes written values if the operation is a read."""
 
     def __init__(self, index: ResponseIndex, f: str) -> None:
         self.index = index
         self.f = f
-        self.said = index.said[f]
+        self.values = index.responses[f]
         self.is_read = index.names[f] not in MUTATING_OPS - {"exchange", "compare-exchange"}
-        self.strange = self.said - index.written if self.is_read and self.said - {None} else self.said
+        self.unexplained = self.values - index.written if self.is_read and self.values - {None} else self.values
 
     @cached_property
     def texts(self) -> set[str]:
         """The strings in `unexplained`, except for any that start like an appended piece."""
-        texts = {value for value in self.strange if type(value) is str}
+        texts = {value for value in self.unexplained if type(value) is str}
         if "append" not in self.index.kinds or not texts:
             return texts
         unexplained = {text[:3] for text in texts} - {""}
@@ -252,38 +263,40 @@ class _AnswersOf:
         return {text for text in texts if not text or text[:3] in unexplained}
 
 
-def _known_texts(responses: _AnswersOf) -> set[Any]:
+def _known_texts(responses: _OperationResponses) -> set[Any]:
     """`timeout` and `nil` may be tokens, however many other strings there are."""
-    return {*filter(known_text, responses.texts)}
+    return {*filter(known_text_meaning, responses.texts)}
 
 
-def _few_unknown_texts(responses: _AnswersOf) -> set[Any]:
+def _few_unknown_texts(responses: _OperationResponses) -> set[Any]:
     """`vacant` may be a token. Long strings, or many different ones, are values."""
-    unknown = {text for text in responses.texts if len(text) <= LONGEST_WORD and known_text(text) is None}
-    return unknown if len(unknown) <= FEW else set()
+    unknown = {text for text in responses.texts if len(text) <= MAX_TOKEN_CHARS and known_text_meaning(text) is None}
+    return unknown if len(unknown) <= MAX_STATUS_TOKENS else set()
 
 
-def _special_values(responses: _AnswersOf) -> set[Any]:
+def _special_values(responses: _OperationResponses) -> set[Any]:
     """Null, `[]`, booleans, 0, 1 and -1 may be tokens."""
     return (
-        set() if _SPECIAL.isdisjoint(responses.strange) else {value for value in responses.strange if value in _SPECIAL}
+        set()
+        if _SPECIAL.isdisjoint(responses.unexplained)
+        else {value for value in responses.unexplained if value in _SPECIAL}
     )
 
 
-def _named_by_the_user(responses: _AnswersOf) -> set[Any]:
+def _named_by_the_user(responses: _OperationResponses) -> set[Any]:
     """`--answers 99=null` can make any scalar response a token."""
     user_tokens = {key.rpartition(":")[2] for flag, key in responses.index.builder.options if flag == "answers"}
     if not user_tokens:
         return set()
-    return {value for value in responses.said if type(value) is not tuple and option_token(value) in user_tokens}
+    return {value for value in responses.values if type(value) is not tuple and option_token(value) in user_tokens}
 
 
-def _error_numbers(responses: _AnswersOf) -> set[Any]:
+def _error_numbers(responses: _OperationResponses) -> set[Any]:
     """`acquire → 16`, where others return 0."""
-    return responses.said if responses.index.has_codes(responses.f) else set()
+    return responses.values if responses.index.has_codes(responses.f) else set()
 
 
-WORD_RULES: Final = (_known_texts, _few_unknown_texts, _special_values, _named_by_the_user, _error_numbers)
+TOKEN_RULES: Final = (_known_texts, _few_unknown_texts, _special_values, _named_by_the_user, _error_numbers)
 """Each rule returns the responses that may be status tokens. All others are values."""
 
 
@@ -293,13 +306,13 @@ def _input_for_nothing(index: ResponseIndex, f: str) -> None:
     if kind not in COUNTER_OPS | COMPARING:
         return
     null_tokens = {
-        token for meanings in index.builder.answers.values() for token in meanings if meanings[token] == "null"
+        token for meanings in index.builder.responses.values() for token in meanings if meanings[token] == "null"
     }
     inputs = index.inputs(f) if kind in COUNTER_OPS else {argument[0] for argument in index.inputs(f)}
     unwritten_texts = [value for value in inputs if type(value) is str and value not in index.written]
     for value in sorted(unwritten_texts):
         is_nothing = is_blank(value) or value in index.placeholders | null_tokens
-        if is_nothing and value != index.initial and (kind in COUNTER_OPS or value not in index.said[f]):
+        if is_nothing and value != index.initial and (kind in COUNTER_OPS or value not in index.responses[f]):
             index.decide(f, option_token(value), ["null"])
 
 
@@ -307,11 +320,16 @@ def _unused_arguments(index: ResponseIndex, f: str) -> None:
     """`get in=a` and `get in=b` may ask for different things. The model has no use for the input."""
     builder, columns = index.builder, index.columns
     takes_none = index.names[f] in ("read", "get", "dequeue", "pop", "delete") and "transfer" not in index.kinds
-    if not takes_none or not builder.having("input") or builder.is_given("input") or builder.format != "records":
+    if (
+        not takes_none
+        or not builder.fields_for("input")
+        or builder.is_user_specified("input")
+        or builder.format != "records"
+    ):
         return
     if all(map(is_blank, index.inputs(f))):
         return
-    value_ids = [index.of(f, column) for column in (columns.input, columns.key, columns.output)]
+    value_ids = [index.cells_of(f, column) for column in (columns.input, columns.key, columns.output)]
     rows = zip(*(map(index.values.__getitem__, ids) for ids in value_ids), strict=True)
     arguments = {
         argument
@@ -319,7 +337,7 @@ def _unused_arguments(index: ResponseIndex, f: str) -> None:
         if not is_blank(argument) and type(argument) is not tuple and argument not in others
     }
     if len(arguments) > 1 or (index.names[f] == "delete" and any(arguments - index.placeholders)):
-        choices = {"irrelevant": field_option("input", *builder.having("input"))}
+        choices = {"irrelevant": field_option("input", *builder.fields_for("input"))}
         builder.ask(f"what the input of {f} is", choices, UNUSED_ARGUMENT)
 
 

@@ -8,9 +8,9 @@ from ...field_mapping import Options, field_option
 from ..field_names import candidate_meanings, names_transaction
 from ..mapping.retries import request_ids
 from ..rows.table import values_at
-from ..vocabulary import ONLY_READING, parts_of, words
+from ..vocabulary import READ_ONLY_OPS, parts_of, words
 from .preview import FilePreview
-from .qualifiers import is_known
+from .qualifiers import is_metadata
 from .sample import Sample
 
 _NAME_PARTS: Final = words("request req rpc cmd command seq seqnum sequence serial idempotency idem dedup nonce")
@@ -19,20 +19,20 @@ _NAME_PARTS: Final = words("request req rpc cmd command seq seqnum sequence seri
 def ask_about_retries(sample: Sample) -> None:
     """`append a seq=2`, twice by one client, may be one request. Under an unknown name, the outcomes must differ."""
     builder = sample.builder
-    if builder.is_given("retry") or "txn" in sample.present:
+    if builder.is_user_specified("retry") or "txn" in sample.present_kinds:
         return
     records = _Records(sample)
     free = [field.name for field in sample.free()]
-    named = [name for name in (*free, *builder.having("id")) if _is_named(name)]
+    named = [name for name in (*free, *builder.fields_for("id")) if _is_named_like_request_id(name)]
     unrecognized = [name for name in free if not candidate_meanings(name) and not names_transaction(name)]
-    unnamed = [name for name in unrecognized if not is_known(sample.field(name))]
+    unnamed = [name for name in unrecognized if not is_metadata(sample.field(name))]
 
     for field in dict.fromkeys((*named, *unnamed)):
         # In a short file, the counters of two clients may agree by chance. So the narrower scope comes first.
-        per_client = tuple(dict.fromkeys((*builder.having("client"), field)))
+        per_client = tuple(dict.fromkeys((*builder.fields_for("client"), field)))
         scope_by_count: dict[int, tuple[str, ...]] = {}
         for scope in dict.fromkeys((per_client, (field,))):
-            if retry_count := records.repeats(scope, must_differ=field not in named):
+            if retry_count := records.count_retries(scope, must_differ=field not in named):
                 scope_by_count.setdefault(retry_count, scope)
         if not scope_by_count:
             continue
@@ -43,17 +43,21 @@ def ask_about_retries(sample: Sample) -> None:
         for _, scope in sorted(scope_by_count.items()):
             choices[f"one request for each {'+'.join(scope)}"] = field_option("retry", *scope)
         builder.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
-        builder.give("none", *unused)
+        builder.assign("none", *unused)
         return
 
 
 def guess_retries(preview: FilePreview) -> bool:
     """Mirrors `ask_about_retries`: two invocations have `request_id=7`."""
-    ids = ([value for value, _ in preview.asked(field)] for field in preview.unused if _is_named(field))
+    ids = (
+        [value for value, _ in preview.invocation_values(field)]
+        for field in preview.unused
+        if _is_named_like_request_id(field)
+    )
     return "txn" not in preview.kinds and any(len({*values}) < len(values) for values in ids)
 
 
-def _is_named(field: str) -> bool:
+def _is_named_like_request_id(field: str) -> bool:
     has_part = not _NAME_PARTS.isdisjoint(parts_of(field.rpartition(".")[2]))
     return has_part or not candidate_meanings(field).keys().isdisjoint(("id", "index"))
 
@@ -66,17 +70,17 @@ class _Records:
         self._table = sample.table
         self._layout = sample.layout
 
-    def repeats(self, fields: Sequence[str], *, must_differ: bool) -> int:
+    def count_retries(self, fields: Sequence[str], *, must_differ: bool) -> int:
         """Count the operations that look like retries of an earlier id. Return 0 if different updates share an id.
 
         With `must_differ`, count only updates whose outcome differs from the first attempt's. Otherwise, count all
         repeated updates, and the reads whose outcome differs.
         """
-        ids = values_at(request_ids(self._table, fields), self._layout.asked)
+        ids = values_at(request_ids(self._table, fields), self._layout.invocation_rows)
         first: dict[Hashable, int] = {}
         count = 0
         for kind, indices in self._sample.kind_rows.items():
-            is_read = kind in ONLY_READING
+            is_read = kind in READ_ONLY_OPS
             for index in indices:
                 if ids[index] is None:
                     continue
@@ -87,7 +91,7 @@ class _Records:
                     return 0
                 ends_differently = self._endings[earlier] != self._endings[index]
                 count += (ends_differently and not must_differ) if is_read else (ends_differently or not must_differ)
-        self._table.require_all_repeats(fields)
+        self._table.require_all_duplicates(fields)
         return count
 
     def _is_same_request(self, one: int, other: int) -> bool:
@@ -97,16 +101,18 @@ class _Records:
 
     @cached_property
     def _requests(self) -> list[Any]:
-        return self._cells(self._layout.asked, "f", "key", "input", "expected", "new", "source", "target", "amount")
+        return self._cells(
+            self._layout.invocation_rows, "f", "key", "input", "expected", "new", "source", "target", "amount"
+        )
 
     @cached_property
     def _values(self) -> list[Any]:
-        return self._cells(self._layout.asked, "value")
+        return self._cells(self._layout.invocation_rows, "value")
 
     @cached_property
     def _endings(self) -> list[Any]:
-        outcomes = self._cells(self._layout.answered, "type", "outcome", "error", "unknown")
+        outcomes = self._cells(self._layout.completion_rows, "type", "outcome", "error", "unknown")
         return [(outcome, end is None) for outcome, end in zip(outcomes, self._layout.completed, strict=True)]
 
     def _cells(self, rows: Sequence[int | None], *meanings: str) -> list[Any]:
-        return values_at(self._table.joined(self._sample.builder.having(*meanings)), rows)
+        return values_at(self._table.joined(self._sample.builder.fields_for(*meanings)), rows)

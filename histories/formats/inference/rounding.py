@@ -11,24 +11,24 @@ from ..mapping.layout import Layout, layout_of
 from ..mapping.rounding import TIMES, clients_of, rounding_of, widened
 from ..rows.table import Table
 from ..rows.time_order import in_time_order
-from .draft import MappingBuilder
+from .builder import MappingBuilder
 
-MEASURED: Final = 50
+MIN_MEASURED_OPERATIONS: Final = 50
 """With at least this many operations, times that have a unit are assumed to be measured, not handwritten."""
 
 
 def infer_rounding(builder: MappingBuilder, table: Table) -> None:
     """Assign the meaning `rounded`, and ask if the times may be exact. The client field must already be known."""
-    mapping = builder.reading()
-    rounding = None if builder.is_given("rounded") else rounding_of(mapping, table, builder.having(*TIMES))
+    mapping = builder.build()
+    rounding = None if builder.is_user_specified("rounded") else rounding_of(mapping, table, builder.fields_for(*TIMES))
     if rounding is None:
         return
     layout = layout_of(mapping, table)
     clients = clients_of(mapping, table)
     if _order(clients, layout) == _order(clients, widened(layout, clients, rounding)):
         return
-    is_measured = len(clients) >= MEASURED and rounding.slack > 1
-    builder.give("rounded", *rounding.fields)
+    is_measured = len(clients) >= MIN_MEASURED_OPERATIONS and rounding.slack_ns > 1
+    builder.assign("rounded", *rounding.fields)
     if not rounding.is_evident and not is_measured:
         choices = {"rounded": field_option("rounded", *rounding.fields), "exact": field_option("rounded")}
         builder.ask("whether the times are rounded", choices)

@@ -13,7 +13,7 @@ Choices: TypeAlias = Sequence[Mapping[str, str]] | None
 """Possible assignments of meanings to fields, most likely first. Several form an ambiguity."""
 
 
-def first(rules: Iterable[Callable[P, T | None]], *args: P.args, **kwargs: P.kwargs) -> T | None:
+def first_result(rules: Iterable[Callable[P, T | None]], *args: P.args, **kwargs: P.kwargs) -> T | None:
     """The result of the first rule that applies. A rule that does not apply returns None."""
     for rule in rules:
         if (result := rule(*args, **kwargs)) is not None:

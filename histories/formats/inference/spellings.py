@@ -13,9 +13,9 @@ from ..mapping.layout import functions_of
 from ..parsers.tables import value_of
 from ..rows.table import Table
 from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS
-from .draft import MappingBuilder
+from .builder import MappingBuilder
 
-_VALUES: Final = ("input", "value", "output", "expected", "new")
+_VALUE_MEANINGS: Final = ("input", "value", "output", "expected", "new")
 
 
 def infer_spellings(builder: MappingBuilder, table: Table) -> None:
@@ -25,8 +25,8 @@ def infer_spellings(builder: MappingBuilder, table: Table) -> None:
     """
     if not table.source.spellings:
         return
-    row_kinds = [builder.names.get(f) for f in functions_of(builder.reading(), table)]
-    for field in builder.having("key", "client"):
+    row_kinds = [builder.names.get(f) for f in functions_of(builder.build(), table)]
+    for field in builder.fields_for("key", "client"):
         _infer_for_identifiers(builder, table, field, row_kinds)
     _infer_for_values(builder, table, row_kinds)
 
@@ -39,9 +39,9 @@ def _infer_for_identifiers(builder: MappingBuilder, table: Table, field: str, ro
 
 
 def _infer_for_values(builder: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> None:
-    fields = builder.having(*_VALUES)
-    written = _texts(table, builder.having("input", "value", "new"), _write_mask(builder, table, row_kinds)) - {""}
-    read = _texts(table, builder.having("output", "value"), [kind in READ_OPS for kind in row_kinds])
+    fields = builder.fields_for(*_VALUE_MEANINGS)
+    written = _texts(table, builder.fields_for("input", "value", "new"), _write_mask(builder, table, row_kinds)) - {""}
+    read = _texts(table, builder.fields_for("output", "value"), [kind in READ_OPS for kind in row_kinds])
 
     for value, spellings in _values_with_several_spellings(written | read):
         written_spellings = spellings & written
@@ -58,13 +58,15 @@ def _write_mask(builder: MappingBuilder, table: Table, row_kinds: Sequence[str |
     writes = MUTATING_OPS - COUNTER_OPS - {"delete", "acquire", "release", "transfer"}
     if not builder.invocations:
         return [kind in writes for kind in row_kinds]
-    rows = zip(row_kinds, table.joined(builder.having("type")), strict=True)
+    rows = zip(row_kinds, table.joined(builder.fields_for("type")), strict=True)
     return [kind in writes and option_token(event_type) in builder.invocations for kind, event_type in rows]
 
 
 def _texts(table: Table, fields: Sequence[str], row_mask: Sequence[bool]) -> set[str]:
     """Return the distinct unparsed cells of these fields in the selected rows."""
-    return {text for field in fields for text, selected in zip(table.spelled(field), row_mask, strict=True) if selected}
+    return {
+        text for field in fields for text, selected in zip(table.spellings_of(field), row_mask, strict=True) if selected
+    }
 
 
 def _values_with_several_spellings(texts: Iterable[str]) -> list[tuple[Any, set[str]]]:
@@ -90,7 +92,7 @@ def _decide(
     canonical = "" if value is None else option_token(value)
     for text in sorted(texts - {canonical}):
         token = option_token(text)
-        meaning = builder.given_meaning("", token) or builder.meaning(token, meanings)
+        meaning = builder.user_meaning("", token) or builder.choose_meaning(token, meanings)
         builder.spellings[token] = meaning
         if meaning == "value":
             table.keep_text(fields, text)

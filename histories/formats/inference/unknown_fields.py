@@ -10,11 +10,11 @@ from ...field_mapping import field_option
 from ..field_names import (
     IGNORABLE_FIELDS,
     MAYBE_KEYS,
-    NUMBERED_SPACES,
-    OFFICIAL,
-    SPACES,
+    NAMESPACES,
+    NUMBERED_NAMESPACES,
+    STANDARD_NAMES,
+    base_name,
     candidate_meanings,
-    head,
     names_transaction,
     stem,
 )
@@ -22,19 +22,19 @@ from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, known_meaning, par
 from .hints import elements, types
 from .intervals import overlap
 from .preview import FilePreview
-from .qualifiers import doubt_about
-from .response_index import TESTING
-from .rules import first
+from .qualifiers import unsupported_meaning
+from .response_index import TESTING_OPS
+from .rules import first_result
 from .sample import Field, Sample
-from .unnamed_outcomes import as_outcome, is_surely_outcome
-from .unnamed_values import as_value, fills_answers, fit_as_answer, lacks_answers
+from .unnamed_outcomes import is_surely_outcome, outcome_meanings
+from .unnamed_values import fills_responses, lacks_responses, response_score, value_meanings
 
 _LABELS: Final = {"none": "irrelevant", "swapped": "whether a cas swapped"}
 
 
 def account_for_the_rest(sample: Sample) -> None:
     """`color=red`: give each remaining field a meaning or `none`, starting with the most likely response field."""
-    for field in sorted(sample.free(), key=lambda field: fit_as_answer(sample, field), reverse=True):
+    for field in sorted(sample.free(), key=lambda field: response_score(sample, field), reverse=True):
         _account(sample, field)
 
 
@@ -42,20 +42,20 @@ def _account(sample: Sample, field: Field) -> None:
     """Find every meaning that the field may still have, and ask if there are several."""
     builder = sample.builder
     candidates = dict.fromkeys(meaning for rule in MEANING_RULES for meaning in rule(sample, field))
-    possible = [meaning for meaning in candidates if not builder.is_given(meaning)]
-    meanings = first(CERTAINTY_RULES, sample, field, possible) or ["none", *possible]
+    possible = [meaning for meaning in candidates if not builder.is_user_specified(meaning)]
+    meanings = first_result(CERTAINTY_RULES, sample, field, possible) or ["none", *possible]
 
     choices = {}
     for meaning in meanings:
-        existing = [] if meaning in ("none", "client") else builder.having(meaning)
+        existing = [] if meaning in ("none", "client") else builder.fields_for(meaning)
         choices[_LABELS.get(meaning, f"the {meaning}")] = field_option(meaning, field.name, *existing)
     is_ignored = meanings[0] == "none"
-    if is_ignored and _looks_like_nx(field) and not builder.is_given("ifabsent"):
+    if is_ignored and _looks_like_nx(field) and not builder.is_user_specified("ifabsent"):
         choices["only if absent"] = field_option("ifabsent", field.name)
-    builder.ask(f"what `{field.name}` is", choices, doubt_about(sample, field) if is_ignored else None)
+    builder.ask(f"what `{field.name}` is", choices, unsupported_meaning(sample, field) if is_ignored else None)
 
-    is_node = meanings == ["none"] and sample.free("node")[:1] == [field] and not builder.having("node")
-    sample.give("node" if is_node else meanings[0], [field])
+    is_node = meanings == ["none"] and sample.free("node")[:1] == [field] and not builder.fields_for("node")
+    sample.assign("node" if is_node else meanings[0], [field])
 
 
 def _looks_like_nx(field: Field) -> bool:
@@ -69,7 +69,9 @@ def guess_unknown_field(preview: FilePreview) -> bool:
 
 def guess_named_field_of_jepsen(preview: FilePreview) -> bool:
     """Jepsen's tests add many fields that mean nothing. One with a name such as `:status` or `:table` may count."""
-    return any(candidate_meanings(field) or stem(field) in SPACES | NUMBERED_SPACES for field in preview.unknown)
+    return any(
+        candidate_meanings(field) or stem(field) in NAMESPACES | NUMBERED_NAMESPACES for field in preview.unknown
+    )
 
 
 def guess_lacking_field_of_jepsen(preview: FilePreview) -> bool:
@@ -79,7 +81,7 @@ def guess_lacking_field_of_jepsen(preview: FilePreview) -> bool:
     return bool(preview.unknown) and not (has_keys and any(columns.input) and any(columns.output))
 
 
-def is_inert(preview: FilePreview, field: str, records: int) -> bool:
+def is_irrelevant(preview: FilePreview, field: str, records: int) -> bool:
     """Return whether an unknown JSON field is irrelevant, because it is constant or unique to each record."""
     is_unknown = stem(field) not in IGNORABLE_FIELDS and candidate_meanings(field).keys() <= {"id", "index", "remark"}
     is_complete = any(preview.columns.input) and any(preview.columns.output)
@@ -92,71 +94,76 @@ def is_inert(preview: FilePreview, field: str, records: int) -> bool:
     return may_be_id and len({*entry.findall(preview.data)}) == records > 3
 
 
-def _is_harmless(field: Field) -> bool:
+def _is_ignorable(field: Field) -> bool:
     return field.stem in IGNORABLE_FIELDS or stem(field.name.partition(".")[0]) in ("debug", "context")
 
 
 def _has_http_codes(field: Field) -> bool:
-    return 200 in field.answers() and all(map(known_meaning, field.answers()))
+    return 200 in field.responses() and all(map(known_meaning, field.responses()))
 
 
 def _may_be_a_swap_flag(sample: Sample, field: Field) -> Iterator[str]:
     """`cas cas_ok=true`: a boolean that is true for no other operation, regardless of its name."""
-    has_responses = sample.builder.having("swapped") or bool in types(sample.having("output").answers({"cas"}))
-    values = field.answers({"cas"})
+    has_responses = sample.builder.fields_for("swapped") or bool in types(sample.field_for("output").responses({"cas"}))
+    values = field.responses({"cas"})
     is_flag = values <= {False, True} and (True in values or (values and "cas" in parts_of(field.name)))
-    if is_flag and not has_responses and not _is_harmless(field) and not any(field.answers(sample.present - TESTING)):
+    if (
+        is_flag
+        and not has_responses
+        and not _is_ignorable(field)
+        and not any(field.responses(sample.present_kinds - TESTING_OPS))
+    ):
         yield "swapped"
 
 
 def _may_hold_values(sample: Sample, field: Field) -> Iterator[str]:
     """`read saw=5`: see `unnamed_values.py`."""
-    if not _is_harmless(field) and not _has_http_codes(field):
-        yield from as_value(sample, field)
+    if not _is_ignorable(field) and not _has_http_codes(field):
+        yield from value_meanings(sample, field)
 
 
 def _may_hold_outcomes(sample: Sample, field: Field) -> Iterator[str]:
     """`write how=meh`: see `unnamed_outcomes.py`. Known words count even under a name such as `meta`."""
-    has_words = types(field.answers()) == {str} and {*map(known_meaning, field.answers())} & {"ok", "fail"}
-    if not _is_harmless(field) or _has_http_codes(field) or has_words:
-        yield from as_outcome(sample, field)
+    has_words = types(field.responses()) == {str} and {*map(known_meaning, field.responses())} & {"ok", "fail"}
+    if not _is_ignorable(field) or _has_http_codes(field) or has_words:
+        yield from outcome_meanings(sample, field)
 
 
 def _may_identify(field: Field) -> bool:
     """Whether every operation has a name or a number in the field, and some share one."""
-    cells = field.asked
-    values = {*field.asked}
+    cells = field.in_invocations
+    values = {*field.in_invocations}
     has_duplicates = len(values) > 1 and (len(values) < len(cells) or len(cells) <= 3)
     are_names = None not in values and not types(values) & {bool, float}
-    return has_duplicates and are_names and not field.suggests("remark", "time") and not _is_harmless(field)
+    return has_duplicates and are_names and not field.suggests("remark", "time") and not _is_ignorable(field)
 
 
 def _may_be_the_client(sample: Sample, field: Field) -> Iterator[str]:
     """`acquire owner=a`: the operations of one value never overlap. It matters for locks, and for equal times."""
     if not _may_identify(field):
         return
-    has_client = len({*sample.joined(sample.builder.having("client"))}) > 1 or sample.builder.invocations
-    is_needed = "release" in sample.present or not {*sample.invoked}.isdisjoint(sample.completed)
-    if is_needed and not has_client and not overlap(field.asked, sample.invoked, sample.completed):
+    has_client = len({*sample.joined(sample.builder.fields_for("client"))}) > 1 or sample.builder.invocations
+    is_needed = "release" in sample.present_kinds or not {*sample.invoked}.isdisjoint(sample.completed)
+    if is_needed and not has_client and not overlap(field.in_invocations, sample.invoked, sample.completed):
         yield "client"
 
 
 def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
     """`write shard=a`, `read shard=a`: values are read in the group in which they were written."""
-    keys = sample.builder.having("key")
-    values = {*field.asked}
-    if not _may_identify(field) or field.is_circumstance or {"transfer", "txn"} & sample.present:
+    keys = sample.builder.fields_for("key")
+    values = {*field.in_invocations}
+    if not _may_identify(field) or field.is_context or {"transfer", "txn"} & sample.present_kinds:
         return
     are_words = all(type(value) is str and len(value) > 1 and known_meaning(value) for value in values)
     if are_words or sample.determines(keys, field.name):
         return
 
     # Splitting an existing key needs stronger evidence than finding the only key.
-    inside, across = _flows(sample, field.asked)
-    is_phase = len([*groupby(field.asked)]) == len(values)
+    inside, across = _count_value_flows(sample, field.in_invocations)
+    is_phase = len([*groupby(field.in_invocations)]) == len(values)
     are_numbers = int in types(values)
-    if any(stem(key) in OFFICIAL or len(sample.field(key).inputs()) > 1 for key in keys):
-        is_of_clients = sample.determines(sample.builder.having("client"), field.name)
+    if any(stem(key) in STANDARD_NAMES or len(sample.field(key).inputs()) > 1 for key in keys):
+        is_of_clients = sample.determines(sample.builder.fields_for("client"), field.name)
         is_clear = inside > 1 or (inside and not are_numbers and not is_of_clients)
         fits = is_clear and not across and not is_phase
     else:
@@ -167,7 +174,7 @@ def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_fill_responses(sample: Sample, field: Field) -> Iterator[str]:
     """`read cached=5`, where other reads have their response in `value`."""
-    if fills_answers(sample, field):
+    if fills_responses(sample, field):
         yield "output"
 
 
@@ -189,22 +196,22 @@ def _surely_outcome(sample: Sample, field: Field, possible: list[str]) -> list[s
 
 def _surely_key(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
     """`doc=a`: the name suggests a key, no value crosses its groups, and the client does not determine it."""
-    is_named = head(field.name) in MAYBE_KEYS or field.stem.endswith("key")
-    if "key" not in possible or "output" in possible or not is_named or sample.builder.having("key"):
+    is_named = base_name(field.name) in MAYBE_KEYS or field.stem.endswith("key")
+    if "key" not in possible or "output" in possible or not is_named or sample.builder.fields_for("key"):
         return None
-    is_of_clients = sample.determines(sample.builder.having("client"), field.name)
+    is_of_clients = sample.determines(sample.builder.fields_for("client"), field.name)
     if is_of_clients:
         return None
-    _, across_groups = _flows(sample, field.asked)
+    _, across_groups = _count_value_flows(sample, field.in_invocations)
     return None if across_groups else ["key"]
 
 
 def _needed_for_responses(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
     """`read saw=5`, where reads have no other response. It is unambiguous if no other field fits nearly as well."""
-    if possible[:1] != ["output"] or not lacks_answers(sample, field) or not field.answers(READ_OPS):
+    if possible[:1] != ["output"] or not lacks_responses(sample, field) or not field.responses(READ_OPS):
         return None
-    fit = fit_as_answer(sample, field)
-    has_rival = any(fit_as_answer(sample, other) >= fit - 1 for other in sample.free() if other.name != field.name)
+    fit = response_score(sample, field)
+    has_rival = any(response_score(sample, other) >= fit - 1 for other in sample.free() if other.name != field.name)
     if fit > 1 and not has_rival:
         return [meaning for meaning in possible if meaning in ("output", "value")]
     return [*possible, "none"]
@@ -214,14 +221,20 @@ CERTAINTY_RULES: Final = (_surely_outcome, _surely_key, _needed_for_responses)
 """Each rule narrows the possible meanings. If none applies, the field is ignored, and the meanings are offered."""
 
 
-def _flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
+def _count_value_flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
     """Count the values that were read in a group that wrote them, and the values that were read in another group.
 
     A counter's value comes from another group if it exceeds the total that was added in its own.
     """
     writer_groups = defaultdict(set)
     added = Counter[Any]()
-    inputs = zip(groups, sample.kinds, sample.having("input", "value").asked, sample.having("new").asked, strict=True)
+    inputs = zip(
+        groups,
+        sample.kinds,
+        sample.field_for("input", "value").in_invocations,
+        sample.field_for("new").in_invocations,
+        strict=True,
+    )
     for group, kind, argument, new in inputs:
         if kind not in MUTATING_OPS:
             continue
@@ -230,8 +243,10 @@ def _flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
             writer_groups[value].add(group)
 
     responses = [*zip(groups, sample.proofs(), strict=True)]
-    if COUNTER_OPS & sample.present or ("add" in sample.present and tuple not in types(sample.read())):
-        only_grows = sample.present <= {"inc", "add", "read", "get"} and len(sample.kinds) == len(sample.layout.asked)
+    if COUNTER_OPS & sample.present_kinds or ("add" in sample.present_kinds and tuple not in types(sample.read())):
+        only_grows = sample.present_kinds <= {"inc", "add", "read", "get"} and len(sample.kinds) == len(
+            sample.layout.invocation_rows
+        )
         if not only_grows:
             return 0, 0
         return 0, sum(type(total) is int and added[group] < total <= added.total() for group, total in responses)

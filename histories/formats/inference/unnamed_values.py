@@ -13,52 +13,60 @@ from .sample import Field, Sample
 _PLAIN_WRITES: Final = WRITE_OPS - {"add"}
 
 
-def as_value(sample: Sample, field: Field) -> Iterator[str]:
+def value_meanings(sample: Sample, field: Field) -> Iterator[str]:
     """Yield whichever of the meanings `output`, `input` and `value` the field may have."""
-    is_in_invocations = sample.builder.invocations and field.inputs(READ_OPS) >= field.answers(READ_OPS) != set()
-    if not sample.is_late(field) and (is_in_invocations or field.suggests("remark") or field.is_circumstance):
+    is_in_invocations = sample.builder.invocations and field.inputs(READ_OPS) >= field.responses(READ_OPS) != set()
+    if not sample.is_late(field) and (is_in_invocations or field.suggests("remark") or field.is_context):
         return
     candidate = _Candidate(sample, field)
     if any_holds(OUTPUT_RULES, candidate):
         yield "output"
-    if any_holds(INPUT_RULES, candidate) and field.is_only_of(MUTATING_OPS):
+    if any_holds(INPUT_RULES, candidate) and field.is_exclusive_to(MUTATING_OPS):
         yield "input"
     if any_holds(VALUE_RULES, candidate):
         yield "value"
 
 
-def fit_as_answer(sample: Sample, field: Field) -> int:
+def response_score(sample: Sample, field: Field) -> int:
     """Score from 0 to 4 how well the field fits the responses of reads. It is 0 if another field holds them."""
-    values = field.answers(READ_OPS) - {()}
-    if not (values and lacks_answers(sample, field)):
+    values = field.responses(READ_OPS) - {()}
+    if not (values and lacks_responses(sample, field)):
         return 0
-    if "transfer" in sample.present or tuple in types(values):
+    if "transfer" in sample.present_kinds or tuple in types(values):
         return 2 if tuple in types(values) else 0
-    is_counter = bool(sample.present & (COUNTER_OPS | {"add"}))
+    is_counter = bool(sample.present_kinds & (COUNTER_OPS | {"add"}))
     written = {*map(str, sample.written())}
     fitting = sum(text.isdecimal() if is_counter else text in written for text in map(str, values))
     is_rich = fitting > 2 and not is_counter
     is_late = sample.is_late(field)
-    is_own = is_late and field.is_only_of(READ_OPS | COUNTER_OPS, answered=True)
+    is_own = is_late and field.is_exclusive_to(READ_OPS | COUNTER_OPS, completions=True)
     fits = 2 * fitting >= len(values) or (fitting and is_own)
     return 1 + sum((is_rich, is_late, is_own)) if fits else 0
 
 
-def lacks_answers(sample: Sample, field: Field) -> bool:
+def lacks_responses(sample: Sample, field: Field) -> bool:
     """Return whether reads still need a response field.
 
     A register's reads may all be null. In that case they need one only if `field` has written values, for reads only.
     """
-    may_be_null = sample.having("output", "value") and sample.present.isdisjoint(COUNTER_OPS | {"add", "transfer"})
-    is_better = field.is_only_of(READ_OPS, answered=True) and elements(field.answers(READ_OPS)) & sample.written()
+    may_be_null = sample.field_for("output", "value") and sample.present_kinds.isdisjoint(
+        COUNTER_OPS | {"add", "transfer"}
+    )
+    is_better = (
+        field.is_exclusive_to(READ_OPS, completions=True) and elements(field.responses(READ_OPS)) & sample.written()
+    )
     return not sample.read() and bool(is_better or not may_be_null)
 
 
-def fills_answers(sample: Sample, field: Field) -> bool:
+def fills_responses(sample: Sample, field: Field) -> bool:
     """Return whether the field occurs only on reads that have no response in another field."""
-    cells = (source.of(READ_OPS, answered=True) for source in (field, sample.having("output", "value")))
+    cells = (source.values_for(READ_OPS, completions=True) for source in (field, sample.field_for("output", "value")))
     other_responses = {response for own, response in zip(*cells, strict=True) if own is not None}
-    return other_responses == {None} and not field.answers(sample.present - READ_OPS) and not sample.present <= READ_OPS
+    return (
+        other_responses == {None}
+        and not field.responses(sample.present_kinds - READ_OPS)
+        and not sample.present_kinds <= READ_OPS
+    )
 
 
 def guess_read_responses(preview: FilePreview) -> bool:
@@ -73,24 +81,30 @@ class _Candidate:
         self.sample = sample
         self.field = field
         self.is_late = sample.is_late(field)
-        self.read = elements(elements(field.answers(READ_OPS)))
-        self.is_varied = len({*field.answered}) > 1 and not field.suggests("remark", "id")
+        self.read = elements(elements(field.responses(READ_OPS)))
+        self.is_varied = len({*field.in_completions}) > 1 and not field.suggests("remark", "id")
         self.nothing_is_read = elements(sample.read()).isdisjoint(sample.written())
         """Whether no read returns a written value, according to the fields mapped so far."""
 
     @cached_property
-    def silent(self) -> set[str]:
+    def silent_kinds(self) -> set[str]:
         """The operation kinds that could have a response, but have none so far."""
         sample = self.sample
         kinds = {
-            kind for kind in sample.present - _PLAIN_WRITES if not sample.having("output", "swapped").answers({kind})
+            kind
+            for kind in sample.present_kinds - _PLAIN_WRITES
+            if not sample.field_for("output", "swapped").responses({kind})
         }
-        return kinds - {kind for kind in READ_OPS | {"acquire"} if sample.having("value").answers({kind})}
+        return kinds - {kind for kind in READ_OPS | {"acquire"} if sample.field_for("value").responses({kind})}
 
     @cached_property
-    def of_silent(self) -> set[Any]:
+    def silent_values(self) -> set[Any]:
         """The values in the field, if only silent operations have it."""
-        return self.field.answers(self.silent) if self.field.is_only_of(self.silent, answered=True) else set()
+        return (
+            self.field.responses(self.silent_kinds)
+            if self.field.is_exclusive_to(self.silent_kinds, completions=True)
+            else set()
+        )
 
 
 def _shows_written_values(candidate: _Candidate) -> bool:
@@ -103,26 +117,30 @@ def _shows_written_values(candidate: _Candidate) -> bool:
 def _anything_for_reads_without_responses(candidate: _Candidate) -> bool:
     """`read saw=9`, where reads have no other response. They may have returned a value that was never written."""
     sample, field = candidate.sample, candidate.field
-    if not (candidate.is_varied and candidate.read and lacks_answers(sample, field)):
+    if not (candidate.is_varied and candidate.read and lacks_responses(sample, field)):
         return False
-    return candidate.is_late or sample.present.isdisjoint(_PLAIN_WRITES) or field.is_only_of(READ_OPS, answered=True)
+    return (
+        candidate.is_late
+        or sample.present_kinds.isdisjoint(_PLAIN_WRITES)
+        or field.is_exclusive_to(READ_OPS, completions=True)
+    )
 
 
 def _sums_of_a_counter(candidate: _Candidate) -> bool:
     """`inc now=1`, `inc now=2`, where increments have no other response."""
-    are_numbers = types(candidate.of_silent) == {int} and not candidate.field.suggests("index")
-    return candidate.is_varied and are_numbers and bool(candidate.silent & COUNTER_OPS)
+    are_numbers = types(candidate.silent_values) == {int} and not candidate.field.suggests("index")
+    return candidate.is_varied and are_numbers and bool(candidate.silent_kinds & COUNTER_OPS)
 
 
 def _mostly_written_values(candidate: _Candidate) -> bool:
     """`read saw=5`, in a field that all operations fill, where at least half of what reads have was written."""
-    return candidate.is_varied and fit_as_answer(candidate.sample, candidate.field) > 0
+    return candidate.is_varied and response_score(candidate.sample, candidate.field) > 0
 
 
 def _responses_of_silent_operations(candidate: _Candidate) -> bool:
     """`cas won=true`, in a field that occurs only on operations without another response."""
-    are_booleans = bool in types(candidate.field.answers(candidate.silent - READ_OPS))
-    return bool(candidate.of_silent) and (candidate.is_late or are_booleans)
+    are_booleans = bool in types(candidate.field.responses(candidate.silent_kinds - READ_OPS))
+    return bool(candidate.silent_values) and (candidate.is_late or are_booleans)
 
 
 OUTPUT_RULES: Final = (
@@ -137,7 +155,7 @@ OUTPUT_RULES: Final = (
 def _amounts(candidate: _Candidate) -> bool:
     """`inc n=5`, where increments have no other input."""
     are_integers = types(candidate.field.inputs(COUNTER_OPS)) == {int}
-    return are_integers and not candidate.sample.having("input").inputs(COUNTER_OPS)
+    return are_integers and not candidate.sample.field_for("input").inputs(COUNTER_OPS)
 
 
 def _values_that_reads_return(candidate: _Candidate) -> bool:

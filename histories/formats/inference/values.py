@@ -2,45 +2,53 @@
 
 from typing import Any
 
-from ..field_names import IGNORABLE_FIELDS, LISTS, OFFICIAL, head
+from ..field_names import ARGUMENT_LISTS, IGNORABLE_FIELDS, STANDARD_NAMES, base_name
 from ..mapping.cells import PARTS
 from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, WRITE_OPS, known_meaning
-from .hints import elements, is_taken, types
+from .hints import elements, means_lock_held, types
 from .preview import FilePreview
-from .sample import FEW, Field, Sample
+from .sample import MAX_OUTCOME_TOKENS, Field, Sample
 
 
 def fencing_token(sample: Sample) -> None:
     """`acquire fence=7`."""
-    if "acquire" in sample.present:
-        sample.give("fence", sample.free("fence")[:1])
+    if "acquire" in sample.present_kinds:
+        sample.assign("fence", sample.free("fence")[:1])
 
 
 def versions(sample: Sample) -> None:
     """`put request.version=3` and `get response.version=4`, as the model `versioned` has them."""
     if sample.free("versionfound") and any(field.inputs({"put"}) for field in sample.free("version")):
         for meaning in ("version", "versionfound"):
-            sample.give(meaning, sample.free(meaning)[:1])
+            sample.assign(meaning, sample.free(meaning)[:1])
 
 
 def named_values(sample: Sample) -> None:
     """`arg=5`, `value=5` and `result=5`. Several fields have one meaning if they never disagree."""
     for meaning in ("output", "value", "input"):
-        fields = [field for field in sample.free(meaning) if not field.is_thing or None in field.asked]
+        fields = [
+            field for field in sample.free(meaning) if not field.has_ambiguous_name or None in field.in_invocations
+        ]
         fields = [field for field in fields if meaning != "input" or _is_input(sample, field)]
         if not fields:
             continue
-        agreeing = _agreeing(sample, fields, answered=meaning != "input")
-        rivals = [] if fields[0].stem in OFFICIAL else [field.name for field in fields if field.name not in agreeing]
-        choices = ["+".join((*sample.builder.having(meaning), name)) for name in ("+".join(agreeing), *rivals)]
-        sample.builder.choose(f"which field is the {meaning}", [{meaning: choice} for choice in choices])
+        agreeing = _agreeing(sample, fields, completions=meaning != "input")
+        rivals = (
+            [] if fields[0].stem in STANDARD_NAMES else [field.name for field in fields if field.name not in agreeing]
+        )
+        choices = ["+".join((*sample.builder.fields_for(meaning), name)) for name in ("+".join(agreeing), *rivals)]
+        sample.builder.choose_fields(f"which field is the {meaning}", [{meaning: choice} for choice in choices])
 
 
-def _agreeing(sample: Sample, fields: list[Field], *, answered: bool) -> list[str]:
+def _agreeing(sample: Sample, fields: list[Field], *, completions: bool) -> list[str]:
     """The first field, and the later ones that never contradict it."""
     names: list[str] = []
     for field in fields:
-        rows = zip(field.of(None, answered=answered), sample.field(*names).of(None, answered=answered), strict=True)
+        rows = zip(
+            field.values_for(None, completions=completions),
+            sample.field(*names).values_for(None, completions=completions),
+            strict=True,
+        )
         if all(own is None or other is None or own == other for own, other in rows):
             names.append(field.name)
     return names
@@ -48,11 +56,11 @@ def _agreeing(sample: Sample, fields: list[Field], *, answered: bool) -> list[st
 
 def _is_input(sample: Sample, field: Field) -> bool:
     """Return whether a field named like an input is a whole input, not a part of one or a request counter."""
-    simple = sample.present - PARTS.keys()
-    is_everywhere = None not in field.asked and tuple not in types(field.asked)
-    are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.of(READ_OPS))
-    is_counter = is_everywhere and (are_ids or sample.having("output", "value") or sample.builder.invocations)
-    is_counter = is_counter and {*field.of(READ_OPS)} != {0} and field.stem in ("req", "request", "step", "by")
+    simple = sample.present_kinds - PARTS.keys()
+    is_everywhere = None not in field.in_invocations and tuple not in types(field.in_invocations)
+    are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.values_for(READ_OPS))
+    is_counter = is_everywhere and (are_ids or sample.field_for("output", "value") or sample.builder.invocations)
+    is_counter = is_counter and {*field.values_for(READ_OPS)} != {0} and field.stem in ("req", "request", "step", "by")
     is_other = field.stem == "step" and simple.isdisjoint(COUNTER_OPS | {"add"})
     is_other |= field.inputs() == {()}
     return not is_counter and not is_other and bool(field.inputs(simple) or not field.suggests("new", "amount"))
@@ -61,28 +69,28 @@ def _is_input(sample: Sample, field: Field) -> bool:
 def responses_in_inputs(sample: Sample) -> None:
     """`read arg=5`: a field named like an input also holds the responses, if no other field does."""
     builder = sample.builder
-    inputs = sample.having("input")
-    if sample.read() or builder.having("output") or builder.is_given("output"):
+    inputs = sample.field_for("input")
+    if sample.read() or builder.fields_for("output") or builder.is_user_specified("output"):
         return
 
-    swaps = {value for value in inputs.answers({"cas"}) if type(value) is bool}
-    grants = {value for value in inputs.answers({"acquire"}) if known_meaning(value) or is_taken(value)}
-    read_values = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if builder.invocations else set())
+    swaps = {value for value in inputs.responses({"cas"}) if type(value) is bool}
+    grants = {value for value in inputs.responses({"acquire"}) if known_meaning(value) or means_lock_held(value)}
+    read_values = inputs.responses(READ_OPS) - (inputs.inputs(READ_OPS) if builder.invocations else set())
     responses = read_values | grants | swaps
-    are_argument_lists = tuple in types(responses) and inputs.stem in LISTS
+    are_argument_lists = tuple in types(responses) and inputs.stem in ARGUMENT_LISTS
     if not responses or _is_placeholder(sample, inputs, responses) or are_argument_lists:
         return
 
     kinds = READ_OPS | ({"acquire", "cas"} if swaps else {"acquire"})
-    response_fields = [name for name in builder.having("input") if sample.field(name).answers(kinds)]
-    builder.fields["input"] = tuple(name for name in builder.having("input") if name not in response_fields)
-    builder.give("output" if builder.having("input") else "value", *response_fields)
+    response_fields = [name for name in builder.fields_for("input") if sample.field(name).responses(kinds)]
+    builder.fields["input"] = tuple(name for name in builder.fields_for("input") if name not in response_fields)
+    builder.assign("output" if builder.fields_for("input") else "value", *response_fields)
 
 
 def _is_placeholder(sample: Sample, inputs: Field, responses: set[Any]) -> bool:
     """Return whether all reads have the same unwritten string as input, and a free field has better responses."""
     is_one_word = types(responses) == {str} and len(responses) == 1 and not responses & inputs.inputs(WRITE_OPS)
-    others = (field.answers(READ_OPS) for field in sample.free())
+    others = (field.responses(READ_OPS) for field in sample.free())
     return is_one_word and any(values > responses or tuple in types(values) for values in others)
 
 
@@ -97,48 +105,56 @@ def guess_responses_in_inputs(preview: FilePreview) -> bool:
 def cas_responses(sample: Sample) -> None:
     """`cas old=1 new=2 value=true`: `value` holds the response, since it holds neither input of the cas."""
     builder = sample.builder
-    held = sample.having("expected").inputs() | sample.having("new").inputs() | sample.having("value").inputs(WRITE_OPS)
-    lacks_responses = sample.having("new") and not sample.having("output", "swapped").answers({"cas"})
+    held = (
+        sample.field_for("expected").inputs()
+        | sample.field_for("new").inputs()
+        | sample.field_for("value").inputs(WRITE_OPS)
+    )
+    lacks_responses = sample.field_for("new") and not sample.field_for("output", "swapped").responses({"cas"})
     if builder.invocations:
         return
-    for name in builder.having("value"):
-        values = set() if name in builder.having("expected", "new") else sample.field(name).answers({"cas"})
-        are_words = lacks_responses and len(values) <= FEW and types(values) == {str} and values.isdisjoint(held)
+    for name in builder.fields_for("value"):
+        values = set() if name in builder.fields_for("expected", "new") else sample.field(name).responses({"cas"})
+        are_words = (
+            lacks_responses and len(values) <= MAX_OUTCOME_TOKENS and types(values) == {str} and values.isdisjoint(held)
+        )
         if values and (values <= {False, True} or are_words):
-            builder.give("swapped", name)
+            builder.assign("swapped", name)
 
 
 def unnamed_inputs(sample: Sample) -> None:
     """`write blob=5`, with no other input. A field is dropped if another has a strict superset of its signs."""
-    lacking = {kind for kind in WRITE_OPS & sample.present if not sample.having("input", "value").inputs({kind})}
+    lacking = {
+        kind for kind in WRITE_OPS & sample.present_kinds if not sample.field_for("input", "value").inputs({kind})
+    }
     if not lacking:
         return
-    fields = [*sample.free(), *map(sample.field, sample.builder.having("new"))]
+    fields = [*sample.free(), *map(sample.field, sample.builder.fields_for("new"))]
     signs_by_field = {field: _signs_of_input(sample, field, lacking) for field in fields}
 
     choices = []
     for field, signs in signs_by_field.items():
         if not signs or any(signs < other_signs for other_signs in signs_by_field.values()):
             continue
-        has_responses_too = not sample.read() and (field.answers(READ_OPS) or field.answers({"cas"}) & {0, 1})
+        has_responses_too = not sample.read() and (field.responses(READ_OPS) or field.responses({"cas"}) & {0, 1})
         meaning = "value" if has_responses_too else "input"
-        choices.append({meaning: "+".join((*sample.builder.having(meaning), field.name))})
-    sample.builder.choose("which field holds the written values", choices)
+        choices.append({meaning: "+".join((*sample.builder.fields_for(meaning), field.name))})
+    sample.builder.choose_fields("which field holds the written values", choices)
 
 
 def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
     """Return the signs that the field holds these writes' inputs, or an empty set if it cannot."""
-    cells = field.of(writes)
-    is_own = field.is_only_of(MUTATING_OPS)
+    cells = field.values_for(writes)
+    is_own = field.is_exclusive_to(MUTATING_OPS)
     read = elements(sample.read())
-    is_varied = len({*field.asked}) > 1 or field.is_thing or len(cells) == 1
+    is_varied = len({*field.in_invocations}) > 1 or field.has_ambiguous_name or len(cells) == 1
     if None in cells or not is_varied or field.stem in IGNORABLE_FIELDS | {"level"}:
         return set()
 
-    response_fields = [sample.having("output", "value")] if read else sample.free()
-    responses = [{*map(str, elements(f.answers(READ_OPS)))} for f in response_fields if not f.is_circumstance]
+    response_fields = [sample.field_for("output", "value")] if read else sample.free()
+    responses = [{*map(str, elements(f.responses(READ_OPS)))} for f in response_fields if not f.is_context]
     are_read = any(texts and 2 * len(texts - {*map(str, cells)}) <= len(texts) for texts in responses)
-    is_named = field.suggests("id", "index") or head(field.name) != field.stem
+    is_named = field.suggests("id", "index") or base_name(field.name) != field.stem
     signs = {
         "filled": True,
         "no id": is_own or not (is_named or len(field.inputs()) == len(sample.kinds) > 3),

@@ -12,92 +12,99 @@ from typing import Any, Final
 
 from ...field_mapping import ECHO
 from ..vocabulary import CONDITIONAL, MUTATING_OPS, REFUSABLE, UNMET, is_blank
-from .hints import is_negative, is_taken, types
-from .response_index import TESTING, Answer, ResponseIndex, known_text
-from .rules import Meanings, first
+from .hints import is_negative, means_lock_held, types
+from .response_index import TESTING_OPS, DistinctResponse, ResponseIndex, known_text_meaning
+from .rules import Meanings, first_result
 
 
-def meanings_for_change(index: ResponseIndex, f: str, value: Any) -> Sequence[str]:
+def meanings_for_update(index: ResponseIndex, f: str, value: Any) -> Sequence[str]:
     """Return the possible meanings of an update's response, most likely first."""
-    response = _ChangeAnswer(index, f, value)
+    response = _UpdateResponse(index, f, value)
     if value in (None, ()) or response.known == "null" or (type(value) is str and value in index.placeholders):
-        return first(SILENCE_RULES, response) or ["value" if value is None else "null"]
+        return first_result(NULL_RULES, response) or ["value" if value is None else "null"]
     if type(value) is bool:
-        return first(TRUTH_RULES, response) or ["ok" if value else "info"]
+        return first_result(BOOLEAN_RULES, response) or ["ok" if value else "info"]
     if type(value) is int:
-        return first(NUMBER_RULES, response) or ["value"]
+        return first_result(NUMBER_RULES, response) or ["value"]
     if type(value) is str:
-        return first(TEXT_RULES, response) or ["info", "ok", response.refusal]
+        return first_result(TEXT_RULES, response) or ["info", "ok", response.refusal]
     return ["value"]
 
 
-class _ChangeAnswer(Answer):
+class _UpdateResponse(DistinctResponse):
     @property
     def refusal(self) -> str:
         """The meaning of a rejection. An unmet condition is the result `false`, which the model checks."""
-        return "false" if self.kind in TESTING else "fail"
+        return "false" if self.kind in TESTING_OPS else "fail"
 
     @cached_property
     def others(self) -> list[Any]:
         """Up to 50 other non-blank responses to the same operation."""
-        return [*islice((value for value in self.said if not is_blank(value) and value != self.value), 50)]
+        return [*islice((value for value in self.all_responses if not is_blank(value) and value != self.value), 50)]
 
     @property
     def others_confirm(self) -> bool:
         """Whether another response to the operation means success."""
-        return any(other is True or known_text(other) == "ok" for other in self.others)
+        return any(other is True or known_text_meaning(other) == "ok" for other in self.others)
 
     @cached_property
     def numbers(self) -> set[int]:
         """The integers that the operation returns."""
-        return {value for value in self.said if type(value) is int}
+        return {value for value in self.all_responses if type(value) is int}
 
 
-def _nil_refuses_a_condition(response: _ChangeAnswer) -> Meanings:
+def _nil_refuses_a_condition(response: _UpdateResponse) -> Meanings:
     """`SETNX → nil`, where others return `OK`, is how Redis reports a rejection."""
     return ["false", "info"] if response.kind in CONDITIONAL and response.others_confirm else None
 
 
-def _nil_for_every_condition(response: _ChangeAnswer) -> Meanings:
+def _nil_for_every_condition(response: _UpdateResponse) -> Meanings:
     """`SETNX → nil` as the only response may be a rejection, if plain writes return `OK` or nothing shows success."""
     index = response.index
     if response.kind not in CONDITIONAL or response.others:
         return None
     null_meaning = "value" if response.value is None else "null"
-    write_responses = (result for f in index.named({"put", "write"}) for result in index.said[f])
-    if any(result is True or known_text(result) == "ok" for result in write_responses):
+    write_responses = (result for f in index.names_of({"put", "write"}) for result in index.responses[f])
+    if any(result is True or known_text_meaning(result) == "ok" for result in write_responses):
         return ["false", null_meaning]
-    expects_response = index.builder.having("ifabsent") and index.builder.having("output") and not index.has_outcomes
-    is_seen = not index.read.isdisjoint(index.inputs(response.f))
+    expects_response = (
+        index.builder.fields_for("ifabsent") and index.builder.fields_for("output") and not index.has_outcomes
+    )
+    is_seen = not index.read_responses.isdisjoint(index.inputs(response.f))
     return [null_meaning, "false"] if expects_response and response.kind == "create" and not is_seen else None
 
 
-def _silent_cas(response: _ChangeAnswer) -> Meanings:
+def _silent_cas(response: _UpdateResponse) -> Meanings:
     """`cas → null` swapped if its outcome is ok and no other cas returns true. Otherwise it is ambiguous."""
     if response.kind != "cas":
         return None
-    if response.index.builder.having("swapped") and response.said == {None, True}:  # the recorder leaves out false
+    if response.index.builder.fields_for("swapped") and response.all_responses == {
+        None,
+        True,
+    }:  # the recorder leaves out false
         return ["info", "false"]
     return ["ok"] if response.index.has_outcomes and not response.others_confirm else ["info", "ok", "false"]
 
 
-def _acquire_without_a_grant(response: _ChangeAnswer) -> Meanings:
+def _acquire_without_a_grant(response: _UpdateResponse) -> Meanings:
     """`acquire → null` failed, where others return `OK` or a number. Unknown strings may be lock tokens."""
     if response.kind != "acquire":
         return None
     if response.others_confirm or int in types(response.others):
         return ["fail"]
-    has_tokens = any(type(other) is str and not known_text(other) and not is_taken(other) for other in response.others)
+    has_tokens = any(
+        type(other) is str and not known_text_meaning(other) and not means_lock_held(other) for other in response.others
+    )
     return ["fail", "ok"] if has_tokens else None
 
 
-def _unconfirmed_write(response: _ChangeAnswer) -> Meanings:
+def _unconfirmed_write(response: _UpdateResponse) -> Meanings:
     """`write → null` is indeterminate, where others return `OK` and no field has outcomes."""
     applies = response.kind in ("write", "put") and response.others_confirm and not response.index.has_outcomes
     return ["info"] if applies else None
 
 
-SILENCE_RULES: Final = (
+NULL_RULES: Final = (
     _nil_refuses_a_condition,
     _nil_for_every_condition,
     _silent_cas,
@@ -106,44 +113,44 @@ SILENCE_RULES: Final = (
 )
 
 
-def _put_with_a_version(response: _ChangeAnswer) -> Meanings:
+def _put_with_a_version(response: _UpdateResponse) -> Meanings:
     """`put [value, version] → false`. The `versioned` model checks this response."""
     return ["value"] if response.kind == "put" and tuple in types(response.index.written) else None
 
 
-def _delete_of_nothing(response: _ChangeAnswer) -> Meanings:
+def _delete_of_nothing(response: _UpdateResponse) -> Meanings:
     """`delete → false` succeeded: there was nothing to delete."""
     return ["ok"] if response.kind == "delete" else None
 
 
-def _false_refuses(response: _ChangeAnswer) -> Meanings:
+def _false_refuses(response: _UpdateResponse) -> Meanings:
     """`acquire → false`, or an enqueue into a full queue. A plain write that returns false may have timed out."""
     return ["fail"] if not response.value and response.kind in REFUSABLE | {"enqueue"} else None
 
 
-TRUTH_RULES: Final = (_put_with_a_version, _delete_of_nothing, _false_refuses)
+BOOLEAN_RULES: Final = (_put_with_a_version, _delete_of_nothing, _false_refuses)
 
 
-def _sum_of_a_counter(response: _ChangeAnswer) -> Meanings:
+def _sum_of_a_counter(response: _UpdateResponse) -> Meanings:
     """`inc → 1` is the new total. If all return 0, that may be Go's zero value for a missing response."""
     index = response.index
-    if not index.is_sum(response.f) or response.kind == "fetch-add":
+    if not index.updates_counter(response.f) or response.kind == "fetch-add":
         return None
-    are_all_zero = all(index.said[f] <= {0, None} for f in filter(index.is_sum, index.said))
+    are_all_zero = all(index.responses[f] <= {0, None} for f in filter(index.updates_counter, index.responses))
     return ["value", "null"] if are_all_zero else ["value"]
 
 
-def _error_number(response: _ChangeAnswer) -> Meanings:
+def _error_number(response: _UpdateResponse) -> Meanings:
     """`acquire → 16`, where others return 0, is EBUSY or a lock token."""
     return ["fail", "value"] if response.value and response.index.has_codes(response.f) else None
 
 
-def _first_version(response: _ChangeAnswer) -> Meanings:
+def _first_version(response: _UpdateResponse) -> Meanings:
     """`create → 1` is the first version if other writes return 2 or false. With `put-if [1, …]`, it may be."""
     index = response.index
-    if response.value != 1 or response.kind not in ("create", "put-if") or index.builder.having("tag", "ifmatch"):
+    if response.value != 1 or response.kind not in ("create", "put-if") or index.builder.fields_for("tag", "ifmatch"):
         return None
-    write_responses = [result for f in index.named(("put", "create", "put-if")) for result in index.said[f]]
+    write_responses = [result for f in index.names_of(("put", "create", "put-if")) for result in index.responses[f]]
     counts_up = response.kind == "create" and any(type(result) is int and result > 1 for result in write_responses)
     if counts_up or any(result is False for result in write_responses):
         return ["value"]
@@ -152,7 +159,7 @@ def _first_version(response: _ChangeAnswer) -> Meanings:
     return ["true", "value"] if may_be_version and response.numbers <= {0, 1} else None
 
 
-def _version_zero(response: _ChangeAnswer) -> Meanings:
+def _version_zero(response: _UpdateResponse) -> Meanings:
     """`put → 0` and `put → 1`, beside `put-if [1, …]`, are more likely versions than a failure and a success."""
     applies = response.kind == "put" and (response.value, response.numbers) == (0, {0, 1})
     return ["value", "info"] if applies and int in types(_expected_tags(response.index)) else None
@@ -160,22 +167,24 @@ def _version_zero(response: _ChangeAnswer) -> Meanings:
 
 def _expected_tags(index: ResponseIndex) -> set[Any]:
     """Return the tags in the inputs of conditional updates."""
-    pairs = (argument for f in index.named({"put-if"}) for argument in index.inputs(f))
+    pairs = (argument for f in index.names_of({"put-if"}) for argument in index.inputs(f))
     tags = {pair[0] for pair in pairs if type(pair) is tuple and pair}
-    return tags.union(*map(index.inputs, index.named({"delete-if"})))
+    return tags.union(*map(index.inputs, index.names_of({"delete-if"})))
 
 
-def _zero_alone(response: _ChangeAnswer) -> Meanings:
+def _zero_alone(response: _UpdateResponse) -> Meanings:
     """`create → 0`, and never another number, is a refusal or the first version."""
     return ["false", "value"] if response.kind in CONDITIONAL and response.numbers == {0} else None
 
 
-def _one_or_zero_for_a_condition(response: _ChangeAnswer) -> Meanings:
+def _one_or_zero_for_a_condition(response: _UpdateResponse) -> Meanings:
     """`cas → 1` and `cas → 0` are true and false, as the counts of rows in SQL are."""
-    return ["true" if response.value else "false"] if response.kind in TESTING and response.numbers <= {0, 1} else None
+    return (
+        ["true" if response.value else "false"] if response.kind in TESTING_OPS and response.numbers <= {0, 1} else None
+    )
 
 
-def _lower_of_two_codes(response: _ChangeAnswer) -> Meanings:
+def _lower_of_two_codes(response: _UpdateResponse) -> Meanings:
     """`write → 0` where others return 1, or -1 where others return 0, is a failure. Deletes and adds return counts."""
     is_lower = (response.value, response.numbers) in ((0, {0, 1}), (-1, {0, -1}))
     if not is_lower or response.kind in ("delete", "add", "fetch-add"):
@@ -183,7 +192,7 @@ def _lower_of_two_codes(response: _ChangeAnswer) -> Meanings:
     return ["fail" if response.kind in REFUSABLE else "info"]
 
 
-def _zero_for_success_or_refusal(response: _ChangeAnswer) -> Meanings:
+def _zero_for_success_or_refusal(response: _UpdateResponse) -> Meanings:
     """`release → 0`, and never another number, is success as in C, or false."""
     applies = response.numbers == {0} and response.kind in REFUSABLE and not response.index.has_outcomes
     return ["ok", "fail"] if applies else None
@@ -201,13 +210,13 @@ NUMBER_RULES: Final = (
 )
 
 
-def _unmet_condition(response: _ChangeAnswer) -> Meanings:
+def _unmet_condition(response: _UpdateResponse) -> Meanings:
     """`create → AlreadyExists`, or memcached's `NOT_STORED`."""
     is_unmet = response.value == "NOT_STORED" or re.search(UNMET, response.value)
     return [response.refusal] if response.kind in CONDITIONAL and is_unmet else None
 
 
-def _missing_key(response: _ChangeAnswer) -> Meanings:
+def _missing_key(response: _UpdateResponse) -> Meanings:
     """`delete → not_found` succeeded, but such a cas was rejected. For a write, it may describe the old value."""
     if response.known != "absent":
         return None
@@ -216,56 +225,60 @@ def _missing_key(response: _ChangeAnswer) -> Meanings:
     return [response.refusal] if response.kind in REFUSABLE else ["null", "fail"]
 
 
-def _plain_no(response: _ChangeAnswer) -> Meanings:
+def _plain_no(response: _UpdateResponse) -> Meanings:
     """`cas → no` or `mismatch` is a refusal."""
     is_no = response.value.lower() in ("no", "n", "false", "mismatch")
     return [response.refusal] if is_no and response.kind in REFUSABLE else None
 
 
-def _known_word(response: _ChangeAnswer) -> Meanings:
+def _known_word(response: _UpdateResponse) -> Meanings:
     """`write → OK`, `rejected` or `timeout`."""
     return [response.known] if response.known else None
 
 
-def _lock_is_taken(response: _ChangeAnswer) -> Meanings:
+def _lock_is_taken(response: _UpdateResponse) -> Meanings:
     """`acquire → busy` failed. `locked` means success if no other response does."""
-    if response.kind != "acquire" or not is_taken(response.value):
+    if response.kind != "acquire" or not means_lock_held(response.value):
         return None
-    has_grants = any(other in (None, True) or known_text(other) == "ok" for other in response.said)
+    has_grants = any(other in (None, True) or known_text_meaning(other) == "ok" for other in response.all_responses)
     return ["ok" if response.value.lower() == "locked" and not has_grants else "fail"]
 
 
-def _text_after_append(response: _ChangeAnswer) -> Meanings:
+def _text_after_append(response: _UpdateResponse) -> Meanings:
     """`append b → ab` returns the whole string."""
     value, written = response.value, response.index.written
     return ["value"] if response.kind == "append" and any(value[at:] in written for at in range(len(value))) else None
 
 
-def _new_tag(response: _ChangeAnswer) -> Meanings:
+def _new_tag(response: _UpdateResponse) -> Meanings:
     """`put → abc`, in a file with `put-if [abc, content]`, returns the new tag."""
     index = response.index
-    returns_tags = "put-if" in index.kinds and not index.builder.having("ifmatch")
+    returns_tags = "put-if" in index.kinds and not index.builder.fields_for("ifmatch")
     return ["value"] if returns_tags and not is_negative(response.value) else None
 
 
-def _value_or_id(response: _ChangeAnswer) -> Meanings:
+def _value_or_id(response: _UpdateResponse) -> Meanings:
     """`write → rev7`. A written value, or one word with a digit, says nothing about the outcome."""
     value = response.value
     return ["value"] if value in response.index.written or (re.search(r"\d", value) and " " not in value) else None
 
 
-def _only_word_of_plain_changes(response: _ChangeAnswer) -> Meanings:
+def _only_word_of_plain_changes(response: _UpdateResponse) -> Meanings:
     """`write → roger`, for every write that did not fail. A recorder has some word for success."""
     index, value = response.index, response.value
 
     def has_no_other(f: str) -> bool:
-        return {result for result in index.said[f] if known_text(result) not in ("fail", "info")} == {value}
+        return {result for result in index.responses[f] if known_text_meaning(result) not in ("fail", "info")} == {
+            value
+        }
 
-    operations = [*filter(has_no_other, index.named(MUTATING_OPS - REFUSABLE | {"release"}))]
+    operations = [*filter(has_no_other, index.names_of(MUTATING_OPS - REFUSABLE | {"release"}))]
     # If some responses echo their input, the echo is what means success.
-    has_echoes = any(ECHO in index.builder.answers.get(f, ()) for f in operations)
+    has_echoes = any(ECHO in index.builder.responses.get(f, ()) for f in operations)
     recurs = sum(len(index.rows(f)) for f in operations) > 1
-    return ["ok"] if recurs and not has_echoes and value not in index.read and not is_negative(value) else None
+    return (
+        ["ok"] if recurs and not has_echoes and value not in index.read_responses and not is_negative(value) else None
+    )
 
 
 TEXT_RULES: Final = (

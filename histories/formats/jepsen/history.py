@@ -15,7 +15,7 @@ from splitbrain.errors import HistoryError
 
 from ...event import Completion, Event, Invocation
 from ...history import History
-from ...time_limit import in_time
+from ...time_limit import with_deadline_checks
 from ...value import to_value
 from ..known_formats import history_of, is_complete
 from ..parsers import edn
@@ -28,13 +28,13 @@ _USED: Final = {*FIELDS, ":output"}
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 
 
-def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: bool = False) -> History | Table:
+def read(path: str, data: bytes, allow_fixed_mapping: bool = True, *, for_own_model: bool = False) -> History | Table:
     """Return the history under the fixed mapping, or a `Table` if it needs inference. Raises `HistoryError`."""
     source = Source(path, data)
-    maps = [*in_time(_maps(source))]
+    maps = [*with_deadline_checks(_maps(source))]
     client_maps = [fields for _, fields in maps if fields.get(":process") not in (f":{NEMESIS}", NEMESIS)]
     unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(client_maps)) if name not in _USED]
-    if is_constant and all(map(_is_op, client_maps)):
+    if allow_fixed_mapping and all(map(_is_op, client_maps)):
         try:
             table = Table(source, (record_of(fields) for source.number, fields in maps), "jepsen")
             history = history_of(table, unused, for_own_model=for_own_model)
@@ -43,8 +43,8 @@ def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: boo
                 return history
         except HistoryError as error:
             if not unused:
-                raise (error if error.path else source.blame(error.reason)) from None
-    return Table(source, (_with_names(fields) for source.number, fields in maps), "jepsen")
+                raise (error if error.path else source.error_here(error.reason)) from None
+    return Table(source, (_to_json_like(fields) for source.number, fields in maps), "jepsen")
 
 
 def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
@@ -58,9 +58,9 @@ def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
                 raise HistoryError("an operation must be a map", source.path, number)
             yield number, form
     except edn.CutOffError as error:
-        if error.begun <= text.rstrip().count("\n"):
+        if error.start_line <= text.rstrip().count("\n"):
             raise  # The unclosed form starts on an earlier line, and has swallowed the rest of the file.
-        source.torn = error
+        source.truncation_error = error
         source.warnings.append(f"the file is truncated at line {error.line}, and the rest was ignored: {error.reason}")
 
 
@@ -70,10 +70,10 @@ def _is_op(fields: dict[str, Any]) -> bool:
     return has_type and ":process" in fields and isinstance(fields.get(":time"), int | None)
 
 
-def _with_names(form: edn.Form) -> Any:
+def _to_json_like(form: edn.Form) -> Any:
     """Convert an EDN form to JSON-like data: maps stay maps, and keywords become strings."""
     if isinstance(form, dict):
-        return {value_of(name): _with_names(held) for name, held in form.items()}
+        return {value_of(name): _to_json_like(held) for name, held in form.items()}
     return value_of(form)
 
 
@@ -105,7 +105,7 @@ def _fields(event: Event, invoked: dict[int, Invocation]) -> dict[str, Any]:
         fields = {"type": "invoke", "process": event.process, "f": event.f, "key": event.key, "value": event.input}
         optional: dict[str, Any] = {"node": event.node}
     elif isinstance(event, Completion):
-        fields = _completed(invoked.pop(event.operation), event)
+        fields = _completion_fields(invoked.pop(event.operation), event)
         optional = {"error": event.error}
     else:
         f = f"{event.what}-{event.fault}" if event.fault else event.what
@@ -114,7 +114,7 @@ def _fields(event: Event, invoked: dict[int, Invocation]) -> dict[str, Any]:
     return fields | {"time": event.time} | {name: value for name, value in optional.items() if value not in (None, ())}
 
 
-def _completed(invocation: Invocation, event: Completion) -> dict[str, Any]:
+def _completion_fields(invocation: Invocation, event: Completion) -> dict[str, Any]:
     ok = event.outcome == "ok"
     output = event.output
     value = output if ok and invocation.f != "cas" and output is not None else invocation.input

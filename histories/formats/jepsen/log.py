@@ -11,7 +11,7 @@ from ...history import History
 from ..known_formats import history_of
 from ..parsers import edn
 from ..parsers.forms import record_of, text_of, value_of
-from ..parsers.lines import Source, left_out
+from ..parsers.lines import Source, ignored_line_warnings
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 
@@ -22,8 +22,10 @@ LINE: Final = re.compile(
 )
 """Matches an operation line. A named process must be followed by a tab, so that prose does not match."""
 
-_ALMOST: Final = re.compile(r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\S|\S+\t:(?:invoke|ok|fail|info)\t)")
-_MAY_GO_ON: Final = re.compile(r"[^\s\])}\"]$")
+_MALFORMED_LINE: Final = re.compile(
+    r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\S|\S+\t:(?:invoke|ok|fail|info)\t)"
+)
+_UNTERMINATED_VALUE: Final = re.compile(r"[^\s\])}\"]$")
 
 
 def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
@@ -35,32 +37,32 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
     try:
         for source.number, line in enumerate(lines, 1):
             if match := LINE.search(line):
-                records[source.number] = _op(*match.groups())
-            elif _ALMOST.search(line):
+                records[source.number] = _parse_record(*match.groups())
+            elif _MALFORMED_LINE.search(line):
                 raise HistoryError("an operation must have the form `process :type :f value`")
             elif line.strip():
                 skipped_lines.append(source.number)
     except HistoryError as error:  # `_parse_record` gets no line number, so that it can be cached.
-        raise source.blame(error.reason) from None
+        raise source.error_here(error.reason) from None
 
     # The last line has no newline, so it may be truncated.
     with suppress(HistoryError):
         if (match := LINE.search(last)) and match[5]:
-            records[len(lines) + 1] = _op(*match.groups())
+            records[len(lines) + 1] = _parse_record(*match.groups())
     if last.strip() and len(lines) + 1 not in records:
         source.warnings.append(f"line {len(lines) + 1}, the last, is truncated and was ignored")
-    elif _MAY_GO_ON.search(last):
+    elif _UNTERMINATED_VALUE.search(last):
         source.warnings.append(f"line {len(lines) + 1}, the last, has no newline: its value may be truncated")
 
     if not records:
         raise HistoryError("found no operations of the form `process :type :f value`", path)
-    source.warnings += left_out(skipped_lines)
+    source.warnings += ignored_line_warnings(skipped_lines)
     table = Table(source, (record for source.number, record in records.items()), "jepsen-log")
     return history_of(table, for_own_model=for_own_model)
 
 
 @lru_cache(1 << 14)  # most lines of a log repeat another
-def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> dict[str, Any]:
+def _parse_record(process: str, name: str | None, kind: str, f: str, text: str | None) -> dict[str, Any]:
     """Build a record. `text` is an EDN value, optionally followed by the client's error in free form."""
     client: int | str
     if name:

@@ -9,7 +9,13 @@ from msgspec.structs import replace
 from ...event import NemesisEvent
 from ..parsers.forms import text_of, value_of
 
-ENDS: Final = {"kill": "start restart", "pause": "resume", "partition": "heal", "clock": "reset", "sigstop": "sigcont"}
+ENDING_ACTIONS: Final = {
+    "kill": "start restart",
+    "pause": "resume",
+    "partition": "heal",
+    "clock": "reset",
+    "sigstop": "sigcont",
+}
 """For a part of the name of a fault, the first words of the actions that end it."""
 
 
@@ -50,4 +56,6 @@ def _ends(name: str, fault: str) -> bool:
     """Whether the action of this name ends the fault."""
     if name.startswith("stop"):
         return fault == (name.removeprefix("stop").lstrip("-") or "nemesis")
-    return name != fault and any(part in fault and name.partition("-")[0] in ENDS[part].split() for part in ENDS)
+    return name != fault and any(
+        part in fault and name.partition("-")[0] in ENDING_ACTIONS[part].split() for part in ENDING_ACTIONS
+    )

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...column_functions import GREATER, LESS, among, compared, distinct, rows_with, scatter, take_rows
+from ...column_functions import GREATER, LESS, compare_columns, distinct, filter_rows, rows_with, scatter, take_rows
 from ...columns import OUTCOMES, Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
@@ -26,13 +26,15 @@ from ..rows.numbering import combinations, recoded
 from ..vocabulary import COUNTER_OPS, READ_OPS, REFUSABLE, WRITE_OPS, operation
 from .kafka_steps import are_kafka_steps
 
-MOST: Final = 1_000_000
+MAX_COPIED_OPERATIONS: Final = 1_000_000
 """The most operations that may be created by copying keyless operations to every key."""
 
-_SILENT: Final = (("read", None), ("get", None))
+_NULL_READS: Final = (("read", None), ("get", None))
 
 
-def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapping[str, str] = {}) -> History:
+def apply_conventions(
+    raw_history: History, stated: Sequence[int], has_keys: bool, names: Mapping[str, str] = {}
+) -> History:
     """Apply the conventions. Raises `HistoryError`.
 
     Args:
@@ -41,33 +43,33 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
         has_keys: Whether keys came from a separate field. If so, values contain no keys or versions.
         names: The kind of each operation name.
     """
-    if are_kafka_steps(said.columns):
-        return said
-    is_flat = not has_keys and _has_flat_cas(said.columns)
-    columns = _with_nested_cas(said.columns) if is_flat else said.columns
+    if are_kafka_steps(raw_history.columns):
+        return raw_history
+    is_flat = not has_keys and _has_flat_cas(raw_history.columns)
+    columns = _with_nested_cas(raw_history.columns) if is_flat else raw_history.columns
     are_keyed = is_flat or (not has_keys and _have_keys(columns))
     columns = _with_keys(columns) if are_keyed else columns
     columns, has_versions = (columns, False) if has_keys else _with_versions(columns)
     if not has_versions:
-        columns = _with_answers(columns if has_keys else _with_transactions(columns), stated, names)
-    history = said.with_columns(columns)
+        columns = _with_responses(columns if has_keys else _with_transactions(columns), stated, names)
+    history = raw_history.with_columns(columns)
     return _on_every_key(history) if are_keyed and not all(columns.key) else history
 
 
-def with_own_keys(said: History) -> History:
+def with_own_keys(raw_history: History) -> History:
     """For a custom model, extract keys only if all inputs are `[key value]` and some name always has `[key nil]`."""
-    inputs = [*combinations(said.columns, "f", "input")]
-    if not all(_is_pair(value) for _, value in inputs):
-        return said
-    without_input = said.columns.functions - {f for f, value in inputs if value[1] is not None}
-    return said.with_columns(_with_keys(said.columns)) if without_input else said
+    inputs = [*combinations(raw_history.columns, "f", "input")]
+    if not all(_is_keyed_pair(value) for _, value in inputs):
+        return raw_history
+    without_input = raw_history.columns.functions - {f for f, value in inputs if value[1] is not None}
+    return raw_history.with_columns(_with_keys(raw_history.columns)) if without_input else raw_history
 
 
 def _has_flat_cas(columns: Columns) -> bool:
     """Whether each compare-and-set has `[key old new]`, and all other operations `[key value]` or nothing."""
     comparing = {f for f in columns.functions if operation(f) == "cas"}
     return bool(comparing) and all(
-        _is_keyed_triple(value) if f in comparing else value is None or _is_pair(value)
+        _is_keyed_triple(value) if f in comparing else value is None or _is_keyed_pair(value)
         for f, value in combinations(columns, "f", "input")
     )
 
@@ -90,16 +92,16 @@ def _have_keys(columns: Columns) -> bool:
     """
     all_keyed, has_keyed_read = True, False
     for f, value in combinations(columns, "f", "input"):
-        if not _is_pair(value):
+        if not _is_keyed_pair(value):
             all_keyed = False
-        elif operation(f) == "cas" and not _is_couple(value[1]):
+        elif operation(f) == "cas" and not _has_two_items(value[1]):
             return False
         elif value[1] in (None, (None, None)) and operation(f) not in WRITE_OPS | {"acquire", "release"}:
             has_keyed_read = True
         elif type(value[0]) not in (int, str):
             all_keyed = False
     return has_keyed_read or (
-        all_keyed and all(output is None or _is_pair(output) for (output,) in combinations(columns, "output"))
+        all_keyed and all(output is None or _is_keyed_pair(output) for (output,) in combinations(columns, "output"))
     )
 
 
@@ -107,14 +109,14 @@ def _with_keys(columns: Columns) -> Columns:
     """Move keys out of inputs and outputs. An operation without a key takes the key of its output."""
 
     def key(value: Value) -> Value:
-        return key_of(value[0]) if _is_pair(value) else None
+        return key_of(value[0]) if _is_keyed_pair(value) else None
 
     keyed = recoded(columns, "key", key, "input")
     if not all(keyed.key):
         keys = {value for (value,) in combinations(keyed, "key")}
         keyed = recoded(keyed, "key", lambda own, v: key(v) if own is None and key(v) in keys else own, "key", "output")
-    keyed = recoded(keyed, "output", lambda own, v: v[1] if _is_pair(v) and key(v) == own else v, "key", "output")
-    return recoded(keyed, "input", lambda value: value[1] if _is_pair(value) else value)
+    keyed = recoded(keyed, "output", lambda own, v: v[1] if _is_keyed_pair(v) and key(v) == own else v, "key", "output")
+    return recoded(keyed, "input", lambda value: value[1] if _is_keyed_pair(value) else value)
 
 
 def _with_versions(columns: Columns) -> tuple[Columns, bool]:
@@ -126,11 +128,11 @@ def _with_versions(columns: Columns) -> tuple[Columns, bool]:
         return columns, False
     for f, value in combinations(columns, "f", "input"):
         # `[nil new]` alone is a cas from nil, not a versioned input.
-        is_versioned = _is_couple(value) and value[0] is None and (f != "cas" or _is_couple(value[1]))
+        is_versioned = _has_two_items(value) and value[0] is None and (f != "cas" or _has_two_items(value[1]))
         if value is not None and not is_versioned:
             return columns, False
     outputs = [(f, value) for f, value in combinations(columns, "f", "output") if value is not None]
-    if not all(_is_couple(value) and isinstance(value[0], int | None) for _, value in outputs):
+    if not all(_has_two_items(value) and isinstance(value[0], int | None) for _, value in outputs):
         return columns, False
     has_reads = any(f == "read" for f, _ in outputs)
     has_versions = has_reads and any(f != "read" and version is not None for f, (version, _) in outputs)
@@ -152,7 +154,7 @@ def _with_transactions(columns: Columns) -> Columns:
     return recoded(columns, "f", lambda f: "txn" if f in named else f) if named else columns
 
 
-def _with_answers(columns: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
+def _with_responses(columns: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
     """Remove outputs that only echo the input, and convert transfer maps to triples."""
     kinds = {f: names.get(f) or operation(f) for f in columns.functions}
     echoing = {f for f, kind in kinds.items() if kind not in READ_OPS | {"txn", "exchange", "fetch-add", "echo"}}
@@ -174,9 +176,9 @@ def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str
     for f in distinct(columns.f):
         if values[f] not in is_cas:
             continue
-        rows = among(rows_with(columns.f, {f}), columns.outcome, {OUTCOMES.index("ok")})
+        rows = filter_rows(rows_with(columns.f, {f}), columns.outcome, {OUTCOMES.index("ok")})
         scatter(output, rows, len(values) - 1 if is_cas[str(values[f])] else 0)
-        differing = among(rows, compared(columns.input, columns.output), {LESS, GREATER})
+        differing = filter_rows(rows, compare_columns(columns.input, columns.output), {LESS, GREATER})
         for row in compress(differing, take_rows(columns.output, differing)):
             if values[columns.output[row]] not in (None, values[columns.input[row]]):
                 output[row] = columns.output[row]
@@ -187,15 +189,15 @@ def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str
 
 def _transfer(value: Any) -> Any:
     """Source, target and amount, if the value is a map of these."""
-    names = [_is_couple(entry) and entry[0] for entry in value] if isinstance(value, tuple) else []
+    names = [_has_two_items(entry) and entry[0] for entry in value] if isinstance(value, tuple) else []
     return (value[1][1], value[2][1], value[0][1]) if names == ["amount", "from", "to"] else value
 
 
 def _on_every_key(history: History) -> History:
     """Replace each keyless operation with a copy for every key, except for failures and reads of null."""
     keys = [key for key in history.by_key() if key is not None]
-    keyless = [op for op in history.by_key()[None] if op.outcome != "fail" and (op.f, op.output) not in _SILENT]
-    if len(keys) * len(keyless) > MOST:
+    keyless = [op for op in history.by_key()[None] if op.outcome != "fail" and (op.f, op.output) not in _NULL_READS]
+    if len(keys) * len(keyless) > MAX_COPIED_OPERATIONS:
         why = f"{len(keyless)} operations have no key, and each would apply to all {len(keys)} keys"
         raise HistoryError(f"{why}: remove them, or record their keys")
     numbers = count(len(history))
@@ -215,7 +217,7 @@ def _on_every_key(history: History) -> History:
     return History.from_events(events, (*history.warnings, why)) if keyless else history
 
 
-def _is_pair(value: Value) -> TypeGuard[tuple[Value, Value]]:
+def _is_keyed_pair(value: Value) -> TypeGuard[tuple[Value, Value]]:
     """Return whether the value can be `[key value]`."""
     return isinstance(value, tuple) and len(value) == 2 and value[0] is not None
 
@@ -224,7 +226,7 @@ def _is_keyed_triple(value: Value) -> bool:
     return isinstance(value, tuple) and len(value) == 3 and type(value[0]) in (int, str)
 
 
-def _is_couple(value: Value) -> TypeGuard[tuple[Value, Value]]:
+def _has_two_items(value: Value) -> TypeGuard[tuple[Value, Value]]:
     return isinstance(value, tuple) and len(value) == 2
 
 

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from ...field_mapping import FieldMapping
 from ...history import History
 from ..rows.sessions import with_whole_sessions
-from .deletes import with_telling_deletes
+from .deletes import rewrite_deletes
 from .responses import with_meanings
 
 if TYPE_CHECKING:
@@ -16,7 +16,7 @@ def apply(mapping: FieldMapping, records: "Table | History") -> History:
     """Build the history from the records. Raises `HistoryError` for a record that does not fit the mapping."""
     if isinstance(records, History):
         history = with_meanings(mapping, with_whole_sessions(records, mapping.names))
-        return with_telling_deletes(mapping, history).with_reading(mapping)
+        return rewrite_deletes(mapping, history).with_reading(mapping)
     from .operations import operations_of, tagged, without_retries  # known formats do not need it
 
     history = with_meanings(mapping, with_whole_sessions(operations_of(mapping, records), mapping.names))
@@ -24,4 +24,4 @@ def apply(mapping: FieldMapping, records: "Table | History") -> History:
     history = tagged(mapping, records, history) if has_tags else history
     if mapping.fields.get("retry"):
         history = with_whole_sessions(without_retries(mapping, records, history), mapping.names)
-    return with_telling_deletes(mapping, history).with_reading(mapping)
+    return rewrite_deletes(mapping, history).with_reading(mapping)

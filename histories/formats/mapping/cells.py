@@ -20,7 +20,7 @@ from .rounding import widened_layout
 PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
 """Operations with several inputs, and the meaning of each."""
 
-_ANSWERING_APART: Final = OPERATIONS.keys() - READ_OPS - {"txn"} | {"remove"}
+_VALUE_IS_INPUT: Final = OPERATIONS.keys() - READ_OPS - {"txn"} | {"remove"}
 """Operations whose `value` is the input, not the response, when one record describes the whole operation."""
 
 
@@ -28,10 +28,10 @@ class Cells:
     """The values with each meaning, one for each operation."""
 
     def __init__(self, mapping: FieldMapping, table: Table, layout: Layout | None = None) -> None:
-        self.reading = mapping
+        self.mapping = mapping
         self.table = table
         self.layout = layout or widened_layout(mapping, table)
-        self.f: list[str] = values_at(functions_of(mapping, table), self.layout.asked)
+        self.f: list[str] = values_at(functions_of(mapping, table), self.layout.invocation_rows)
         self.kinds = [mapping.names.get(f, f) for f in self.f]
         self._used = {*chain.from_iterable(mapping.fields.values())}
         self.renamed = dict(self._conditional_names()) if self.fields("ifabsent", "ifmatch", "expected") else {}
@@ -45,12 +45,12 @@ class Cells:
         Raises `HistoryError` for an unsupported condition.
         """
         is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
-        special = {**self.reading.conditions} | ({"0": "absent"} if is_shared else {})
-        expected = [None] * len(self.kinds) if "cas" in self.kinds else self.asked("expected")
-        flags = [None] * len(self.kinds) if is_shared else self.asked("ifabsent")
+        special = {**self.mapping.conditions} | ({"0": "absent"} if is_shared else {})
+        expected = [None] * len(self.kinds) if "cas" in self.kinds else self.at_invocation("expected")
+        flags = [None] * len(self.kinds) if is_shared else self.at_invocation("ifabsent")
         self._require_one_flag(flags)
 
-        rows = zip(self.kinds, flags, map(tag_of, self.asked("ifmatch")), expected, strict=True)
+        rows = zip(self.kinds, flags, map(tag_of, self.at_invocation("ifmatch")), expected, strict=True)
         for row, (kind, flag, tag, old) in enumerate(rows):
             tag_meaning = special.get(option_token(tag)) if special else None
             if (kind in PUTS and is_set(flag)) or (tag_meaning == "absent" and kind in PUTS | {"put-if"}):
@@ -69,44 +69,46 @@ class Cells:
                 seen.add(str(tag_of(flag)).lower())
             if len(seen) > 1:
                 why = f"`{self.fields('ifabsent')[0]}` has the conditions {' and '.join(sorted(seen))}"
-                raise self.table.blame(self.layout.asked[row], f"{why}: only one can mean that the key is missing")
+                raise self.table.error_at(
+                    self.layout.invocation_rows[row], f"{why}: only one can mean that the key is missing"
+                )
 
     def fields(self, *meanings: str) -> list[str]:
         """The fields with these meanings."""
-        return [field for meaning in meanings for field in self.reading.fields.get(meaning, ())]
+        return [field for meaning in meanings for field in self.mapping.fields.get(meaning, ())]
 
-    def asked(self, *meanings: str) -> list[Any]:
+    def at_invocation(self, *meanings: str) -> list[Any]:
         """The values in the records of the invocations."""
-        return self._picked(self.fields(*meanings), self.layout.asked)
+        return self._values_in(self.fields(*meanings), self.layout.invocation_rows)
 
-    def answered(self, *meanings: str) -> list[Any]:
+    def at_completion(self, *meanings: str) -> list[Any]:
         """The values in the records of the completions."""
-        return self._picked(self.fields(*meanings), self.layout.answered)
+        return self._values_in(self.fields(*meanings), self.layout.completion_rows)
 
     def in_completions(self, field: str) -> list[Any]:
         """The values of one field in the records of the completions."""
-        return self._picked([field], self.layout.answered)
+        return self._values_in([field], self.layout.completion_rows)
 
-    def _picked(self, fields: list[str], rows: Sequence[int | None]) -> list[Any]:
-        return values_at(self.table.first(fields, self._used), rows) if fields else [None] * len(rows)
+    def _values_in(self, fields: list[str], rows: Sequence[int | None]) -> list[Any]:
+        return values_at(self.table.first_filled(fields, self._used), rows) if fields else [None] * len(rows)
 
-    def marked(self, meaning: str) -> Iterator[tuple[int, Any]]:
+    def non_blank(self, meaning: str) -> Iterator[tuple[int, Any]]:
         """Yield (operation index, value) for each completion that has a non-blank value with this meaning."""
-        values = self.answered(meaning) if self.fields(meaning) else ()
+        values = self.at_completion(meaning) if self.fields(meaning) else ()
         return ((row, value) for row, value in enumerate(values) if not is_blank(value))
 
     def inputs(self) -> list[Any]:
         """The input of each operation."""
-        if self.reading.is_for_own_model:
+        if self.mapping.is_for_own_model:
             return self._own_inputs()
-        found = self.asked("input", "value")
-        if self.fields("value") and not self.reading.invocations:
-            rows = zip(self.kinds, self.asked("input"), found, strict=True)
+        found = self.at_invocation("input", "value")
+        if self.fields("value") and not self.mapping.invocations:
+            rows = zip(self.kinds, self.at_invocation("input"), found, strict=True)
             # If `contains` has its response in another field, `value` is its element.
             read_kinds = READ_OPS - {"contains"} if self.fields("output", "found") else READ_OPS
             found = [input_only if kind in read_kinds else input_or_value for kind, input_only, input_or_value in rows]
 
-        expected = self.asked("expected") if self.renamed else []
+        expected = self.at_invocation("expected") if self.renamed else []
         for row, name in self.renamed.items():
             if name == "cas":
                 found[row] = (expected[row], found[row])
@@ -114,40 +116,40 @@ class Cells:
         versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
         for f, meanings in (PARTS | versioned).items():
             if all(map(self.fields, meanings)) and f not in self.renamed.values():
-                rows = zip(self.kinds, zip(*map(self.asked, meanings), strict=True), found, strict=True)
+                rows = zip(self.kinds, zip(*map(self.at_invocation, meanings), strict=True), found, strict=True)
                 found = [parts if kind == f else whole for kind, parts, whole in rows]
         return found
 
     def outputs(self) -> list[Any]:
         """The response of each operation."""
-        if self.reading.is_for_own_model:
-            return self._where_used(self.answered("output"), self.answered("value"))
-        found = self.answered("output", "value")
-        if self.fields("value") and not self.reading.invocations:
-            rows = zip(self.kinds, self.answered("output"), found, strict=True)
+        if self.mapping.is_for_own_model:
+            return self._with_fallback(self.at_completion("output"), self.at_completion("value"))
+        found = self.at_completion("output", "value")
+        if self.fields("value") and not self.mapping.invocations:
+            rows = zip(self.kinds, self.at_completion("output"), found, strict=True)
             found = [
-                output_only if kind in _ANSWERING_APART else output_or_value
+                output_only if kind in _VALUE_IS_INPUT else output_or_value
                 for kind, output_only, output_or_value in rows
             ]
-        for row, swapped in self.marked("swapped"):
+        for row, swapped in self.non_blank("swapped"):
             found[row] = swapped if self.kinds[row] in CONDITIONAL | {"cas"} else found[row]
-        for row, is_found in self.marked("found"):
+        for row, is_found in self.non_blank("found"):
             found[row] = is_found if self.kinds[row] == "contains" else found[row]
-        for row, fence in self.marked("fence"):
+        for row, fence in self.non_blank("fence"):
             found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
         return found
 
     def _own_inputs(self) -> list[Any]:
-        inputs = self._where_used(self.asked("input"), self.asked("value"))
+        inputs = self._with_fallback(self.at_invocation("input"), self.at_invocation("value"))
         for meanings in (PARTS["cas"], PARTS["transfer"]):
-            *firsts, last = parts = [*map(self.asked, meanings)]
+            *firsts, last = parts = [*map(self.at_invocation, meanings)]
             users = {f for column in firsts for f, value in zip(self.f, column, strict=True) if value is not None}
-            inputs = self._where_used(inputs, last)  # `deposit amount=5` has only the last part
+            inputs = self._with_fallback(inputs, last)  # `deposit amount=5` has only the last part
             rows = zip(self.f, zip(*parts, strict=True), inputs, strict=True)
             inputs = [joined if f in users else single for f, joined, single in rows]
         return inputs
 
-    def _where_used(self, column: list[Any], other: list[Any]) -> list[Any]:
+    def _with_fallback(self, column: list[Any], other: list[Any]) -> list[Any]:
         """Return `column`, falling back to `other` for operation names that never have a value in it."""
         names_with_values = {f for f, value in zip(self.f, column, strict=True) if value is not None}
         return [
@@ -157,8 +159,10 @@ class Cells:
     def errors(self) -> list[Any]:
         """The error of each operation, or None. Go writes an error as an empty object."""
         first_field = next(iter(self.fields("error")), "")
-        raw = values_at(self.table.raw.get(first_field, self.table.lines), self.layout.answered)
-        return ["error" if v == {} else error or None for error, v in zip(self.answered("error"), raw, strict=True)]
+        raw = values_at(self.table.raw.get(first_field, self.table.lines), self.layout.completion_rows)
+        return [
+            "error" if v == {} else error or None for error, v in zip(self.at_completion("error"), raw, strict=True)
+        ]
 
     def error_words(self) -> list[Any]:
         """The error of each operation as a text or a code. Of several fields, the first that is understood counts."""
@@ -175,8 +179,8 @@ class Cells:
         return [*map(most_informative, *columns)]
 
     def _error_words(self, field: str) -> list[Any]:
-        values = self._picked([field], self.layout.answered)
-        raws = values_at(self.table.raw.get(field) or self.table.column(field), self.layout.answered)
+        values = self._values_in([field], self.layout.completion_rows)
+        raws = values_at(self.table.raw.get(field) or self.table.column(field), self.layout.completion_rows)
         errors = []
         for value, raw in zip(values, raws, strict=True):
             if type(value) in (str, int):
@@ -187,9 +191,9 @@ class Cells:
 
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
         """Yield (meaning, column) for each status or error column. Jepsen's event types supersede the error column."""
-        types = self.answered("type") if self.reading.invocations else []
+        types = self.at_completion("type") if self.mapping.invocations else []
         are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
-        if are_final and self.fields("error") and (meanings := self.reading.outcomes):  # unless the user names an error
+        if are_final and self.fields("error") and (meanings := self.mapping.outcomes):  # unless the user names an error
             rows = zip(self.f, types, self.error_words(), strict=True)
             types = [
                 error
@@ -203,15 +207,15 @@ class Cells:
         if self.fields("error") and not are_final:
             yield "error", self.error_words()
         for field in self.fields("remark"):
-            yield "remark", [*map(failure_in, values_at(self.table.column(field), self.layout.answered))]
+            yield "remark", [*map(failure_in, values_at(self.table.column(field), self.layout.completion_rows))]
 
-    def meant_endings(self) -> list[str]:
+    def ending_meanings(self) -> list[str]:
         """Return each operation's combined meaning over all `endings`. The most specific one wins."""
         endings = [*self.endings()]
 
         @cache
         def combined_meaning(f: str, *tokens: Any) -> str:
-            token_meanings = self.reading.outcomes.get(f, {})
+            token_meanings = self.mapping.outcomes.get(f, {})
             meanings = set()
             for (field_meaning, _), token in zip(endings, tokens, strict=True):
                 if token is not None or field_meaning == "outcome":
@@ -225,19 +229,19 @@ class Cells:
         """Return the tag that each operation would confirm with a "not modified" response, or None if it is unknown."""
         if not self.fields("tag"):
             return [None] * len(self.kinds)
-        conditions = (None if tag == "*" or "," in str(tag) else tag for tag in self.asked("ifabsent"))
-        both = zip(map(tag_of, self.answered("tag")), map(tag_of, conditions), strict=True)
+        conditions = (None if tag == "*" or "," in str(tag) else tag for tag in self.at_invocation("ifabsent"))
+        both = zip(map(tag_of, self.at_completion("tag")), map(tag_of, conditions), strict=True)
         return [condition if returned is None else returned for returned, condition in both]
 
     def _outcome_columns(self) -> Iterator[list[Any]]:
         """Yield the tokens of each outcome field. An operation name that never uses one falls back to the others."""
         fields = self.fields("outcome")
-        anywhere = self.answered("outcome")
+        anywhere = self.at_completion("outcome")
         if len(fields) == 1:
             yield anywhere
             return
         for field in fields:
-            yield self._where_used(self.in_completions(field), anywhere)
+            yield self._with_fallback(self.in_completions(field), anywhere)
 
 
 def failure_in(remark: Any) -> str | None:

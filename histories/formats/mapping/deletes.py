@@ -9,10 +9,10 @@ from ...field_mapping import ALL, FieldMapping
 from ...history import History
 from ...operation import Operation
 
-_OF_OBJECTS = frozenset(("read", "get", "write", "put", "delete", "create", "put-if", "delete-if"))
+_OBJECT_STORE_OPS = frozenset(("read", "get", "write", "put", "delete", "create", "put-if", "delete-if"))
 
 
-def with_telling_deletes(mapping: FieldMapping, history: History) -> History:
+def rewrite_deletes(mapping: FieldMapping, history: History) -> History:
     """Rewrite the deletes for which some response token has the meaning `false`."""
     names, meanings = mapping.names, mapping.answers
     reporting_absence = {f for f, kind in names.items() if kind == "delete" and "false" in meanings.get(f, {}).values()}
@@ -21,7 +21,7 @@ def with_telling_deletes(mapping: FieldMapping, history: History) -> History:
     kinds = {*names.values()}
     read = next((f for f, kind in names.items() if kind in ("read", "get")), "read" if "write" in kinds else "get")
     has_tags = bool(mapping.fields.get("tag")) or not kinds.isdisjoint(("put-if", "delete-if"))
-    reporting_presence = {f for f in reporting_absence if meanings[f].get(ALL) == "true" and kinds <= _OF_OBJECTS}
+    reporting_presence = {f for f in reporting_absence if meanings[f].get(ALL) == "true" and kinds <= _OBJECT_STORE_OPS}
 
     def reworded(op: Operation) -> Operation:
         if op.f in reporting_absence and op.outcome == "ok" and op.output is False:

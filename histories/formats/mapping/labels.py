@@ -25,7 +25,7 @@ def labels_of(
     )
 
     meaning = next((name for name in ("time", "call", "return") if mapping.fields.get(name)), "time")
-    first = next((time for time in table.first(mapping.fields.get(meaning, ())) if time is not None), None)
+    first = next((time for time in table.first_filled(mapping.fields.get(meaning, ())) if time is not None), None)
     unit = UNITS[mapping.units.get(meaning, "ns")]
     zone = zone_of(first) if layout.has_times else None
     times: Times = "numbers"

@@ -12,15 +12,15 @@ from splitbrain.errors import HistoryError
 
 from ...field_mapping import FieldMapping, option_token
 from ..parsers.forms import are_steps
-from ..parsers.lines import left_out
-from ..parsers.times import nanoseconds, never_came, span
+from ..parsers.lines import ignored_line_warnings
+from ..parsers.times import duration_ns, is_missing_time, nanoseconds
 from ..rows.table import Table, values_at
-from ..vocabulary import CONNECT_ERROR, NEMESIS, ONLY_READING, OPERATIONS, UNITS, known_meaning, operation
+from ..vocabulary import CONNECT_ERROR, NEMESIS, OPERATIONS, READ_ONLY_OPS, UNITS, known_meaning, operation
 
-MAX_OPEN: Final = 1000
+MAX_PENDING_OPERATIONS: Final = 1000
 """The most pending operations per process. Matching a completion scans all of them."""
 
-SLACK: Final = 100
+JEPSEN_SLACK_DIVISOR: Final = 100
 """Jepsen's threads race to write the file, so its times may go backwards by the total duration divided by this."""
 
 
@@ -36,8 +36,8 @@ class Layout(Struct):
         faults: The row and time of each nemesis record.
     """
 
-    asked: list[int] = []
-    answered: list[int | None] = []
+    invocation_rows: list[int] = []
+    completion_rows: list[int | None] = []
     order: list[int] = []
     invoked: list[int] = []
     completed: list[int | None] = []
@@ -51,13 +51,13 @@ def layout_of(mapping: FieldMapping, table: Table) -> Layout:
     """Return the table's layout under this mapping, cached. Raises `HistoryError`."""
     meanings = ("f", "type", "client", "id", "time", "index") if mapping.invocations else ("f", "call", "return")
     key = [*map(mapping.fields.get, (*meanings, "duration")), mapping.units, mapping.invocations]
-    return table.kept(key, lambda: _layout(mapping, table))
+    return table.cached(key, lambda: _layout(mapping, table))
 
 
 def functions_of(mapping: FieldMapping, table: Table) -> list[Any]:
     """The recorded name of the operation in each record, or None. Elle leaves it out for transactions."""
     fields = mapping.fields.get("f", ())
-    column = table.first(fields, fields)
+    column = table.first_filled(fields, fields)
     names = {f: f or None if isinstance(f, str | None) else option_token(f) for f in {*column}}
     if None in names and "value" in table:
         both = zip(column, table.raw["value"], strict=True)
@@ -66,18 +66,18 @@ def functions_of(mapping: FieldMapping, table: Table) -> list[Any]:
 
 
 def _layout(mapping: FieldMapping, table: Table) -> Layout:
-    layout = (_of_events if mapping.invocations else _of_operations)(mapping, table)
-    for row, call, end in zip(layout.asked, layout.invoked, layout.completed, strict=True):
+    layout = (_event_layout if mapping.invocations else _operation_layout)(mapping, table)
+    for row, call, end in zip(layout.invocation_rows, layout.invoked, layout.completed, strict=True):
         if end is not None and end < call:
-            raise table.blame(row, f"the operation ended at {end}, before it began at {call}")
+            raise table.error_at(row, f"the operation ended at {end}, before it began at {call}")
     return layout
 
 
 def _times(mapping: FieldMapping, table: Table, meaning: str, rows: Sequence[int]) -> list[Any]:
     """The times with this meaning in nanoseconds; None where there is none."""
     unit = UNITS[mapping.units.get(meaning, "ns")]
-    convert = span if meaning == "duration" else nanoseconds
-    times = values_at(table.first(mapping.fields.get(meaning, ())), rows)
+    convert = duration_ns if meaning == "duration" else nanoseconds
+    times = values_at(table.first_filled(mapping.fields.get(meaning, ())), rows)
     limit = (2**63 - 1) // unit
     may_lack = meaning in ("return", "duration")
     try:
@@ -85,15 +85,15 @@ def _times(mapping: FieldMapping, table: Table, meaning: str, rows: Sequence[int
             if type(time) is int and 0 <= time < limit:
                 times[index] = time * unit
             elif time is not None:
-                times[index] = None if may_lack and never_came(time) else convert(time, unit)
+                times[index] = None if may_lack and is_missing_time(time) else convert(time, unit)
     except HistoryError as error:
-        raise table.blame(rows[index], error.reason) from None
+        raise table.error_at(rows[index], error.reason) from None
     return times
 
 
-def _of_operations(mapping: FieldMapping, table: Table) -> Layout:
-    if table.source.torn:  # Other operations may have observed the effect of the truncated one.
-        raise table.source.torn
+def _operation_layout(mapping: FieldMapping, table: Table) -> Layout:
+    if table.source.truncation_error:  # Other operations may have observed the effect of the truncated one.
+        raise table.source.truncation_error
     f = functions_of(mapping, table)
     rows = [row for row, name in enumerate(f) if name]
     has_times = any(map(mapping.fields.get, ("call", "return", "duration")))
@@ -105,7 +105,7 @@ def _of_operations(mapping: FieldMapping, table: Table) -> Layout:
     for index, (row, call, end, duration) in enumerate(zip(rows, calls, ends, durations, strict=True)):
         if call is None:
             if end is None or duration is None:
-                raise table.blame(row, "the operation has no start time")
+                raise table.error_at(row, "the operation has no start time")
             call = calls[index] = end - duration
         elif duration is not None and not mapping.fields.get("return"):
             end = ends[index] = min(call + duration, 2**63 - 1)
@@ -113,17 +113,17 @@ def _of_operations(mapping: FieldMapping, table: Table) -> Layout:
             ends[index] = None
 
     skipped_lines = [table.lines[row] for row, name in enumerate(f) if not name]
-    return Layout(rows, [*rows], [], calls, ends, warnings=left_out(skipped_lines), has_times=has_times)
+    return Layout(rows, [*rows], [], calls, ends, warnings=ignored_line_warnings(skipped_lines), has_times=has_times)
 
 
-def _of_events(mapping: FieldMapping, table: Table) -> Layout:
+def _event_layout(mapping: FieldMapping, table: Table) -> Layout:
     """Sort and pair the events. If any event has no time, positions are used as times.
 
     An event's *owner* is the value that pairs it: its operation id, or otherwise its client.
     """
     fields = mapping.fields
     f = functions_of(mapping, table)
-    types = table.first(fields["type"])
+    types = table.first_filled(fields["type"])
     owners = table.joined(fields.get("id") or fields.get("client", ()))
     tokens = {type_: option_token(type_) for type_ in {*types}}
     kind_by_type = {type_: "invoke" if token in mapping.invocations else token for type_, token in tokens.items()}
@@ -131,17 +131,17 @@ def _of_events(mapping: FieldMapping, table: Table) -> Layout:
     rows, faults, skipped_lines = _classify_rows(mapping, table, owners, kinds, f)
 
     times: Any = dict(zip(rows + faults, _times(mapping, table, "time", rows + faults), strict=True))
-    rows, sorted_by = _sorted(table, rows, times, table.first(fields.get("index", ())), owners, kinds)
+    rows, sorted_by = _sort_events(table, rows, times, table.first_filled(fields.get("index", ())), owners, kinds)
     has_times = None not in times.values()
     if not has_times:
         ordered_rows = rows + faults if sorted_by else sorted(times)
         times = {row: position for position, row in enumerate(ordered_rows)}
 
-    layout = _paired(table, rows, owners, kinds, f)
-    layout.invoked = values_at(times, layout.asked)
-    layout.completed = values_at(times, layout.answered)
+    layout = _pair_events(table, rows, owners, kinds, f)
+    layout.invoked = values_at(times, layout.invocation_rows)
+    layout.completed = values_at(times, layout.completion_rows)
     layout.has_times = has_times
-    layout.warnings = left_out(skipped_lines)
+    layout.warnings = ignored_line_warnings(skipped_lines)
     if sorted_by:
         faults.sort(key=times.__getitem__)
         layout.warnings.append(f"the lines were out of order and have been sorted by {sorted_by}")
@@ -164,11 +164,11 @@ def _classify_rows(
     waiting = set()
     open_count = Counter[Any]()  # In the format `events`, a process may have several operations open.
 
-    for row, type_ in enumerate(table.first(fields["type"])):
+    for row, type_ in enumerate(table.first_filled(fields["type"])):
         owner = owners[row]
         kind = kinds[row]
         if owner is None and kind in ("invoke", "ok", "fail") and (f[row] or type_ == kind):
-            raise table.blame(row, f"the operation has no `{'+'.join(fields.get('id') or fields['client'])}`")
+            raise table.error_at(row, f"the operation has no `{'+'.join(fields.get('id') or fields['client'])}`")
         if clients[row] == NEMESIS:
             faults.append(row)
         elif kind == "invoke":
@@ -190,19 +190,21 @@ def _classify_rows(
 
 def _is_remark(f: str | None, invoked: Collection[str], *, is_waiting: bool) -> bool:
     """Whether an `info` completes nothing, such as `:start-capture`. A write that lost its invocation is an error."""
-    if f is None or operation(f) in ONLY_READING:
+    if f is None or operation(f) in READ_ONLY_OPS:
         return not is_waiting
     return f not in invoked and operation(f) not in OPERATIONS
 
 
-def _sorted(table: Table, rows: list[int], time: Any, index: Any, owners: Any, kinds: Any) -> tuple[list[int], str]:
+def _sort_events(
+    table: Table, rows: list[int], time: Any, index: Any, owners: Any, kinds: Any
+) -> tuple[list[int], str]:
     """Sort the events by index, or otherwise by time. Also return which one changed the order, or "" if neither."""
     if len({index[row] for row in rows if type(index[row]) is int}) == len(rows):
         by_index = sorted(rows, key=index.__getitem__)
         return by_index, "index" if by_index != rows else ""
 
     times = values_at(time, rows)
-    slack = (max(times) - min(times)) // SLACK if table.format == "jepsen" and None not in times else 0
+    slack = (max(times) - min(times)) // JEPSEN_SLACK_DIVISOR if table.format == "jepsen" and None not in times else 0
     if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
         return rows, ""
     if kinds[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
@@ -216,16 +218,18 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, owners: Any, k
         if time[before] > time[row]:
             why = ", and ".join(f"at {time[event]} ns on line {table.lines[event]}" for event in (before, row))
             advice = "sort the lines, and pass --fields time= to use line order"
-            raise table.blame(row, f"process {owners[row]} was {why}: {advice}")
+            raise table.error_at(row, f"process {owners[row]} was {why}: {advice}")
     return sorted(rows, key=time.__getitem__), "time"
 
 
-def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]) -> Layout:
+def _pair_events(
+    table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]
+) -> Layout:
     """Pair completions with invocations. A new invocation abandons the process's pending operation.
 
     In the `events` format, several may be pending, and a completion is matched by its name, key and value.
     """
-    key, value = (table.first([name] if name in table else []) for name in ("key", "value"))
+    key, value = (table.first_filled([name] if name in table else []) for name in ("key", "value"))
     layout = Layout()
     lines = table.lines
     pending_by_owner = defaultdict[Any, dict[int, int]](dict)
@@ -233,15 +237,15 @@ def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequenc
     for row in rows:
         waiting = pending_by_owner[owners[row]]
         if kinds[row] == "invoke":
-            if f[row] is None or len(waiting) == MAX_OPEN:
-                why = f"process {owners[row]} has {MAX_OPEN} operations open: use a separate process for each"
-                raise table.blame(row, "an invocation without field `f`" if f[row] is None else why)
+            if f[row] is None or len(waiting) == MAX_PENDING_OPERATIONS:
+                why = f"process {owners[row]} has {MAX_PENDING_OPERATIONS} operations open: use a separate process for each"
+                raise table.error_at(row, "an invocation without field `f`" if f[row] is None else why)
             if table.format != "events":
                 waiting.clear()
-            waiting[row] = len(layout.asked)
-            layout.order.append(len(layout.asked))
-            layout.asked.append(row)
-            layout.answered.append(None)
+            waiting[row] = len(layout.invocation_rows)
+            layout.order.append(len(layout.invocation_rows))
+            layout.invocation_rows.append(row)
+            layout.completion_rows.append(None)
             continue
         fitting = [call for call in waiting if f[row] is None or (f[row] == f[call] and key[row] in (None, key[call]))]
         if len(fitting) > 1:
@@ -254,8 +258,8 @@ def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequenc
                 why = (
                     f" does not match exactly one of its open operations (lines {line_list}): give each its own process"
                 )
-            raise table.blame(row, f"{kinds[row]} of process {owners[row]}{why}")
+            raise table.error_at(row, f"{kinds[row]} of process {owners[row]}{why}")
         number = waiting.pop(fitting[0])
-        layout.answered[number] = row
+        layout.completion_rows[number] = row
         layout.order.append(~number)
     return layout

@@ -10,10 +10,10 @@ from ...field_mapping import OWN, FieldMapping
 from ...history import History
 from ...operation import BY_KEY, Value
 from ..jepsen.nemesis import faults
-from ..jepsen.value_conventions import understood, with_own_keys
+from ..jepsen.value_conventions import apply_conventions, with_own_keys
 from ..parsers.forms import key_of, text_of, value_of
-from ..parsers.lines import connect_errors
-from ..rows.numbering import combinations, in_columns
+from ..parsers.lines import connect_error_warnings
+from ..rows.numbering import build_columns, combinations
 from ..rows.table import Table, values_at
 from ..rows.time_order import in_time_order
 from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, READ_OPS, is_blank
@@ -27,20 +27,20 @@ from .urls import holds_urls, objects_in
 
 def operations_of(mapping: FieldMapping, table: Table) -> History:
     """Build the table's history, with responses as they were recorded. Raises `HistoryError`."""
-    history, _ = _kept(mapping, table)
+    history, _ = _cached_history(mapping, table)
     return history
 
 
 def tagged(mapping: FieldMapping, table: Table, history: History) -> History:
     """Add the objects' tags to the table's history. Raises `HistoryError`."""
-    _, indices = _kept(mapping, table)
+    _, indices = _cached_history(mapping, table)
     return with_tags(history, Cells(mapping, table), indices)
 
 
 def without_retries(mapping: FieldMapping, table: Table, history: History) -> History:
     """Merge the attempts of each request into one operation. Raises `HistoryError`."""
-    _, indices = _kept(mapping, table)
-    rows = values_at(layout_of(mapping, table).asked, indices)
+    _, indices = _cached_history(mapping, table)
+    rows = values_at(layout_of(mapping, table).invocation_rows, indices)
     if len(rows) != len(history):
         raise HistoryError("retries cannot be merged while some operations lack a key: record it", table.source.path)
     return with_merged_retries(mapping, table, history, rows)
@@ -48,13 +48,13 @@ def without_retries(mapping: FieldMapping, table: Table, history: History) -> Hi
 
 def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]) -> History:
     """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that came from a separate field."""
-    mapping = cells.reading
+    mapping = cells.mapping
     are_events = cells.table.format == "events"
     if mapping.is_for_own_model:
         may_have_keys = mapping.invocations and cells.fields("value") and not are_events and "key" not in mapping.fields
         return with_own_keys(history) if may_have_keys else history
     if mapping.invocations and cells.fields("value", "stated"):
-        return understood(history, stated, are_events or bool(cells.fields("key")), mapping.names)
+        return apply_conventions(history, stated, are_events or bool(cells.fields("key")), mapping.names)
     return history
 
 
@@ -68,38 +68,38 @@ def malformed_comparison(mapping: FieldMapping, history: History) -> tuple[str, 
     return None
 
 
-def _kept(mapping: FieldMapping, table: Table) -> tuple[History, list[int]]:
+def _cached_history(mapping: FieldMapping, table: Table) -> tuple[History, list[int]]:
     reads = [f for f, ours in mapping.names.items() if ours in READ_OPS]
     key = mapping.fields, mapping.units, mapping.invocations, mapping.outcomes, mapping.conditions, reads
-    return table.kept(key, lambda: _history(Cells(mapping, table)))
+    return table.cached(key, lambda: _build_history(Cells(mapping, table)))
 
 
-def _history(cells: Cells) -> tuple[History, list[int]]:
+def _build_history(cells: Cells) -> tuple[History, list[int]]:
     """Return the history, and each operation's index in `cells`."""
-    mapping = cells.reading
+    mapping = cells.mapping
     table = cells.table
     layout = cells.layout
     clients = _clients(cells)
-    fields = operation_fields(cells, values_at(clients, layout.asked))
+    fields = operation_fields(cells, values_at(clients, layout.invocation_rows))
     order, coarse = layout.order, False
     if not order:
         order, coarse = in_time_order(fields["process"], fields["invoked"], fields["completed"])
     indices = [number for number in order if number >= 0]
 
-    unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
+    unconnected = [row for row, kind in enumerate(table.first_filled(cells.fields("type"))) if kind == CONNECT_ERROR]
     are_events = table.format == "events"
     idle = values_at(clients, unconnected)
     is_own = mapping.is_for_own_model
-    columns, splits = in_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
+    columns, splits = build_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
 
-    warnings = [*table.source.warnings, *layout.warnings, *splits.warnings(), *connect_errors(len(unconnected))]
+    warnings = [*table.source.warnings, *layout.warnings, *splits.warnings(), *connect_error_warnings(len(unconnected))]
     initial = _initial(cells, fields["key"])
     history = History.from_columns(columns, faults_in(cells), warnings, coarse=coarse, initial=initial)
 
-    stated = [output is not None for output in values_at(cells.answered("stated", "output"), indices)]
+    stated = [output is not None for output in values_at(cells.at_completion("stated", "output"), indices)]
     history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
-    labels = labels_of(mapping, table, layout, columns.process, values_at(layout.asked, indices))
+    labels = labels_of(mapping, table, layout, columns.process, values_at(layout.invocation_rows, indices))
     return history.with_labels(labels).with_source(process_splits=splits), indices
 
 
@@ -119,12 +119,12 @@ def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Se
         "invoked": layout.invoked,
         # Without a recorded end, a failure ends at once, and a success at the end of the history.
         "completed": [{"fail": call, "ok": last}.get(outcome) if end is None else end for call, end, outcome in ends],
-        "node": [None if node is None else text_of(node) for node in cells.asked("node")],
+        "node": [None if node is None else text_of(node) for node in cells.at_invocation("node")],
         "error": [
             None if error in (None, "OK", "ok") or is_blank(error) else text_of(error) for error in cells.errors()
         ],
-        "line": values_at(table.lines, layout.asked),
-        "last line": values_at(table.lines, layout.answered),
+        "line": values_at(table.lines, layout.invocation_rows),
+        "last line": values_at(table.lines, layout.completion_rows),
     }
 
 
@@ -140,7 +140,9 @@ def _clients(cells: Cells) -> list[int | str]:
 def _keys(cells: Cells) -> list[Value]:
     """Return each operation's key, from its invocation or otherwise its completion."""
     named = cells.table.joined(cells.fields("key"))
-    both = zip(values_at(named, cells.layout.asked), values_at(named, cells.layout.answered), strict=True)
+    both = zip(
+        values_at(named, cells.layout.invocation_rows), values_at(named, cells.layout.completion_rows), strict=True
+    )
     keys = [later if key is None else key for key, later in both]
     if any(holds_urls(field, keys) for field in cells.fields("key")):
         keys = objects_in(keys, cells.f)
@@ -149,35 +151,35 @@ def _keys(cells: Cells) -> list[Value]:
 
 def faults_in(cells: Cells) -> Iterator[NemesisEvent]:
     """The events of the nemesis."""
-    names = cells.table.first(cells.fields("f", "type"))
-    values = cells.table.first(cells.fields("value", "input"))
+    names = cells.table.first_filled(cells.fields("f", "type"))
+    values = cells.table.first_filled(cells.fields("value", "input"))
     lines = ((str(names[row]), values[row], time) for row, time in cells.layout.faults)
     return faults(lines, once=cells.table.format == "events")
 
 
 def _require_pairs(cells: Cells, history: History) -> None:
     """Raise `HistoryError` for a compare-and-set whose input is not [expected, new]."""
-    if malformed := malformed_comparison(cells.reading, history):
+    if malformed := malformed_comparison(cells.mapping, history):
         f, value = malformed
         time = next(op.invoked for op in history if (op.f, op.input) == malformed)
-        row = cells.layout.asked[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
+        row = cells.layout.invocation_rows[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
         advice = "it must be the list [expected, new], or pass --fields expected=NAME,new=NAME"
-        raise cells.table.blame(row, f"the input of {f} is {value!r}: {advice}")
+        raise cells.table.error_at(row, f"the input of {f} is {value!r}: {advice}")
 
 
 def _results(cells: Cells) -> tuple[list[str], list[Any]]:
     """Return all outcomes and outputs. Unless an operation is ok, only an explicit `:output` is kept."""
     outputs = cells.outputs()
     outcomes = _outcomes(cells, outputs)
-    for row, version in cells.marked("versionfound"):
+    for row, version in cells.non_blank("versionfound"):
         outputs[row] = (outputs[row], version) if cells.kinds[row] in READ_OPS else True
-    rows = zip(outputs, outcomes, cells.answered("stated"), strict=True)
+    rows = zip(outputs, outcomes, cells.at_completion("stated"), strict=True)
     return outcomes, [output if outcome == "ok" or stated else None for output, outcome, stated in rows]
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     """Return each operation's outcome, and set the `outputs` that it implies, such as null for `absent`."""
-    outcomes = cells.meant_endings()
+    outcomes = cells.ending_meanings()
     # A recorder may omit the end time after an exception, but "not found" is still a definite result.
     missing = {
         row for row, outcome in enumerate(outcomes) if outcome == "absent" and cells.kinds[row] in ("read", "get")
@@ -188,14 +190,14 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
                 outcomes[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok"
                 outputs[row] = None
 
-    for row, is_found in cells.marked("found"):
+    for row, is_found in cells.non_blank("found"):
         if not is_found and outcomes[row] == "ok" and cells.kinds[row] in READ_OPS | {OWN}:
             outcomes[row] = "absent"
-    for row, is_unknown in cells.marked("unknown"):
+    for row, is_unknown in cells.non_blank("unknown"):
         outcomes[row] = "info" if is_unknown else outcomes[row]
 
     for row, (outcome, end) in enumerate(zip(outcomes, cells.layout.completed, strict=True)):
-        if end is None and (cells.reading.invocations or (outcome != "fail" and row not in missing)):
+        if end is None and (cells.mapping.invocations or (outcome != "fail" and row not in missing)):
             outcomes[row] = "info"
         elif outcome in ("absent", "false"):
             returns_false = outcome == "false" or cells.kinds[row] in CONDITIONAL | {"contains", "remove"}

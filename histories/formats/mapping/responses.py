@@ -11,20 +11,20 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ...column_functions import among, distinct, kinds, rows_with, scatter, take_rows
+from ...column_functions import distinct, filter_rows, group_equal_rows, rows_with, scatter, take_rows
 from ...columns import NEVER, OUTCOMES, Columns
 from ...field_mapping import ALL, COUNT, ECHO, MEANINGS, FieldMapping
 from ...history import History
-from ...operation import Value, is_of_lock
+from ...operation import Value, is_lock_operation
 from ...value import ATOMS, to_value
 from ..rows.numbering import combinations, recoded
 from ..vocabulary import COMPARING, CONDITIONAL, COUNTER_OPS, READ_OPS
 
 _STORES = ({"read", "write"}, {"get", "put"}, {"get", "append"}, {"get", "put", "append"})
-_OF_OBJECTS = CONDITIONAL | {"get", "put", "delete"}
+_OBJECT_STORE_OPS = CONDITIONAL | {"get", "put", "delete"}
 
 
-class Answers:
+class ResponseViews:
     """Cached views of a history's inputs and responses by operation name. A *cell* is an index into `values`."""
 
     def __init__(self, history: History, mapping: FieldMapping) -> None:
@@ -42,19 +42,21 @@ class Answers:
             self._rows[f, ok] = take_rows(rows, rows_with(take_rows(self.columns.outcome, rows), {0})) if ok else rows
         return self._rows[f, ok]
 
-    def of(self, f: str, column: "array[int]", *, ok: bool = True) -> "array[int]":
+    def cells_of(self, f: str, column: "array[int]", *, ok: bool = True) -> "array[int]":
         """Return the column's cells in `rows(f, ok=ok)`."""
         return take_rows(column, self.rows(f, ok=ok))
 
     def inputs(self, f: str) -> Set[Any]:
         """The distinct inputs of these operations."""
         if f not in self._inputs:
-            self._inputs[f] = self.distinct(self.of(f, self.columns.input, ok=False))
+            self._inputs[f] = self.distinct(self.cells_of(f, self.columns.input, ok=False))
         return self._inputs[f]
 
     def distinct(self, cells: "array[int]") -> set[Any]:
         """The values in the cells. Of equal ones, such as 1 and true, the first counts."""
-        return {*map(self.values.__getitem__, take_rows(cells, kinds(cells)[1]) if len(cells) > 100 else cells)}
+        return {
+            *map(self.values.__getitem__, take_rows(cells, group_equal_rows(cells)[1]) if len(cells) > 100 else cells)
+        }
 
     @cached_property
     def written(self) -> Set[Any]:
@@ -81,20 +83,20 @@ class Answers:
 
         read = "read" if "read" in names else "get"
         written = array("i", [0])
-        unused = self.of(read, inputs, ok=False)
+        unused = self.cells_of(read, inputs, ok=False)
         for f in names.keys() - {read}:
-            written = written + self.of(f, inputs, ok=False)
-            unused = unused + self.of(f, outputs)
+            written = written + self.cells_of(f, inputs, ok=False)
+            unused = unused + self.cells_of(f, outputs)
         if distinct(unused) != {0} or not any(written):
             return False
 
-        read_outputs = self.of(read, outputs)
+        read_outputs = self.cells_of(read, outputs)
         values = self.values
         if "append" not in names:
-            _, first_rows = kinds(written + read_outputs)
+            _, first_rows = group_equal_rows(written + read_outputs)
             return first_rows[-1] < len(written)  # No cell first appears among the reads.
 
-        texts = [values[number] for number in take_rows(read_outputs, kinds(read_outputs)[1]) if number]
+        texts = [values[number] for number in take_rows(read_outputs, group_equal_rows(read_outputs)[1]) if number]
         if not {*map(type, texts)} <= {str}:
             return False
         prefixes = {text[:3] for text in texts} - {""}
@@ -107,10 +109,12 @@ class Answers:
     def are_all_tags(self) -> bool:
         """Whether this is an object store with canonical operation names, and no response looks like a status."""
         names = self.names
-        if "put-if" not in names or any(f != kind or f not in _OF_OBJECTS for f, kind in names.items()):
+        if "put-if" not in names or any(f != kind or f not in _OBJECT_STORE_OPS for f, kind in names.items()):
             return False
-        read_types = {*map(type, map(self.values.__getitem__, self.of("get", self.columns.output)))}
-        update_outputs = (map(self.values.__getitem__, self.of(f, self.columns.output)) for f in names.keys() - {"get"})
+        read_types = {*map(type, map(self.values.__getitem__, self.cells_of("get", self.columns.output)))}
+        update_outputs = (
+            map(self.values.__getitem__, self.cells_of(f, self.columns.output)) for f in names.keys() - {"get"}
+        )
         texts = "\n".join([output for output in chain.from_iterable(update_outputs) if type(output) is str])
         has_words = any(sign in texts for sign in " :(") or re.search(r"\n[^0-9\n]*+\n", f"\n{texts}\n")
         return read_types <= {tuple, type(None)} and not has_words
@@ -125,11 +129,11 @@ class Answers:
         ends = range(1, min(len(value), 200)) if type(value) is str and "append" in self.names.values() else ()
         return value in self.written or any(value[:end] in self.written for end in ends)
 
-    def decoded(self, answer: Any) -> Any:
+    def decoded(self, response: Any) -> Any:
         """Return the written value that a response encodes, such as 5 for `b'5'`, or otherwise the response itself."""
-        if type(answer) is tuple and self.written >= {*answer}:  # the elements of a set, not a byte array
-            return answer
-        for decoding in _spellings(answer):
+        if type(response) is tuple and self.written >= {*response}:  # the elements of a set, not a byte array
+            return response
+        for decoding in _decodings(response):
             if (
                 type(decoding) is str
                 and decoding.removeprefix("-").isdecimal()
@@ -143,12 +147,12 @@ class Answers:
                 return decoding
             if type(decoding) is list and "add" in self.names.values() and ATOMS.issuperset(map(type, decoding)):
                 return tuple(map(self.decoded, decoding))
-        return tuple(map(self.decoded, answer)) if type(answer) is tuple else answer
+        return tuple(map(self.decoded, response)) if type(response) is tuple else response
 
 
 def with_meanings(mapping: FieldMapping, history: History) -> History:
     """Return the history with its inputs, outputs and outcomes rewritten according to `FieldMapping.answers`."""
-    history = _with_one_key(history)
+    history = _with_merged_keys(history)
     changes = {f: tokens for f, tokens in mapping.answers.items() if {*tokens.values()} - {"value"}}
     if not changes:
         return history
@@ -166,7 +170,7 @@ class _Rewriter:
     """Reads the `old` columns, and edits the `new` copy. `clients` maps renumbered processes to their clients."""
 
     def __init__(self, history: History, mapping: FieldMapping) -> None:
-        self.responses = Answers(history, mapping)
+        self.responses = ResponseViews(history, mapping)
         self.kinds = mapping.names
         self.clients = dict(history.labels.clients)
         old = self.old = history.columns
@@ -189,15 +193,15 @@ class _Rewriter:
         echoes = token_meanings.get(ECHO) == "ok"
         returns_old_text = token_meanings.get(ALL) == "previous"
         if not echoes and not returns_old_text:
-            rows = among(rows, old.output, outcomes.keys())
+            rows = filter_rows(rows, old.output, outcomes.keys())
         for row in rows:
             cell = old.output[row]
             if echoes and cell and values[cell] == values[old.input[row]]:
                 new.output[row] = success_cell
             elif cell in outcomes:
                 outcome, error_cell = outcomes[cell]
-                _end(new, row, outcome, error_cell)
-                if outcome == "info" and not is_of_lock(self.kinds[f]):
+                _set_outcome(new, row, outcome, error_cell)
+                if outcome == "info" and not is_lock_operation(self.kinds[f]):
                     new.process[row] = next(self.new_processes)
                     self.clients[new.process[row]] = self.clients.get(old.process[row], old.process[row])
             elif returns_old_text and cell not in outputs and type(values[cell]) is type(values[old.input[row]]) is str:
@@ -223,7 +227,7 @@ class _Rewriter:
         meanings = _by_typed_value(token_meanings)
         outputs = {}
         outcomes = {}
-        for cell in distinct(self.responses.of(f, self.old.output)):
+        for cell in distinct(self.responses.cells_of(f, self.old.output)):
             response = self.values[cell]
             meaning = meanings.get((type(response), response), token_meanings.get(ALL, "value"))
             if meaning in ("fail", "info"):
@@ -233,7 +237,7 @@ class _Rewriter:
             elif meaning == "ok":
                 outputs[cell] = success_cell
             elif meaning not in ("value", "previous", COUNT):
-                outputs[cell] = 0 if meaning in MEANINGS else self._new_cell(_value(meaning))
+                outputs[cell] = 0 if meaning in MEANINGS else self._new_cell(_parse_token(meaning))
         return outputs, outcomes
 
     def _new_cell(self, value: Value) -> int:
@@ -243,7 +247,7 @@ class _Rewriter:
 
 def _by_typed_value(token_meanings: Mapping[str, str]) -> dict[tuple[type, Value], str]:
     """Parse the tokens. The type in each key keeps 1 and true apart."""
-    parsed = ((_value(token), meaning) for token, meaning in token_meanings.items())
+    parsed = ((_parse_token(token), meaning) for token, meaning in token_meanings.items())
     return {(type(value), value): meaning for value, meaning in parsed}
 
 
@@ -251,18 +255,18 @@ def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mappi
     """Apply the replacements to these rows of a column. All cells must be below `value_count`."""
     table = array("i", [0]) * value_count
     scatter(table, array("i", replacements), array("i", replacements.values()))
-    rows = among(rows, column, replacements.keys())
+    rows = filter_rows(rows, column, replacements.keys())
     scatter(column, rows, take_rows(table, take_rows(column, rows)))
 
 
-def _end(columns: Columns, row: int, outcome: str, error: int) -> None:
+def _set_outcome(columns: Columns, row: int, outcome: str, error: int) -> None:
     columns.outcome[row] = OUTCOMES.index(outcome)
     columns.output[row] = 0
     columns.error[row] = columns.error[row] or error
     columns.return_[row] = NEVER if outcome == "info" else columns.return_[row]
 
 
-def _value(token: str) -> Value:
+def _parse_token(token: str) -> Value:
     """Parse an `--answers` token into the value that it denotes."""
     try:
         return token if token[0] in "{[" and token != "[]" else to_value(msgspec.json.decode(token))
@@ -270,7 +274,7 @@ def _value(token: str) -> Value:
         return token
 
 
-def _with_one_key(history: History) -> History:
+def _with_merged_keys(history: History) -> History:
     """Merge the key `"1"` into 1 if both occur, which happens with clients in different languages."""
     keys = {key for (key,) in combinations(history.columns, "key")}
     numbers = {str(key): key for key in keys if type(key) is int and str(key) in keys}
@@ -281,7 +285,7 @@ def _with_one_key(history: History) -> History:
     return history.with_columns(changed, f'keys mix numbers and strings: "{key}" was interpreted as {key}')
 
 
-def _spellings(response: Any) -> Iterator[Any]:
+def _decodings(response: Any) -> Iterator[Any]:
     """Yield possible decodings of a response: a string, a literal, bytes, base64, JSON, or a one-cell query result."""
     from ast import literal_eval
     from binascii import a2b_base64

@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from ...field_mapping import FieldMapping
 from ...history import History
 from ...operation import Operation
-from ..rows.numbering import in_columns
+from ..rows.numbering import build_columns
 from ..rows.table import Table
-from ..vocabulary import ONLY_READING, is_blank
+from ..vocabulary import READ_ONLY_OPS, is_blank
 from .labels import labels_of
 from .layout import layout_of
 
@@ -35,7 +35,7 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
 
     for operation, row in zip(history, rows, strict=True):
         identity = ids[row]
-        if identity is not None and mapping.names.get(operation.f) in ONLY_READING:
+        if identity is not None and mapping.names.get(operation.f) in READ_ONLY_OPS:
             # Reads need no deduplication, so recorders often give them the last write's id, or a placeholder.
             identity = identity, clients.get(operation.process, operation.process), _request(operation)
             if any(earlier.outcome == "ok" and earlier.precedes(operation) for earlier in by_id.get(identity, ())):
@@ -46,10 +46,10 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
         elif _request(attempts[0]) != _request(operation):
             why = f"another request, on line {table.lines[rows[attempts[0].index]]}, has the same id"
             fields = "+".join(dict.fromkeys((*mapping.fields.get("client", ()), *mapping.fields["retry"])))
-            raise table.blame(row, f"{why}: name all fields that identify a request, as in --fields retry={fields}")
+            raise table.error_at(row, f"{why}: name all fields that identify a request, as in --fields retry={fields}")
         attempts.append(operation)
 
-    for attempt in _with_other_responses(requests):
+    for attempt in _attempts_with_different_responses(requests):
         why = f"the attempt on line {table.lines[rows[attempt.index]]} got a different response than an earlier one"
         history = history.with_source(unjudged=f"{why}, so its request may have been applied twice")
         break
@@ -65,7 +65,7 @@ def _request(operation: Operation) -> Hashable:
     return operation.f, operation.key, operation.input
 
 
-def _with_other_responses(requests: Sequence[Sequence[Operation]]) -> Iterator[Operation]:
+def _attempts_with_different_responses(requests: Sequence[Sequence[Operation]]) -> Iterator[Operation]:
     for attempts in requests:
         succeeded = [attempt for attempt in attempts if attempt.outcome == "ok"]
         yield from (attempt for attempt in succeeded if attempt.output != succeeded[0].output)
@@ -96,7 +96,7 @@ def _rebuilt(
         if op.completed is not None:  # A timeout has no position in the event order.
             events.append((op.call if op.return_ is None else op.return_, ~number))
     order = [event for _, event in sorted(events, key=lambda entry: entry[0])]
-    columns, splits = in_columns(table.source.path, fields, order, for_own_model=mapping.is_for_own_model)
+    columns, splits = build_columns(table.source.path, fields, order, for_own_model=mapping.is_for_own_model)
 
     obsolete = history.source.process_splits.warnings()
     warnings = [warning for warning in history.warnings if warning not in obsolete]

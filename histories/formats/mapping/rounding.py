@@ -20,20 +20,20 @@ from msgspec.structs import replace
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ...field_mapping import FieldMapping
-from ..parsers.times import is_since_1970, never_came, resolution
+from ..parsers.times import is_missing_time, is_since_1970, resolution
 from ..rows.table import Table, values_at
 from ..vocabulary import UNITS
 from .layout import Layout, layout_of
 
 TIMES: Final = ("call", "return", "duration")
 
-_SAMPLE: Final = 1000
+_SAMPLE_SIZE: Final = 1000
 """The number of timestamps sampled to find a field's resolution."""
 
-_OTHER_CLOCK: Final = 100
+_MIN_RESOLUTION_RATIO: Final = 100
 """Starts and ends are rounded differently if their resolutions differ by this factor. 1 and 1.5 are on one clock."""
 
-_LARGEST: Final = 2**63 - 1
+_MAX_TIME_NS: Final = 2**63 - 1
 
 
 class Rounding(Struct, frozen=True):
@@ -48,7 +48,7 @@ class Rounding(Struct, frozen=True):
 
     fields: tuple[str, ...]
     moved: str
-    slack: int
+    slack_ns: int
     is_evident: bool
 
 
@@ -60,7 +60,7 @@ def rounding_of(mapping: FieldMapping, table: Table, fields: Sequence[str]) -> R
         return None
     is_instant = any(call == end for call, end in zip(layout.invoked, layout.completed, strict=True))
     is_crowded = _is_crowded(clients_of(mapping, table), layout)
-    cells = {meaning: _sample(table, mapping.fields[meaning], layout.asked) for meaning in used}
+    cells = {meaning: _sample(table, mapping.fields[meaning], layout.invocation_rows) for meaning in used}
     return rounding_of_samples(mapping, cells, fields, is_instant=is_instant, is_crowded=is_crowded)
 
 
@@ -89,7 +89,9 @@ def rounding_of_samples(
         rounded = used
     else:
         moved = max(resolutions, key=resolutions.__getitem__)
-        factor = 10 if is_wall_clock and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
+        factor = (
+            10 if is_wall_clock and moved == "return" else _MIN_RESOLUTION_RATIO
+        )  # an end that is cut off comes too early
         rounded = [moved] if resolutions[moved] >= factor * max(min(resolutions.values()), 1) else []
 
     slack = sum(resolutions[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
@@ -108,30 +110,32 @@ def widened_layout(mapping: FieldMapping, table: Table) -> Layout:
         rounding = rounding_of(mapping, table, fields)
         return layout if rounding is None else widened(layout, clients_of(mapping, table), rounding)
 
-    return table.kept(["rounded", *map(mapping.fields.get, ("rounded", "client", "f", *TIMES)), mapping.units], compute)
+    return table.cached(
+        ["rounded", *map(mapping.fields.get, ("rounded", "client", "f", *TIMES)), mapping.units], compute
+    )
 
 
 def widened(layout: Layout, clients: Sequence[Any], rounding: Rounding) -> Layout:
     """Return the layout with intervals that are guaranteed to contain the true ones."""
     if rounding.moved == "return":
-        return replace(layout, completed=_later(clients, layout.invoked, layout.completed, rounding.slack))
-    calls = _later(clients[::-1], _mirrored(layout.completed), _mirrored(layout.invoked), rounding.slack)
+        return replace(layout, completed=_delayed_ends(clients, layout.invoked, layout.completed, rounding.slack_ns))
+    calls = _delayed_ends(clients[::-1], _mirrored(layout.completed), _mirrored(layout.invoked), rounding.slack_ns)
     return replace(layout, invoked=_mirrored(calls))
 
 
 def clients_of(mapping: FieldMapping, table: Table) -> list[Any]:
     """The client of each operation, or None."""
-    return values_at(table.joined(mapping.fields.get("client", ())), layout_of(mapping, table).asked)
+    return values_at(table.joined(mapping.fields.get("client", ())), layout_of(mapping, table).invocation_rows)
 
 
-def spread_over(rows: Sequence[int]) -> Sequence[int]:
+def evenly_spaced(rows: Sequence[int]) -> Sequence[int]:
     """Return an evenly spaced sample of the rows."""
-    return rows[:: len(rows) // _SAMPLE + 1]
+    return rows[:: len(rows) // _SAMPLE_SIZE + 1]
 
 
-def _later(clients: Sequence[Any], calls: Sequence[Any], ends: Sequence[Any], slack: int) -> list[Any]:
+def _delayed_ends(clients: Sequence[Any], calls: Sequence[Any], ends: Sequence[Any], slack: int) -> list[Any]:
     """Delay each end by `slack`. If a client may have been sequential, cap each end at its next call."""
-    new_ends: list[Any] = [None if end is None else min(end + slack, _LARGEST) for end in ends]
+    new_ends: list[Any] = [None if end is None else min(end + slack, _MAX_TIME_NS) for end in ends]
     for indices in _by_client(clients, calls):
         in_time = sorted(indices, key=calls.__getitem__)
         pairs = [(first, second) for first, second in pairwise(in_time) if ends[first] is not None]
@@ -165,5 +169,5 @@ def _is_crowded(clients: Sequence[Any], layout: Layout) -> bool:
 
 def _sample(table: Table, fields: Sequence[str], rows: Sequence[int]) -> list[Any]:
     """Some of the times in these rows, from the whole file."""
-    cells = values_at(table.first(fields), spread_over(rows))
-    return [time for time in cells if not never_came(time)]
+    cells = values_at(table.first_filled(fields), evenly_spaced(rows))
+    return [time for time in cells if not is_missing_time(time)]

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ...columns import numbered
+from ...columns import intern_values
 from ...history import History
 from ...operation import Value
 from ..vocabulary import CONDITIONAL
@@ -19,15 +19,15 @@ from .conditions import PUTS, tag_of
 def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
     """Return the history with tags in its inputs and outputs. `order` has each operation's index in `cells`."""
     if len(history) != len(order):
-        raise cells.table.blame(0, "some operations have no key: with tags, each one needs its key")
+        raise cells.table.error_at(0, "some operations have no key: with tags, each one needs its key")
     columns = history.columns
-    conditions = cells.asked("ifmatch")
-    tags = cells.answered("tag")
-    if any("unchanged" in words.values() for words in cells.reading.outcomes.values()):
-        rows = zip(cells.meant_endings(), cells.unchanged_tags(), tags, strict=True)
+    conditions = cells.at_invocation("ifmatch")
+    tags = cells.at_completion("tag")
+    if any("unchanged" in words.values() for words in cells.mapping.outcomes.values()):
+        rows = zip(cells.ending_meanings(), cells.unchanged_tags(), tags, strict=True)
         tags = [unchanged if ending == "unchanged" else tag for ending, unchanged, tag in rows]
 
-    is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.reading.invocations
+    is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.mapping.invocations
     values = [*columns.values]
     inputs, outputs = ([values[number] for number in column] for column in (columns.input, columns.output))
     is_empty_written = any(
@@ -49,5 +49,5 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
             outputs[row] = None if is_echo or kind == "delete-if" else tag
 
     numbers: dict[Value, int] = {None: 0}
-    input_, output = (numbered(column, values, numbers) for column in (inputs, outputs))
+    input_, output = (intern_values(column, values, numbers) for column in (inputs, outputs))
     return history.with_columns(replace(columns, input=input_, output=output, values=values))

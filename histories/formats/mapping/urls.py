@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from ..field_names import MAYBE_KEYS, SPACES, candidate_meanings, stem
+from ..field_names import MAYBE_KEYS, NAMESPACES, candidate_meanings, stem
 from ..vocabulary import OPERATIONS, operation
 
 
@@ -40,7 +40,7 @@ def parse(text: str) -> Url:
 
 
 def _names_object(parameter: str) -> bool:
-    return "key" in candidate_meanings(parameter) or stem(parameter) in MAYBE_KEYS | SPACES
+    return "key" in candidate_meanings(parameter) or stem(parameter) in MAYBE_KEYS | NAMESPACES
 
 
 def objects_in(cells: Sequence[Any], functions: Sequence[str]) -> list[Any]:

@@ -53,7 +53,7 @@ class Tagged(NamedTuple):
 class CutOffError(HistoryError):
     """The text ends inside a form. The outermost open form begins on `start_line`."""
 
-    begun = 0
+    start_line = 0
 
 
 def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
@@ -62,12 +62,12 @@ def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
     If the first form is a vector or a list, yield its elements instead; nothing may follow it. Raises `HistoryError`
     with the path, line and reason, or `CutOffError` if the text ends inside a form.
     """
-    reader = _Reader(path, 1, text, spreads=True)
+    reader = _Reader(path, 1, text, unwraps_list=True)
     line = 1
     counted = 0
     for form in reader.until(""):
         line += text.count("\n", counted, reader.begin)
-        counted, reader.spreads = reader.begin, False
+        counted, reader.unwraps_list = reader.begin, False
         yield line, form
 
 
@@ -112,11 +112,11 @@ _TOKENS: Final = re.compile(
 class _Reader:
     """Builds forms from tokens. `begin` is the offset of the latest top-level form."""
 
-    def __init__(self, path: str, line: int, text: str, *, spreads: bool = False) -> None:
+    def __init__(self, path: str, line: int, text: str, *, unwraps_list: bool = False) -> None:
         self.path = path
         self.line = line
         self.text = text
-        self.spreads = spreads
+        self.unwraps_list = unwraps_list
         self.tokens = _TOKENS.finditer(text)
         self.begin = 0
 
@@ -141,11 +141,11 @@ class _Reader:
                     raise ValueError(f"{closing or 'a form'} is missing" if closing != "" else f"unmatched {word}")
                 elif depth > MAX_DEPTH:
                     raise ValueError(f"nested deeper than {MAX_DEPTH}")
-                elif self.spreads and not depth and word in ("(", "["):
-                    self.spreads = False
+                elif self.unwraps_list and not depth and word in ("(", "["):
+                    self.unwraps_list = False
                     yield from self.until(_CLOSES[word])
                     for _ in self.until(""):
-                        raise self.fault("unexpected data after the operations", self.begin)
+                        raise self.error_at("unexpected data after the operations", self.begin)
                 elif word in _CLOSES:
                     yield _collection(word, [*self.until(_CLOSES[word], depth + 1)])
                 elif word == "#_":
@@ -154,15 +154,15 @@ class _Reader:
                     yield _tagged(word, next(self.until(None, depth + 1)))
             except ValueError as error:
                 is_last = token.end() == len(self.text) and word not in (")", "]", "}")
-                raise self.fault(error, token.start(), is_cut_off=is_last and closing != "") from None
+                raise self.error_at(error, token.start(), is_cut_off=is_last and closing != "") from None
 
-    def fault(self, why: object, place: int, *, is_cut_off: bool = False) -> HistoryError:
-        line, begun = (self.line + self.text.count("\n", 0, position) for position in (place, self.begin))
+    def error_at(self, why: object, offset: int, *, is_cut_off: bool = False) -> HistoryError:
+        line, begun = (self.line + self.text.count("\n", 0, position) for position in (offset, self.begin))
         if not is_cut_off:
             return HistoryError(f"not EDN: {why}", self.path, line)
         where = f", in the form that begins on line {begun}" if begun < line else ""
         error = CutOffError(f"cut off: {why}{where}", self.path, line)
-        error.begun = begun
+        error.start_line = begun
         return error
 
 

@@ -10,7 +10,7 @@ import msgspec
 from splitbrain.errors import HistoryError
 
 from ...operation import Value
-from ...time_limit import in_time
+from ...time_limit import with_deadline_checks
 
 if TYPE_CHECKING:
     RawValue: TypeAlias = Value
@@ -35,7 +35,7 @@ class Source:
         self.warnings: list[str] = []
         self.spellings: dict[int, dict[str, str]] = {}
         """Line -> field -> the original text of a cell that was parsed as, for example, a float, a boolean or null."""
-        self.torn: HistoryError | None = None
+        self.truncation_error: HistoryError | None = None
         """The error for a truncated last record that was skipped. It is raised if records are whole operations."""
 
     def lines(self, decode: Callable[[bytes], Row], first: int = 1) -> Iterator[Row]:
@@ -44,15 +44,15 @@ class Source:
         A truncated last line, as left by a process that was killed while writing, is skipped with a warning.
         """
         lines = self.data.rstrip(b"\r\n").split(b"\n")
-        for self.number, line in enumerate(in_time(lines[first - 1 :]), first):
+        for self.number, line in enumerate(with_deadline_checks(lines[first - 1 :]), first):
             try:
                 yield decode(line)
             except UNDECODABLE as error:
                 if line.strip():
-                    why = describe(error, line)
+                    why = describe_json_error(error, line)
                     is_json = isinstance(error, msgspec.ValidationError | RecursionError)
                     is_whole = is_json or (line.rstrip().endswith(b"}") and why != _NO_TEXT)
-                    self.refuse(why, is_torn=self.number == len(lines) and not is_whole)
+                    self.reject_record(why, is_truncated=self.number == len(lines) and not is_whole)
 
     def text(self) -> str:
         """The bytes as a text. Raises `HistoryError` if they are not UTF-8."""
@@ -60,7 +60,7 @@ class Source:
             return self.data.decode()
         except UnicodeDecodeError as error:
             self.number = self.data.count(b"\n", 0, error.start) + 1
-            raise self.blame(f"{_NO_TEXT}: save it as UTF-8") from None
+            raise self.error_here(f"{_NO_TEXT}: save it as UTF-8") from None
 
     def note_spellings(self, texts: Iterable[tuple[str, str]], record: Record) -> None:
         """Save the original text of the current record's cells, where parsing may have lost it."""
@@ -70,24 +70,24 @@ class Source:
         if spellings:
             self.spellings[self.number] = spellings
 
-    def refuse(self, why: str, *, is_torn: bool) -> None:
+    def reject_record(self, why: str, *, is_truncated: bool) -> None:
         """Raise `HistoryError` for the current record or, if it is truncated, only warn."""
-        if not is_torn:
-            raise self.blame(why) from None
-        self.torn = self.blame(why)
+        if not is_truncated:
+            raise self.error_here(why) from None
+        self.truncation_error = self.error_here(why)
         self.warnings.append(f"line {self.number}, the last, is truncated and was ignored: {why}")
 
-    def blame(self, reason: str) -> HistoryError:
+    def error_here(self, reason: str) -> HistoryError:
         """Build an error that names the file and the current line."""
         return HistoryError(reason, self.path, self.number)
 
 
-def left_out(lines: list[int]) -> list[str]:
+def ignored_line_warnings(lines: list[int]) -> list[str]:
     """The warning that these lines hold no operations, if there are any."""
     return [f"lines that are not operations were ignored: {len(lines)}, the first is {first}" for first in lines[:1]]
 
 
-def connect_errors(count: int) -> list[str]:
+def connect_error_warnings(count: int) -> list[str]:
     """The warning that this many lines of type `connect-error` were left out, if any were."""
     return [f"{count} connect-error lines are not operations and were ignored"] if count else []
 
@@ -100,11 +100,11 @@ def shorten(token: str) -> str:
 CUT_OFF: Final = "not JSON: cut off"
 _NO_TEXT: Final = "not UTF-8 text"
 
-_BEGUN: Final = r"""(?s)|"(?:[^"\\]++|\\.)*+\\?|t(ru?)?|f(a(ls?)?)?|n(ul?)?|-|\.|(\.\d+)?[eE][+-]?"""
+_TRUNCATED_TOKEN: Final = r"""(?s)|"(?:[^"\\]++|\\.)*+\\?|t(ru?)?|f(a(ls?)?)?|n(ul?)?|-|\.|(\.\d+)?[eE][+-]?"""
 """Matches the end of JSON that is cut off, which is at most an open string or a part of a word."""
 
 
-def describe(error: Exception, data: bytes) -> str:
+def describe_json_error(error: Exception, data: bytes) -> str:
     """A short reason why the bytes cannot be read as JSON, from the decoder's error."""
     import json  # slow to load
 
@@ -121,6 +121,6 @@ def describe(error: Exception, data: bytes) -> str:
     except UnicodeDecodeError:
         return _NO_TEXT
     except UNDECODABLE as found:
-        if isinstance(found, json.JSONDecodeError) and re.fullmatch(_BEGUN, text[found.pos :].rstrip()):
+        if isinstance(found, json.JSONDecodeError) and re.fullmatch(_TRUNCATED_TOKEN, text[found.pos :].rstrip()):
             return CUT_OFF
     return "not JSON: " + getattr(error, "msg", str(error)).removeprefix("JSON is malformed: ")

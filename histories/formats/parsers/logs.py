@@ -14,13 +14,13 @@ from itertools import pairwise
 from typing import Any, Final
 
 from . import printed
-from .lines import UNDECODABLE, Record, Source, describe, left_out
+from .lines import UNDECODABLE, Record, Source, describe_json_error, ignored_line_warnings
 from .tables import cell_of, header_of, nested, value_of
 
-LOOKED_AT: Final = 500
+MAX_DETECTION_LINES: Final = 500
 """The number of lines searched for records when detecting a log."""
 
-_FEWEST: Final = 3
+_MIN_PAIRS: Final = 3
 """The fewest `name=value` pairs that form a record."""
 
 _OBJECT: Final = re.compile(r"""(?<!["'{])\{\s*(?:"(?!")|')(?![^"'\n]*["']\s*[,}])""")
@@ -29,11 +29,11 @@ _OBJECT: Final = re.compile(r"""(?<!["'{])\{\s*(?:"(?!")|')(?![^"'\n]*["']\s*[,}
 LOGGED: Final = re.compile(
     rf"""(?m)$|="(?:[^"\\\n]|\\.)*"|(?P<record>{_OBJECT.pattern}|[\[({{] *[A-Za-z_][\w-]*=(?![=>]))"""
 )
-PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.BEGIN.pattern})")
+PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.RECORD_START.pattern})")
 """Both match a line's end or a record's start. `LOGGED` treats other structures and quoted values as plain text."""
 
 _JOINED: Final = re.compile(
-    rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.BEGIN.pattern}"
+    rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.RECORD_START.pattern}"
 )
 """Matches the start of a text with several printed records per line, or with records that span lines."""
 
@@ -54,11 +54,11 @@ def notation_of(text: str) -> re.Pattern[str] | None:
     if _JOINED.match(text):
         return PRINTED
     first, *_ = lines = re.sub(r"\{\s+", "{", text).split("\n")
-    for line in lines[:LOOKED_AT]:
-        if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _FEWEST:
+    for line in lines[:MAX_DETECTION_LINES]:
+        if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _MIN_PAIRS:
             is_table = line != first and any(first.count(sign) == line.count(sign) > 1 for sign in "\t;|")
             return None if is_table or _is_header(first, line) else LOGGED
-    begin = printed.BEGIN.search(text)
+    begin = printed.RECORD_START.search(text)
     return PRINTED if begin and not header_of(text[: begin.start()].rpartition("\n")[0]) else None
 
 
@@ -79,11 +79,17 @@ def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Re
     source.number = 1
     while offset < len(text):
         try:
-            parsed, end = in_line(text, offset, notation)
+            parsed, end = parse_line(text, offset, notation)
         except UNDECODABLE as error:
-            why = describe(error, text[offset:].encode()) if isinstance(error, json.JSONDecodeError) else str(error)
-            why = describe(error, b"") if isinstance(error, RecursionError) else why
-            source.refuse(why, is_torn="\n" not in text[offset:] and len(notation.findall(text, offset)) <= _FEWEST + 1)
+            why = (
+                describe_json_error(error, text[offset:].encode())
+                if isinstance(error, json.JSONDecodeError)
+                else str(error)
+            )
+            why = describe_json_error(error, b"") if isinstance(error, RecursionError) else why
+            source.reject_record(
+                why, is_truncated="\n" not in text[offset:] and len(notation.findall(text, offset)) <= _MIN_PAIRS + 1
+            )
             break
         if len(parsed) == 1 and notation is LOGGED:
             source.note_spellings(_PAIR.findall(text, offset, end), parsed[0])
@@ -92,10 +98,10 @@ def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Re
             skipped_lines.append(source.number)
         source.number = source.number + text.count("\n", offset, end)
         offset = end
-    source.warnings += left_out(skipped_lines)
+    source.warnings += ignored_line_warnings(skipped_lines)
 
 
-def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple[list[Record], int]:
+def parse_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple[list[Record], int]:
     """Parse from the offset `at` to the end of the line, and return the records and the next offset.
 
     With `PRINTED`, stop after the first record. Raises one of `UNDECODABLE`.
@@ -110,9 +116,9 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
             at = begin.end()
             continue
         before = text[at : begin.start()]
-        printed_start = printed.BEGIN.match(text, begin.start())
+        printed_start = printed.RECORD_START.match(text, begin.start())
         if printed_start or not begin[0].endswith('"'):
-            parsed, at = printed.inside(text, begin.start() + 1, printed_start["sign"] if printed_start else ":")
+            parsed, at = printed.parse_bracket(text, begin.start() + 1, printed_start["sign"] if printed_start else ":")
         else:
             parsed, at = _from_json(text, begin.start())
         is_list |= _LIST.search(before[-100:]) is not None
@@ -135,7 +141,7 @@ def _assembled(objects: list[Record], plain_text: str, *, is_object: bool) -> li
     """Combine a line's objects with the surrounding pairs and text. Objects with different fields are merged."""
     texts = _PAIR.findall(plain_text)
     names = [name for name, _ in texts]
-    are_several = len(names) - len({*names}) >= _FEWEST
+    are_several = len(names) - len({*names}) >= _MIN_PAIRS
     are_separated = are_several or 2 * plain_text.count("; ") >= len(names) - 1  # else a semicolon is part of its value
     pairs = [(name, _value(text.removesuffix(";") if are_separated else text)) for name, text in texts]
 
@@ -149,7 +155,7 @@ def _assembled(objects: list[Record], plain_text: str, *, is_object: bool) -> li
     have_different_fields = len({*map(frozenset, objects)}) == len(objects)
     if have_different_fields and all(len(a.keys() & b) < 2 for a, b in pairwise(objects)):
         merged = {name: value for record in objects for name, value in record.items()}
-        objects = [merged] if len({*merged, *dict(pairs)}) >= _FEWEST or is_object else []
+        objects = [merged] if len({*merged, *dict(pairs)}) >= _MIN_PAIRS or is_object else []
     return [_logged(_PAIR.sub("", plain_text)) | fields | record for record in objects]
 
 

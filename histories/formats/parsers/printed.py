@@ -17,7 +17,7 @@ from ..vocabulary import OPERATIONS, operation, words
 from .tables import value_of
 
 _NAME: Final = r"""(?P<name>[A-Za-z_][\w-]*|:\w+(?=\s*=>)|'[\w .-]+'|\d+(?=:(?!\d\d:\d\d)|=)|"\w+"(?=\s*=>))\s*"""
-BEGIN: Final = re.compile(rf"""[\[({{]\s*(?!\d){_NAME}(?P<sign>=>|\|->|=(?!=)|:(?!:))""")
+RECORD_START: Final = re.compile(rf"""[\[({{]\s*(?!\d){_NAME}(?P<sign>=>|\|->|=(?!=)|:(?!:))""")
 """Matches the start of a record, capturing the separator after a field name. It excludes JSON and EDN names."""
 
 _ESCAPED: Final = {"n": "\n", "r": "\r", "t": "\t"}
@@ -42,7 +42,7 @@ def _tokens(sign: str) -> re.Pattern[str]:
     )
 
 
-def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
+def parse_bracket(text: str, at: int, sign: str) -> tuple[Any, int]:
     """Parse the bracket that opens just before `at`. Return its value and the next offset. Raises `ValueError`."""
     fields: dict[str, Any] = {}
     items: list[Any] = []
@@ -60,7 +60,7 @@ def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
         elif not name:
             value, at = _value(text, token, sign)
             items.append(value)
-        elif fields[name] != "" and not token["text"] and ("\n" in token[0] or BEGIN.match(text, at - 1)):
+        elif fields[name] != "" and not token["text"] and ("\n" in token[0] or RECORD_START.match(text, at - 1)):
             break  # a second value for this name belongs to the next record
         elif token["word"] and fields[name] != "" and not token["comma"]:  # a text with blanks in Go
             fields[name] = f"{fields[name]} {token['word']}"
@@ -74,7 +74,7 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     if not token["open"]:
         return unquoted(token["text"]) if token["text"] else value_of(token["word"]), token.end()
 
-    inner = BEGIN.match(text, token.end() - 1)
+    inner = RECORD_START.match(text, token.end() - 1)
     kind = token["kind"]
     if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]` has no names
         inner, sign = None, "|->"
@@ -83,7 +83,7 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
         sign = inner["sign"]
     elif is_numbered:
         sign = ":"
-    value, at = inside(text, token.end(), sign)
+    value, at = parse_bracket(text, token.end(), sign)
 
     if kind in _COLLECTIONS:  # as in set([1, 2])
         return value[0] if isinstance(value, list) and value and isinstance(value[0], list) else value or [], at

@@ -14,14 +14,14 @@ from splitbrain.errors import HistoryError
 from ..field_names import RANKS, candidate_meanings
 from ..vocabulary import INVOKE, OPERATIONS, normalize_name, operation
 from . import logs, printed
-from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe, shorten
+from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe_json_error, shorten
 from .tables import rows
 from .times import is_time
 from .variants import without_variants
 from .yaml_lists import NotYamlError, documents, is_yaml, may_be_flow
 
-BEGINNING: Final = 50
-SIZE: Final = 1 << 18
+HEAD_RECORD_COUNT: Final = 50
+HEAD_BYTES: Final = 1 << 18
 """The number of records and bytes used to detect a file's content."""
 
 _JSON: Final = re.compile(r"\s*(?:(?:\[\s*)?\{(?!\s*(?:['\w]|:\w+\s*=>|\"\w+\"\s*=>))|\[\s*(?:[\[\]\"]|$))")
@@ -48,11 +48,11 @@ class Records(Source):
     @staticmethod
     def rewritten(records: Iterable[Record]) -> Iterator[Record]:
         """Extract nested records, and flatten enum variants into plain fields."""
-        return map(without_variants, _unfolded(records))
+        return map(without_variants, _unwrapped(records))
 
     def with_whole_values(self) -> Iterator[Record]:
         """Yield the records, without treating an input or output such as `["ok", 5]` as a variant."""
-        for record in _unfolded(self.as_written()):
+        for record in _unwrapped(self.as_written()):
             values = (name for name in record if candidate_meanings(str(name)).keys() & {"input", "output", "value"})
             yield without_variants(record) | {name: record[name] for name in values}
 
@@ -68,30 +68,30 @@ class Records(Source):
 
         text = self.text()
         if _JSON.match(text) and not is_log:
-            return _of_json(self, text)
+            return _json_records(self, text)
         if is_yaml(text):
-            return _of_yaml(self, text)
+            return _yaml_records(self, text)
         with suppress(NotYamlError):
-            if may_be_flow(text) and (numbered := [(record, self.number) for record in _of_yaml(self, text)]):
+            if may_be_flow(text) and (numbered := [(record, self.number) for record in _yaml_records(self, text)]):
                 return (record for record, self.number in numbered)
         notation = logs.notation_of(text)
         return logs.records(self, text, notation) if notation else rows(self, text)
 
 
-def beginning(data: bytes) -> list[Record]:
+def head_records(data: bytes) -> list[Record]:
     """Return the first records in the data, or [] if it contains none."""
     records: list[Record] = []
-    text = data[:SIZE].decode(errors="ignore")
+    text = data[:HEAD_BYTES].decode(errors="ignore")
     with suppress(HistoryError):
-        records.extend(islice(Records("", text.encode()), BEGINNING))
-    if not records and len(data) > SIZE and (inside := re.search(_BEFORE_LIST, text)):
-        return beginning(text[inside.end() :].encode())
+        records.extend(islice(Records("", text.encode()), HEAD_RECORD_COUNT))
+    if not records and len(data) > HEAD_BYTES and (inside := re.search(_BEFORE_LIST, text)):
+        return head_records(text[inside.end() :].encode())
     return records
 
 
 def are_operations(records: Sequence[Record]) -> bool:
     """Whether some of the first records name an operation, and a time or an invocation."""
-    for record in records[:BEGINNING]:
+    for record in records[:HEAD_RECORD_COUNT]:
         fields = [*fields_of(without_variants(record))]
         texts = [value for _, value in fields if isinstance(value, str)]
         is_named = any("f" in candidate_meanings(name) and isinstance(value, str | int) for name, value in fields)
@@ -111,12 +111,12 @@ def fields_of(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
         yield from fields_of(value, f"{outer}{name}.") if is_inner else [(f"{outer}{name}", value)]
 
 
-def _are(kind: type, value: Any) -> bool:
+def _is_list_of(kind: type, value: Any) -> bool:
     """Return whether the value is a non-empty list of instances of `kind`."""
     return isinstance(value, list) and bool(value) and all(isinstance(item, kind) for item in value)
 
 
-def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
+def _unwrapped(records: Iterable[Record]) -> Iterator[Record]:
     """Yield the records, replacing each wrapper with the records in its lists or in its strings, such as log lines."""
     operation_shapes: set[tuple[str, ...]] = set()  # The field names of the records that were plain operations.
     for record in records:
@@ -134,7 +134,7 @@ def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
 
 def _nested_records(wrapper: Record, operation_shapes: set[tuple[str, ...]]) -> list[Record]:
     """Return the operations in the wrapper's lists, or one of a known shape. They inherit its other fields."""
-    lists = [name for name, value in wrapper.items() if _are(dict, value) and are_operations(value)]
+    lists = [name for name, value in wrapper.items() if _is_list_of(dict, value) and are_operations(value)]
     inherited = {("client" if name == "id" else name): value for name, value in wrapper.items() if name not in lists}
     records = [inherited | record for name in lists for record in wrapper[name]]
     for name, value in wrapper.items():
@@ -149,19 +149,19 @@ def _records_in_strings(wrapper: Record) -> list[Record]:
     names = [name for name in wrapper if not candidate_meanings(str(name)).keys() & {"f", "output"}]
     inherited = {name: wrapper[name] for name in names if wrapper[name] not in texts}
     try:
-        return [inherited | record for line in lines for record in logs.in_line(line)[0]]
+        return [inherited | record for line in lines for record in logs.parse_line(line)[0]]
     except UNDECODABLE:
         return []
 
 
-def _of_json(source: Source, text: str) -> Iterator[Record]:
+def _json_records(source: Source, text: str) -> Iterator[Record]:
     """Yield the records in JSON documents. A single top-level object may be a wrapper instead of a record."""
     document: Record = {}
     with suppress(*UNDECODABLE):
         document = json.loads(text) if text.lstrip()[0] == "{" else {}
 
     source.number = 1
-    table_rows = _turned(document)
+    table_rows = _pandas_rows(document)
     lists = [*_lists(document)]
     if operation_lists := [(name, records) for name, records in lists if are_operations(records)]:
         lists = operation_lists
@@ -171,7 +171,7 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
         yield from _documents(source, text, 0)
         return
 
-    yield from _beside(document)
+    yield from _initial_value_records(document)
     if len(lists) == 1:
         [(name, records)] = lists
         matches = [*re.finditer(f'"{re.escape(name)}{_BEFORE_LIST}', text)]  # Parse again, to get line numbers.
@@ -180,7 +180,7 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
     for name, records in lists:
         if not _CLIENT.fullmatch(name) or any("client" in candidate_meanings(field) for field in records[0]):
             advice = "merge them into one list, with a field that distinguishes them"
-            raise source.blame(f"records are in several lists ({', '.join(name for name, _ in lists)}): {advice}")
+            raise source.error_here(f"records are in several lists ({', '.join(name for name, _ in lists)}): {advice}")
         yield from ({"client": name, **record} for record in records)
 
 
@@ -209,63 +209,71 @@ def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
         try:
             item, at = _document(text, begin.start())
         except UNDECODABLE as error:
-            why = describe(error, text[begin.start() :].encode())
+            why = describe_json_error(error, text[begin.start() :].encode())
             source.number = source.number if why == CUT_OFF else getattr(error, "lineno", source.number)
-            source.refuse(why, is_torn=why == CUT_OFF and not in_array)
+            source.reject_record(why, is_truncated=why == CUT_OFF and not in_array)
             return
         if isinstance(item, dict):
             yield item
-        elif not index and _are(str, item) and len(item) > 2:
+        elif not index and _is_list_of(str, item) and len(item) > 2:
             header = item
         elif header and isinstance(item, list):
             yield dict(zip(header, item, strict=False))
-        elif _are(dict, item):
+        elif _is_list_of(dict, item):
             yield from ({"client": index, **record} for record in item)
         else:
-            raise source.blame(f"{shorten(json.dumps(item))} is not an object with fields")
+            raise source.error_here(f"{shorten(json.dumps(item))} is not an object with fields")
         index += 1
     if in_array:
-        raise source.blame(CUT_OFF)
+        raise source.error_here(CUT_OFF)
 
 
 def _lists(document: Any, name: str = "", depth: int = 4) -> Iterator[tuple[str, list[Record]]]:
     """The lists of objects in the document, each with the name of its field. A map of ids to operations is one."""
-    if _are(dict, document):
+    if _is_list_of(dict, document):
         yield name, document
     elif isinstance(document, dict) and depth:
         records = [*document.values()]
-        if len(records) > 1 and _are(dict, records) and all(are_operations([record]) for record in records[:2]):
+        if len(records) > 1 and _is_list_of(dict, records) and all(are_operations([record]) for record in records[:2]):
             yield name, records
         else:
             yield from (entry for inner, value in document.items() for entry in _lists(value, inner, depth - 1))
 
 
-def _turned(document: Record) -> list[Record]:
+def _pandas_rows(document: Record) -> list[Record]:
     """Return the rows of a table in pandas' `split` or `columns` orientation, or [] for any other document."""
-    names, cells = ([value for value in document.values() if _are(kind, value)] for kind in (str, list))
+    names, cells = ([value for value in document.values() if _is_list_of(kind, value)] for kind in (str, list))
     if len(names) == len(cells) == 1 and all(len(row) == len(names[0]) for row in cells[0]):
         return [dict(zip(names[0], row, strict=True)) for row in cells[0]]
     columns = [dict(enumerate(value)) if isinstance(value, list) else value for value in document.values()]
-    if len(columns) < 3 or not _are(dict, columns) or any(column.keys() != columns[0].keys() for column in columns):
+    if (
+        len(columns) < 3
+        or not _is_list_of(dict, columns)
+        or any(column.keys() != columns[0].keys() for column in columns)
+    ):
         return []
     return [{name: column[row] for name, column in zip(document, columns, strict=True)} for row in columns[0]]
 
 
-def _beside(document: Record) -> list[Record]:
+def _initial_value_records(document: Record) -> list[Record]:
     """Return the document's initial-value fields as a record, if it has any."""
     initial = {name: value for name, value in document.items() if normalize_name(name)[0] in RANKS["initial"]}
     return [initial] if initial else []
 
 
-def _of_yaml(source: Source, text: str) -> Iterator[Record]:
+def _yaml_records(source: Source, text: str) -> Iterator[Record]:
     """Yield the records in YAML documents. Each document is one record, or holds lists of them."""
     parsed, lines = documents(source, text)
     for document in parsed:
         is_map = isinstance(document, dict)
-        if is_map and are_operations([{name: v for name, v in document.items() if not _are(dict, v)}]) and parsed[1:]:
+        if (
+            is_map
+            and are_operations([{name: v for name, v in document.items() if not _is_list_of(dict, v)}])
+            and parsed[1:]
+        ):
             lists = [[document]]
         elif is_map:
-            yield from _beside(document)
+            yield from _initial_value_records(document)
             lists = [records for _, records in _lists(document)]
             lists = [records for records in lists if are_operations(records)] or lists
         elif document is None:
@@ -274,7 +282,7 @@ def _of_yaml(source: Source, text: str) -> Iterator[Record]:
             lists = [document if isinstance(document, list) else [document]]
         for record in chain.from_iterable(lists):
             if not isinstance(record, dict):
-                raise source.blame(
+                raise source.error_here(
                     f"{shorten(json.dumps(record))}, in the list of operations, is not a map with fields"
                 )
             source.number = lines[id(record)]

@@ -14,20 +14,20 @@ import msgspec
 
 from ..field_names import NAMES
 from ..vocabulary import normalize_name, words
-from .lines import UNDECODABLE, Record, Source, left_out
+from .lines import UNDECODABLE, Record, Source, ignored_line_warnings
 from .times import ROUNDED
 
-NOTHING: Final = words(r"null None none nil NULL NaN nan NA <NA> NaT N/A undefined \N") | {""}
+NULL_SPELLINGS: Final = words(r"null None none nil NULL NaN nan NA <NA> NaT N/A undefined \N") | {""}
 """The spellings of an empty cell."""
 
-_LEAST: Final = 3
+_MIN_COLUMNS: Final = 3
 """The fewest columns of a history: the client, the operation and the time."""
 
 _BOXES: Final = str.maketrans("│┆║─═┌┬┐├┼┤└┴┘╞╪╡", "|||--++++++++++++")
 _BOXED: Final = re.compile(r"(?m)^\s*[│║┌├╞─═]")
-_KEPT: Final = 1 << 16
+_CELL_CACHE_SIZE: Final = 1 << 16
 """The size of the cache of parsed cells. Most cells repeat."""
-_LONGEST_CELL: Final = 2**31 - 1
+_MAX_CELL_CHARS: Final = 2**31 - 1
 _COMMENT: Final = re.compile(r'\s*"?(?:#|//|--|%|;)')
 _FOOTER: Final = re.compile(r"```|\(?\d+ rows?\b")
 _INITIAL: Final = re.compile(r"""(?i)\binitial(?:ly|[ _-]?value|[ _-]?state)?\s*(?:is|[:=])?\s*(-?\d+\b|"[^"\n]*")""")
@@ -45,11 +45,11 @@ def header_of(text: str) -> tuple[str, int] | None:
     for delimiter in sorted(",\t;|", key=lambda candidate: _frequency(candidate, bare), reverse=True):
         for number, line in lines.items():
             cells = [cell.strip() for cell in line.split(delimiter) if cell.strip()]
-            if len(cells) >= _LEAST:
+            if len(cells) >= _MIN_COLUMNS:
                 counts = [text_line.count(delimiter) for text_line in beginning]
                 return delimiter, counts.index(counts[number]) if any(map(str.isdecimal, cells)) else number
     names = {normalize_name(cell)[0] for cell in next(iter(lines.values()), "").split()}
-    is_header = len(names) >= _LEAST and all(names & words(NAMES[meaning]) for meaning in ("f", "client"))
+    is_header = len(names) >= _MIN_COLUMNS and all(names & words(NAMES[meaning]) for meaning in ("f", "client"))
     return (" ", min(lines)) if is_header else None
 
 
@@ -59,7 +59,7 @@ def _frequency(delimiter: str, lines: list[str]) -> tuple[int, int]:
     A real delimiter is in every line, whereas the many commas of `values (1, 10), (2, 20)` are only in some.
     """
     counts = [line.count(delimiter) for line in lines]
-    return sum(count >= _LEAST - 1 for count in counts), max(counts, default=0)
+    return sum(count >= _MIN_COLUMNS - 1 for count in counts), max(counts, default=0)
 
 
 def rows(source: Source, text: str) -> Iterator[Record]:
@@ -76,7 +76,7 @@ def rows(source: Source, text: str) -> Iterator[Record]:
     delimiter, first = detected
     lines = [*_lines(text)]
     comment_lines = []
-    csv.field_size_limit(_LONGEST_CELL)
+    csv.field_size_limit(_MAX_CELL_CHARS)
     if initial := _INITIAL.search("".join(lines[:first])):
         yield {"initial": value_of(initial[1])}
 
@@ -90,8 +90,8 @@ def rows(source: Source, text: str) -> Iterator[Record]:
             names = ["", *filter(None, names)]  # pandas prints an index column without a name.
         has_dotted_names = any("." in name for name in names)
         source.number = first + 1 + reader.line_num
-        names = _distinct(names, delimiter)
-        parsed_cells = _Cells(delimiter)
+        names = _unique_names(names, delimiter)
+        parsed_cells = _CellCache(delimiter)
         # `source.number` is the line on which the next row starts.
         for row in reader:
             # A multi-line row may be an unclosed quote, so parse it again strictly.
@@ -109,11 +109,11 @@ def rows(source: Source, text: str) -> Iterator[Record]:
                 yield nested(record) if has_dotted_names else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
-        raise source.blame(f"malformed table: {error}: close each quotation mark in this row") from None
-    source.warnings += left_out(comment_lines)
+        raise source.error_here(f"malformed table: {error}: close each quotation mark in this row") from None
+    source.warnings += ignored_line_warnings(comment_lines)
 
 
-class _Cells(dict[str, Any]):
+class _CellCache(dict[str, Any]):
     """A cache of parsed cells. `spelled` collects the texts whose spelling is lost, such as floats and null."""
 
     def __init__(self, delimiter: str) -> None:
@@ -126,7 +126,7 @@ class _Cells(dict[str, Any]):
             return value
         if text and not text.isdecimal() and not isinstance(value, str):
             self.spelled.add(text)
-        if len(self) < _KEPT:
+        if len(self) < _CELL_CACHE_SIZE:
             self[text] = value
         return value
 
@@ -139,11 +139,11 @@ def _has_record(source: Source, row: list[str], width: int, delimiter: str) -> b
     """Whether a row is neither empty, nor a rule, nor a footer. Raises `HistoryError` if it does not fit the header."""
     cells = [*map(str.strip, row)]
     if any(cells) and {*cells} <= {"", "..", "...", "…", "·"}:
-        raise source.blame("rows are missing here: save the whole table, as with to_csv")
+        raise source.error_here("rows are missing here: save the whole table, as with to_csv")
     if not "".join(cells).strip("-:+") or (len(row) < width and _FOOTER.match(row[0])):
         return False
     if any(cells[width:]) or (delimiter == " " and sum(map(bool, row)) < width):
-        raise source.blame(f"{len(row)} cells, but the header has {width}: quote cells that contain {delimiter!r}")
+        raise source.error_here(f"{len(row)} cells, but the header has {width}: quote cells that contain {delimiter!r}")
     return True
 
 
@@ -152,7 +152,7 @@ def _lines(text: str) -> Iterator[str]:
     return StringIO(text, newline="")
 
 
-def _distinct(names: list[str], delimiter: str) -> list[str]:
+def _unique_names(names: list[str], delimiter: str) -> list[str]:
     """Make the column names unique, so that no column hides another.
 
     Unnamed columns get names too, except for a leading index column and the borders of a printed table.
@@ -205,7 +205,7 @@ def value_of(cell: str, delimiter: str = ",") -> Any:
 
 @lru_cache(1 << 16)
 def _value_of(cell: str, delimiter: str) -> Any:
-    if cell in NOTHING:
+    if cell in NULL_SPELLINGS:
         return None
     if cell[0].isalpha() and len(cell) > len("false") and not cell[-1].isspace():
         return cell

@@ -20,17 +20,17 @@ _DATE: Final = re.compile(
 )
 """A time of day, optionally after a year-first date or a dotted day-first date."""
 
-_EITHER: Final = re.compile(r"\d\d?/\d\d?/(?:\d\d){1,2}\b.*")
+_AMBIGUOUS_DATE: Final = re.compile(r"\d\d?/\d\d?/(?:\d\d){1,2}\b.*")
 """A date in which the day and the month are ambiguous."""
 
 ROUNDED: Final = re.compile(r"[0-9][.,][0-9]{1,5}E\+(?:0[6-9]|[1-9][0-9])")
 """The scientific notation that spreadsheets use for a large number in a narrow column."""
 
-_SPAN: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)? ?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
-_LONG: Final = {"h": 3600 * SECOND, "m": 60 * SECOND, "μs": 1000, "µs": 1000, **UNITS}
+_DURATION: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)? ?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
+_NS_PER_UNIT: Final = {"h": 3600 * SECOND, "m": 60 * SECOND, "μs": 1000, "µs": 1000, **UNITS}
 _NUMBER: Final = re.compile(r"-?\d{1,19}(?:\.\d+)?")
 
-FASTEST: Final = 2_000
+MIN_MEAN_GAP_NS: Final = 2_000
 """The smallest plausible average gap between events, in nanoseconds."""
 
 
@@ -38,7 +38,7 @@ def is_time(value: Any) -> bool:
     """Whether the value can be a time."""
     value = _number(value)
     if isinstance(value, str):
-        return any(form.fullmatch(value) for form in (_DATE, ROUNDED, _EITHER, _SPAN))
+        return any(form.fullmatch(value) for form in (_DATE, ROUNDED, _AMBIGUOUS_DATE, _DURATION))
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
@@ -52,10 +52,10 @@ def _number(value: Any) -> Any:
 def zone_of(time: Any) -> int | None:
     """Return the UTC offset of a date or time of day in nanoseconds, or None for other timestamps."""
     parts = _DATE.fullmatch(time.upper()) if isinstance(time, str) else None
-    return _of_date("00:00") - _of_date(f"00:00{parts[7] or ''}") if parts else None
+    return _date_ns("00:00") - _date_ns(f"00:00{parts[7] or ''}") if parts else None
 
 
-def never_came(time: Any) -> bool:
+def is_missing_time(time: Any) -> bool:
     """Return whether the value is a placeholder for a missing end time: null, -1, the largest integer, or `timeout`."""
     if isinstance(time, str) and not time[:1].isdigit():
         return time.lower().lstrip("+") in ("inf", "infinity", "never") or known_meaning(time) not in (None, "ok")
@@ -95,7 +95,7 @@ def unit_between(least: float, largest: float, count: int, *, fractions: bool = 
         raise HistoryError(f"times are in different units: {least} and {largest}")
     # Current Unix times lie between `size` and twice that.
     for size, unit in ((10**9, "s"), (10**12, "ms"), (10**15, "us")):
-        if size <= least <= largest < 2 * size and (fractions or largest - least < FASTEST * count):
+        if size <= least <= largest < 2 * size and (fractions or largest - least < MIN_MEAN_GAP_NS * count):
             return unit
     return "s" if fractions else "ns"
 
@@ -106,7 +106,7 @@ def nanoseconds(time: Any, unit: int) -> int:
     if type(time) is int or (type(time) is float and isfinite(time)):
         time_ns = int(time // 1) * unit + round(time % 1 * unit)
     elif isinstance(time, str):
-        time_ns = span(time, unit) if _SPAN.fullmatch(time) else _of_date(time)
+        time_ns = duration_ns(time, unit) if _DURATION.fullmatch(time) else _date_ns(time)
     else:
         raise HistoryError(f"{time!r} is not a timestamp")
     if not -(2**63) <= time_ns < 2**63:
@@ -114,14 +114,14 @@ def nanoseconds(time: Any, unit: int) -> int:
     return time_ns
 
 
-def span(duration: Any, unit: int) -> int:
+def duration_ns(duration: Any, unit: int) -> int:
     """Convert a duration to nanoseconds: a number of units, or a string such as `1m2.5s` or `0:01:02.5`."""
     text = duration.strip() if isinstance(duration, str) else ""
     text = re.sub(r"^(\d+):(\d\d):(\d\d(?:\.\d+)?)$", r"\1h\2m\3s", text) if ":" in text else text
-    if not (parts := _SPAN.fullmatch(text)):
+    if not (parts := _DURATION.fullmatch(text)):
         return nanoseconds(duration, unit)
     return sum(
-        round(Decimal(number) * _LONG[name]) for number, name in re.findall(r"([\d.]+) ?(\D+)", parts[1].lower())
+        round(Decimal(number) * _NS_PER_UNIT[name]) for number, name in re.findall(r"([\d.]+) ?(\D+)", parts[1].lower())
     )
 
 
@@ -130,8 +130,8 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
 
     Trailing zeros that all of them share are not significant, up to a resolution of `zeros` nanoseconds.
     """
-    written = min((_last_digit(_number(time), unit) for time in times), default=1)
-    common = gcd(*((span(time, unit) + written // 2) // written for time in times))
+    written = min((_last_digit_ns(_number(time), unit) for time in times), default=1)
+    common = gcd(*((duration_ns(time, unit) + written // 2) // written for time in times))
     max_step = zeros if common else min(zeros, unit)
     step = written
     while 10 * step <= max_step and common % (10 * step // written) == 0:
@@ -139,7 +139,7 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
     return step
 
 
-def _last_digit(time: Any, unit: int) -> int:
+def _last_digit_ns(time: Any, unit: int) -> int:
     if type(time) is float:
         short = f"{time:.15g}"  # without the noise of arithmetic, as in 0.30000000000000004
         if abs(float(short) - time) > ulp(time):
@@ -150,13 +150,13 @@ def _last_digit(time: Any, unit: int) -> int:
     if parts := _DATE.fullmatch(time.strip().upper()):
         return SECOND // 10 ** len(parts[5] or "") if parts[4] else 60 * SECOND
     *_, (fraction, name) = re.findall(r"\d(?:\.(\d+))? ?([^\d.]+)", time.strip().lower()) or [("", "ns")]
-    return max(_LONG.get(name, 1) // 10 ** len(fraction), 1)
+    return max(_NS_PER_UNIT.get(name, 1) // 10 ** len(fraction), 1)
 
 
-def _of_date(text: str) -> int:
+def _date_ns(text: str) -> int:
     if ROUNDED.fullmatch(text):
         raise HistoryError(f"{text} was rounded by a spreadsheet: format the times as numbers and save the file again")
-    if _EITHER.fullmatch(text):
+    if _AMBIGUOUS_DATE.fullmatch(text):
         raise HistoryError(f"{text!r} has an ambiguous day and month: write dates as in 2024-05-31 12:00:00")
     if not (parts := _DATE.fullmatch(text.upper())):
         raise HistoryError(f"{text!r} is not a timestamp")

@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from ...value import SCALARS
-from ..field_names import LISTS, NAMES, RANKS, candidate_meanings
+from ..field_names import ARGUMENT_LISTS, NAMES, RANKS, candidate_meanings
 from ..vocabulary import INVOKE, OPERATIONS, WRITE_OPS, known_meaning, normalize_name, operation, words
 from .lines import Record
 from .tables import value_of
@@ -16,7 +16,7 @@ from .tables import value_of
 _OPERATION: Final = words(NAMES["f"])
 _TIMES: Final = {*RANKS["call"], *RANKS["return"], *RANKS["time"]} - {*RANKS["output"], *RANKS["input"]}
 _FLAGS: Final = dict.fromkeys(words("ok success succeeded successful"), (False, True))
-_TRUTHS: Final = {**_FLAGS, "isread": ("write", "read"), "iswrite": ("read", "write")}
+_BOOLEAN_MEANINGS: Final = {**_FLAGS, "isread": ("write", "read"), "iswrite": ("read", "write")}
 """The meanings of false (or 0) and true (or 1) in boolean fields."""
 
 _TYPES: Final = words("int long float double string boolean S BOOL")
@@ -30,7 +30,7 @@ _CLOCK: Final = re.compile(
 
 def without_variants(record: Record) -> Record:
     """Return the record with its variants converted to plain fields."""
-    names = _telling(tuple(record))
+    names = _scalar_fields_to_convert(tuple(record))
     if not SCALARS.issuperset(map(type, record.values())):
         names = [name for name, value in record.items() if type(value) not in SCALARS or name in names]
     for name in names:
@@ -40,15 +40,15 @@ def without_variants(record: Record) -> Record:
 
 
 @lru_cache
-def _telling(names: tuple[str, ...]) -> list[str]:
+def _scalar_fields_to_convert(names: tuple[str, ...]) -> list[str]:
     """Return the fields in which even a scalar may need converting."""
-    return [name for name in names if normalize_name(str(name))[0] in _OPERATION | _TRUTHS.keys()]
+    return [name for name in names if normalize_name(str(name))[0] in _OPERATION | _BOOLEAN_MEANINGS.keys()]
 
 
 def _plain(field: str, value: Any, record: Record) -> Any:
     """Convert one value. `field` is its normalized field name."""
     if isinstance(value, str):
-        return _call(value, record) if field in _OPERATION and not value.isalpha() else value
+        return _split_call(value, record) if field in _OPERATION and not value.isalpha() else value
     if isinstance(value, dict):
         if (untyped := _without_type(value)) != value:
             return untyped
@@ -58,16 +58,20 @@ def _plain(field: str, value: Any, record: Record) -> Any:
             return {"value" if kind == "ok" else "error": held}
         case [f, *args] if field in _OPERATION and isinstance(f, str) and operation(f) in OPERATIONS:
             return {"op": f, "args": args}
-        case [dict() as named] if field in LISTS and len(named) == 3:  # a transfer
+        case [dict() as named] if field in ARGUMENT_LISTS and len(named) == 3:  # a transfer
             return named
         case [start, end] if field in ("interval", "span", "times"):
             return {"start": start, "end": end}
         case [seconds, nanos] if field in _TIMES and type(seconds) is type(nanos) is int:  # as Node's hrtime
             return seconds * 10**9 + nanos
-    return _TRUTHS[field][value] if field in _TRUTHS and isinstance(value, int) and value in (0, 1) else value
+    return (
+        _BOOLEAN_MEANINGS[field][value]
+        if field in _BOOLEAN_MEANINGS and isinstance(value, int) and value in (0, 1)
+        else value
+    )
 
 
-def _call(text: str, record: Record) -> Any:
+def _split_call(text: str, record: Record) -> Any:
     """Split a call such as `SET x 3` or `write(3)` into a name and arguments. Return other text unchanged.
 
     If the record has a separate value field, `get and set` and `write more` are multi-word names.

@@ -10,14 +10,14 @@ from .lines import Record, Source
 from .tables import value_of
 
 _NAME: Final = r"""(?:[\w.-]++|'[^'\n]*+'|"[^"\n]*+"):(?=\s)"""
-_ASIDE: Final = r" *+(?:#.*+)?\r?\n"
+_BLANK_OR_COMMENT: Final = r" *+(?:#.*+)?\r?\n"
 _BEGINNING: Final = re.compile(
-    rf"(?:{_ASIDE}|(?:---|%YAML|{_NAME}| ++\S|- ).*+\n)*?"  # comments, and settings before the list
-    rf"(?: *+-\s++(?:&\S++\s++)?(?:\{{{_NAME}|{_NAME}.*+\n(?:{_ASIDE}| ++.*+\n)*? ++{_NAME})"
+    rf"(?:{_BLANK_OR_COMMENT}|(?:---|%YAML|{_NAME}| ++\S|- ).*+\n)*?"  # comments, and settings before the list
+    rf"(?: *+-\s++(?:&\S++\s++)?(?:\{{{_NAME}|{_NAME}.*+\n(?:{_BLANK_OR_COMMENT}| ++.*+\n)*? ++{_NAME})"
     rf"|--- *+(?:\{{|\r?\n){_NAME}(?:.*+\n)+?---\s)"
 )
 _FLOW: Final = re.compile(r"(?:\{\w++: (?:(?:.|\n+ )*?:\s+)??)?\[(?:&\w++ )?\{\w++: ")
-_LOOKED_AT: Final = 1 << 14
+_MAX_DETECTION_CHARS: Final = 1 << 14
 
 _CONSTANTS: Final = {
     **dict.fromkeys(("", "~", "null", "Null", "NULL", ".nan", ".NaN")),
@@ -31,12 +31,12 @@ class NotYamlError(HistoryError):
 
 def is_yaml(text: str) -> bool:
     """Whether the text begins like records in YAML."""
-    return _BEGINNING.match(text[:_LOOKED_AT]) is not None
+    return _BEGINNING.match(text[:_MAX_DETECTION_CHARS]) is not None
 
 
 def may_be_flow(text: str) -> bool:
     """Return whether the text starts like records in YAML's flow style, which some languages also print."""
-    return _FLOW.match(text[:_LOOKED_AT]) is not None
+    return _FLOW.match(text[:_MAX_DETECTION_CHARS]) is not None
 
 
 def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
@@ -62,10 +62,10 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
                 continue
             source.number = event.start_mark.line + 1 if event.start_mark else 0
             if isinstance(event, yaml.AliasEvent):
-                raise source.blame("YAML aliases are not supported: expand them, or save the history as JSON")
+                raise source.error_here("YAML aliases are not supported: expand them, or save the history as JSON")
             if isinstance(event, yaml.CollectionStartEvent):
                 if len(open_collections) >= MAX_DEPTH:
-                    raise source.blame(f"nested deeper than {MAX_DEPTH}: use flatter values")
+                    raise source.error_here(f"nested deeper than {MAX_DEPTH}: use flatter values")
                 open_collections.append((event, items))
                 items = []
             elif isinstance(event, yaml.CollectionEndEvent):

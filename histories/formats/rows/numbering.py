@@ -11,16 +11,16 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...column_functions import kinds, take_rows
-from ...columns import NEVER, NO_TIME, OUTCOMES, Columns, numbered
-from ...operation import Value, is_of_lock
+from ...column_functions import group_equal_rows, take_rows
+from ...columns import NEVER, NO_TIME, OUTCOMES, Columns, intern_values
+from ...operation import Value, is_lock_operation
 from ...process_splits import ProcessSplits
 from ...value import ATOMS, to_value
 
 
 def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
     """The distinct combinations of values in these columns."""
-    first = kinds(*(getattr(columns, name) for name in names))[1]
+    first = group_equal_rows(*(getattr(columns, name) for name in names))[1]
     return zip(*(_values(columns, name, first) for name in names), strict=True)
 
 
@@ -29,12 +29,12 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
 
     `convert` is called once per distinct combination of arguments.
     """
-    row_groups, first = kinds(*(getattr(columns, source) for source in sources or [name]))
+    row_groups, first = group_equal_rows(*(getattr(columns, source) for source in sources or [name]))
     new = [*map(convert, *(_values(columns, source, first) for source in sources or [name]))]
     numbers = take_rows(getattr(columns, name), first)
     values = [*columns.values]
     changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
-    for group, number in zip(changed, numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
+    for group, number in zip(changed, intern_values([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
         numbers[group] = number
     return replace(columns, **{name: take_rows(numbers, row_groups)}, values=values)
 
@@ -43,12 +43,12 @@ def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
     return map((OUTCOMES if name == "outcome" else columns.values).__getitem__, take_rows(getattr(columns, name), rows))
 
 
-def in_columns(
+def build_columns(
     path: str,
-    given: Mapping[str, Sequence[Any]],
+    fields: Mapping[str, Sequence[Any]],
     order: Sequence[int],
-    idle: Iterable[Any] = (),
-    gives_up: bool = True,
+    idle_clients: Iterable[Any] = (),
+    abandons_pending: bool = True,
     *,
     for_own_model: bool = False,
 ) -> tuple[Columns, ProcessSplits]:
@@ -62,18 +62,18 @@ def in_columns(
         abandons_pending: Whether an operation without a completion counts as abandoned, rather than pending.
         for_own_model: If true, no operation name is treated as a lock.
     """
-    process, call, return_, splits = _assign_processes(given, order, idle, gives_up, for_own_model)
-    outcome = given["outcome"]
-    completed = given["completed"]
-    first_line = given["line"]
-    last_line = given["last line"]
+    process, call, return_, splits = _assign_processes(fields, order, idle_clients, abandons_pending, for_own_model)
+    outcome = fields["outcome"]
+    completed = fields["completed"]
+    first_line = fields["line"]
+    last_line = fields["last line"]
     rows = [event for event in order if event >= 0]
     values: list[Value] = [None]
     numbers = {None: 0}
 
     def column(name: str) -> "array[int]":
         first_new = len(values)
-        cells = numbered([*map(given[name].__getitem__, rows)], values, numbers)
+        cells = intern_values([*map(fields[name].__getitem__, rows)], values, numbers)
         for number in range(first_new, len(values)):
             if type(values[number]) in ATOMS:
                 continue
@@ -90,7 +90,7 @@ def in_columns(
         outcome=array("B", [OUTCOMES.index(outcome[row]) for row in rows]),
         call=array("i", map(call.__getitem__, rows)),
         return_=array("i", map(return_.__getitem__, rows)),
-        invoked=array("q", map(given["invoked"].__getitem__, rows)),
+        invoked=array("q", map(fields["invoked"].__getitem__, rows)),
         completed=array("q", [NO_TIME if completed[row] is None else completed[row] for row in rows]),
         values=values,
         lines=(array("i", [first_line[row] for row in rows]), array("i", [last_line[row] or 0 for row in rows])),
@@ -141,6 +141,6 @@ def _assign_processes(
 
         if event < 0 or (completed[index] is None and abandons_pending):
             pending_count[client] -= 1
-            if return_[index] != NEVER or (not for_own_model and is_of_lock(f[index])):
+            if return_[index] != NEVER or (not for_own_model and is_lock_operation(f[index])):
                 free.append(process[index])
     return process, call, return_, ProcessSplits(tuple(after_unknown), tuple(while_open))

@@ -46,7 +46,7 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
         if has_texts(columns):
             for number in distinct(columns.key):
                 require_key(columns.values[number])
-            return columns, others(data, raw)
+            return columns, other_lines(data, raw)
     return None
 
 
@@ -65,7 +65,7 @@ def decoded_values(json: bytes) -> list[Any]:
     return values
 
 
-def others(data: bytes, raw: Sequence[bytes]) -> list[bytes]:
+def other_lines(data: bytes, raw: Sequence[bytes]) -> list[bytes]:
     """Return the lines that are not operation events."""
     offsets = array("q", raw[-2])
     return [data[begin:end] for begin, end in zip(offsets[::2], offsets[1::2], strict=True)]

@@ -13,11 +13,11 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from ...column_functions import distinct, kinds, rows_with, take_rows
+from ...column_functions import distinct, group_equal_rows, rows_with, take_rows
 from ...columns import OUTCOMES
 from ...history import History
 from ...process_splits import ProcessSplits
-from ..vocabulary import ONLY_READING
+from ..vocabulary import READ_ONLY_OPS
 
 
 def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
@@ -27,7 +27,7 @@ def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
         return history
     columns = history.columns
     unknown_rows = rows_with(columns.outcome, {OUTCOMES.index("info")})
-    read_ids = {f for f in distinct(columns.f) if names.get(str(columns.values[f])) in ONLY_READING}
+    read_ids = {f for f in distinct(columns.f) if names.get(str(columns.values[f])) in READ_ONLY_OPS}
     read_rows = [row for row in unknown_rows if columns.f[row] in read_ids]
     if not read_rows:
         return history
@@ -48,20 +48,20 @@ def _reassigned(process: "array[int]", clients: Mapping[int, int | str], read_ro
     """Return a process column in which each read has swapped numbers with the rest of its client's session."""
     # Native column functions take 32-bit numbers, but processes have 64 bits.
     halves = array("i", process.tobytes())
-    process_indices, first_rows = kinds(halves[::2], halves[1::2])
+    process_indices, first_rows = group_equal_rows(halves[::2], halves[1::2])
     begins = {process[row]: row for row in first_rows}
     successors = _successors(process, begins, clients, read_rows)
 
     session_of = {number: number for number in begins}
     for row, successor in successors.items():
         session_of[successor] = session_of[process[row]]
-    new_process = _spread([*session_of.values()], process_indices)
+    new_process = _take_64_bit([*session_of.values()], process_indices)
     for row, successor in successors.items():
         new_process[row] = successor
     return new_process
 
 
-def _spread(numbers: list[int], indices: "array[int]") -> "array[int]":
+def _take_64_bit(numbers: list[int], indices: "array[int]") -> "array[int]":
     """Return `numbers[i]` for each index, as a 64-bit column."""
     halves = array("i", array("q", numbers).tobytes())
     result = array("i", [0]) * (2 * len(indices))

@@ -6,15 +6,15 @@ from typing import Any, Final, TypeVar, cast
 
 from splitbrain.errors import HistoryError
 
-from ...time_limit import in_time, require_time
+from ...time_limit import check_deadline, with_deadline_checks
 from ...value import SCALARS
 from ..parsers.forms import value_of
 from ..parsers.lines import Source
 from ..vocabulary import is_blank
 
 T = TypeVar("T")
-_WIDEST: Final = 60
-_DEEPEST: Final = 6
+_MAX_NESTED_FIELDS: Final = 60
+_MAX_NESTING_DEPTH: Final = 6
 """A map with more keys than this, or nested more deeply, is a value and is not split into columns."""
 
 
@@ -24,22 +24,22 @@ class Table:
     def __init__(self, source: Source, records: Iterable[dict[str, Any]], format: str = "records") -> None:
         self.source = source
         self.format = format
-        numbered = [(record, source.number) for record in in_time(records)]
+        numbered = [(record, source.number) for record in with_deadline_checks(records)]
         self.lines = [line for _, line in numbered]
         self.raw: dict[str, list[Any]] = {}
         self.types: dict[str, set[type]] = {}
-        self._kept: dict[str, Any] = {}
-        self._spread("", [record for record, _ in numbered])
+        self._cache: dict[str, Any] = {}
+        self._add_columns("", [record for record, _ in numbered])
 
-    def _spread(self, prefix: str, records: Sequence[dict[str, Any]]) -> None:
+    def _add_columns(self, prefix: str, records: Sequence[dict[str, Any]]) -> None:
         names = dict.fromkeys(chain.from_iterable(records))
-        if not prefix or (len(names) <= _WIDEST and prefix.count(".") < _DEEPEST):
+        if not prefix or (len(names) <= _MAX_NESTED_FIELDS and prefix.count(".") < _MAX_NESTING_DEPTH):
             for name in names:
                 field = f"{prefix}{value_of(name)}"
                 column = self.raw[field] = [record.get(name) for record in records]
                 self.types[field] = {*map(type, column)} - {type(None)}
                 if dict in self.types[field]:
-                    self._spread(f"{field}.", [cell if type(cell) is dict else {} for cell in column])
+                    self._add_columns(f"{field}.", [cell if type(cell) is dict else {} for cell in column])
 
     def __contains__(self, field: str) -> bool:
         outer, _, index = field.rpartition(".")
@@ -47,7 +47,7 @@ class Table:
 
     def column(self, field: str, used: Collection[str] = ()) -> list[Any]:
         """Return a field's values. `args.0` is a list's first element. A map is null if one of its fields is `used`."""
-        require_time(len(self.lines))
+        check_deadline(len(self.lines))
         if field not in self.raw:
             outer, _, index = field.rpartition(".")
             lists = (cell if type(cell) is tuple else (cell,) for cell in self.column(outer))
@@ -58,9 +58,9 @@ class Table:
         if inner := {name[len(field) + 1 :].partition(".")[0] for name in used if name.startswith(f"{field}.")}:
             parts = (type(cell) is dict and (not cell or inner & {str(value_of(n)) for n in cell}) for cell in column)
             return [None if is_part else value_of(cell) for cell, is_part in zip(column, parts, strict=True)]
-        return self.kept(field, lambda: [*map(value_of, column)])
+        return self.cached(field, lambda: [*map(value_of, column)])
 
-    def first(self, fields: Sequence[str], used: Collection[str] = ()) -> list[Any]:
+    def first_filled(self, fields: Sequence[str], used: Collection[str] = ()) -> list[Any]:
         """For each record, the value of the first of the fields that has one."""
         values = self.column(fields[0], used) if fields else [None] * len(self.lines)
         for field in fields[1:]:
@@ -71,13 +71,13 @@ class Table:
     def joined(self, fields: Sequence[str]) -> list[Any]:
         """For each record, the values of all the fields: a tuple if there are several."""
         if len(fields) <= 1:
-            return self.first(fields)
+            return self.first_filled(fields)
         rows = (
             tuple(value for value in row if value is not None) for row in zip(*map(self.column, fields), strict=True)
         )
         return [row if len(row) > 1 else next(iter(row), None) for row in rows]
 
-    def spelled(self, field: str) -> list[str]:
+    def spellings_of(self, field: str) -> list[str]:
         """The values of a field as the file spells them; empty where there is none."""
         both = zip(self.lines, self.column(field), strict=True)
         noted = self.source.spellings
@@ -86,30 +86,30 @@ class Table:
     def keep_text(self, fields: Iterable[str], text: str) -> None:
         """Keep cells with this spelling as strings, instead of the number or null that they were parsed as."""
         for field in filter(self.raw.__contains__, fields):
-            both = zip(self.spelled(field), self.raw[field], strict=True)
+            both = zip(self.spellings_of(field), self.raw[field], strict=True)
             self.raw[field] = [text if spelled == text else value for spelled, value in both]
             self.types[field].add(str)
-        self._kept.clear()
+        self._cache.clear()
 
-    def kept(self, key: object, compute: Callable[[], T]) -> T:
+    def cached(self, key: object, compute: Callable[[], T]) -> T:
         """Cache `compute()` by key, because both inference and mapping need the result."""
-        if repr(key) not in self._kept:
-            self._kept[repr(key)] = compute()
-        return cast(T, self._kept[repr(key)])
+        if repr(key) not in self._cache:
+            self._cache[repr(key)] = compute()
+        return cast(T, self._cache[repr(key)])
 
     def count_times(self, fields: Sequence[str]) -> int | None:
         """For an excerpt, the number of numeric timestamps in these fields of the whole file; otherwise None."""
         return None
 
-    def require_all_repeats(self, fields: Sequence[str]) -> None:
+    def require_all_duplicates(self, fields: Sequence[str]) -> None:
         """An excerpt raises an error here if it may lack operations that share an id in these fields."""
 
-    def blame(self, row: int, reason: str) -> HistoryError:
+    def error_at(self, row: int, reason: str) -> HistoryError:
         """An error that names the line of this record."""
         return HistoryError(reason, self.source.path, self.lines[row])
 
 
 def values_at(column: Sequence[Any] | Mapping[int, Any], rows: Iterable[int | None]) -> list[Any]:
     """The values in these rows; null where there is no row."""
-    require_time(len(column))
+    check_deadline(len(column))
     return [None if row is None else column[row] for row in rows]

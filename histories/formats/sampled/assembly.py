@@ -8,11 +8,20 @@ from typing import Any
 from msgspec.structs import replace
 
 from ..._native import _reader
-from ...column_functions import LESS, among, compared, distinct, kinds, rows_with, scatter, take_rows
+from ...column_functions import (
+    LESS,
+    compare_columns,
+    distinct,
+    filter_rows,
+    group_equal_rows,
+    rows_with,
+    scatter,
+    take_rows,
+)
 from ...columns import NO_TIME, OUTCOMES, Columns
 from ...field_mapping import FieldMapping
 from ...history import History
-from ...operation import is_of_lock
+from ...operation import is_lock_operation
 from ...process_splits import ProcessSplits
 from ..mapping.cells import Cells
 from ..mapping.labels import labels_of
@@ -24,7 +33,7 @@ from ..vocabulary import CONNECT_ERROR
 from .excerpt import Excerpt
 from .scan import NeedsGeneralReaderError, Scan, require
 from .selection import Selection
-from .templates import filled, templates_of
+from .templates import fill_templates, templates_of
 from .timeline import Timeline, positions
 
 
@@ -33,7 +42,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     scan = excerpt.scan
     shapes = selection.shapes
     cells = Cells(mapping, excerpt)
-    require(CONNECT_ERROR not in excerpt.first(cells.fields("type")), "clients that never connected")
+    require(CONNECT_ERROR not in excerpt.first_filled(cells.fields("type")), "clients that never connected")
     templates = templates_of(mapping, excerpt, timeline, selection)
     outcomes = take_rows(array("B", map(OUTCOMES.index, templates["outcome"])), shapes)
     completed = _end_times(timeline, outcomes)
@@ -50,7 +59,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     splits, coarse, continued = ordered[4:]
     del ordered, clients, calls, returns  # Free this memory before the values are decoded.
 
-    numbers, values = filled(templates, shapes, scan, timeline)
+    numbers, values = fill_templates(templates, shapes, scan, timeline)
     columns = Columns(
         process=process,
         **{name: take_rows(numbers.pop(name), call_order) for name in [*numbers]},
@@ -74,8 +83,8 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
 
 def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
     """Without a recorded end, a failure ends at once, and a success at the end of the history."""
-    endless = rows_with(compared(timeline.completed, timeline.invoked), {LESS})
-    failed, succeeded = (among(endless, outcomes, {OUTCOMES.index(outcome)}) for outcome in ("fail", "ok"))
+    endless = rows_with(compare_columns(timeline.completed, timeline.invoked), {LESS})
+    failed, succeeded = (filter_rows(endless, outcomes, {OUTCOMES.index(outcome)}) for outcome in ("fail", "ok"))
     completed = timeline.completed[:] if failed or succeeded else timeline.completed
     scatter(completed, failed, take_rows(timeline.invoked, failed))
     if succeeded:
@@ -89,7 +98,7 @@ def _line_order(scan: Scan, timeline: Timeline) -> "tuple[array[int], array[int]
 
 
 def _keeps_process(mapping: FieldMapping, functions: Sequence[str], outcomes: Sequence[str]) -> "array[int]":
-    are_locks = [is_of_lock(f) and not mapping.is_for_own_model for f in functions]
+    are_locks = [is_lock_operation(f) and not mapping.is_for_own_model for f in functions]
     return array("B", [is_lock or outcome != "info" for is_lock, outcome in zip(are_locks, outcomes, strict=True)])
 
 
@@ -97,7 +106,7 @@ def _clients(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[ar
     """The client number of each operation, and the names of the clients that have no number in the file."""
     require(fields, "operations without clients")
     columns = [timeline.at_invocation(scan.column(field)) for field in fields]
-    combination, first = kinds(*columns)
+    combination, first = group_equal_rows(*columns)
     parts = [scan.values(take_rows(column, first)) for column in columns]
     are_usual = (type(value) is str or (type(value) is int and 0 <= value < 2**61) for part in parts for value in part)
     require(all(are_usual), "a client that is neither a name nor a natural number")

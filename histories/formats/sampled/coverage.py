@@ -9,23 +9,23 @@ from collections.abc import Iterator, Sequence
 from itertools import compress
 from typing import Final
 
-from ...column_functions import among, distinct
+from ...column_functions import distinct, filter_rows
 from ...field_mapping import FieldMapping, Options, option_token
 from ..field_names import candidate_meanings
 from ..inference.hints import is_negative
-from ..inference.outcomes import Evidence
+from ..inference.outcomes import OutcomeEvidence
 from ..mapping.cells import Cells
 from ..mapping.layout import layout_of
-from ..mapping.rounding import TIMES, rounding_of_samples, spread_over
-from ..parsers.times import never_came
+from ..mapping.rounding import TIMES, evenly_spaced, rounding_of_samples
+from ..parsers.times import is_missing_time
 from ..rows.table import Table
 from ..vocabulary import READ_OPS, WRITE_OPS, is_blank, known_meaning, words
 from .excerpt import Excerpt
 from .scan import CellType, Scan, is_special, require
 from .timeline import Timeline
 
-_VALUES: Final = ("input", "value", "output", "expected", "new")
-_SUPPORTED_MEANINGS: Final = {*_VALUES} | words(
+_VALUE_MEANINGS: Final = ("input", "value", "output", "expected", "new")
+_SUPPORTED_MEANINGS: Final = {*_VALUE_MEANINGS} | words(
     "f type client id node key time index call return outcome error found swapped unknown source target amount fence "
     "version versionfound none"
 )
@@ -36,16 +36,18 @@ def require_supported(mapping: FieldMapping, excerpt: Excerpt) -> None:
     for meaning, fields in mapping.fields.items():
         require(not fields or meaning in _SUPPORTED_MEANINGS, f"a field with the meaning {meaning}")
         require(excerpt.raw.keys() >= {*fields}, "a list of arguments")
-    names = {*excerpt.first(mapping.fields["f"])}
+    names = {*excerpt.first_filled(mapping.fields["f"])}
     require(not any(" " in str(name) for name in names), "an operation name that may contain arguments")
 
 
-def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, places: Sequence[int]) -> None:
+def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, indices: Sequence[int]) -> None:
     """Both readers must pair and time the sampled operations alike."""
     layout = layout_of(mapping, excerpt)
-    require(len(layout.asked) == len(places), "other operations in the sample")
+    require(len(layout.invocation_rows) == len(indices), "other operations in the sample")
     require(layout.has_times or not (layout.faults or mapping.fields.get("time")), "faults without times")
-    for index, first, last, invoked in zip(places, layout.asked, layout.answered, layout.invoked, strict=True):
+    for index, first, last, invoked in zip(
+        indices, layout.invocation_rows, layout.completion_rows, layout.invoked, strict=True
+    ):
         rows = excerpt.rows[first], excerpt.rows[first if last is None else last]
         require(rows == (timeline.invocations[index], timeline.completions[index]), "other pairs in the sample")
         require(invoked == timeline.invoked[index] or not layout.has_times, "other times in the sample")
@@ -55,11 +57,13 @@ def require_exact_times(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
     """Mirrors `infer_rounding`: starts and ends must have similar resolutions."""
     if mapping.invocations or "rounded" in mapping.fields:
         return
-    source = excerpt.scan.excerpt(excerpt.source.path, spread_over(timeline.invocations))
+    source = excerpt.scan.excerpt(excerpt.source.path, evenly_spaced(timeline.invocations))
     table = Table(source, source.as_written())
     fields = {meaning: mapping.fields[meaning][0] for meaning in TIMES[:2]}
     require(table.raw.keys() >= {*fields.values()}, "hardly any operation ends")
-    times = {meaning: [time for time in table.raw[field] if not never_came(time)] for meaning, field in fields.items()}
+    times = {
+        meaning: [time for time in table.raw[field] if not is_missing_time(time)] for meaning, field in fields.items()
+    }
     for is_crowded in (False, True):
         rounding = rounding_of_samples(mapping, times, [*fields.values()], is_instant=False, is_crowded=is_crowded)
         require(rounding is None, "rounded times")
@@ -70,25 +74,25 @@ def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:
     require(not mapping.spellings, "several spellings of one value")
     if not scan.delimiter:
         return
-    for meanings in (("key",), ("client",), _VALUES):
+    for meanings in (("key",), ("client",), _VALUE_MEANINGS):
         fields = [field for meaning in meanings for field in mapping.fields.get(meaning, ())]
         cells = sum((scan.cells[field] for field in fields if field in scan.cells), array("i"))
-        irregular = array("i", distinct(among(cells, scan.types, {CellType.IRREGULAR})))
+        irregular = array("i", distinct(filter_rows(cells, scan.types, {CellType.IRREGULAR})))
         if _numbers(scan, irregular):
             numbers = _numbers(scan, array("i", distinct(cells)))
             require(len({*numbers}) == len(numbers), "several spellings of one number")
 
 
-def messages_that_matter(cells: Cells, places: Sequence[int]) -> Iterator[tuple[str, list[int]]]:
+def messages_that_matter(cells: Cells, indices: Sequence[int]) -> Iterator[tuple[str, list[int]]]:
     """Each unused field that may explain failures, with the sampled operations for which its text matters."""
     endings = [*cells.endings()]
     if not endings or not cells.fields("none"):
         return
     unsuccessful = []
     for meaning, column in endings:
-        unsuccessful += [index for index, token in zip(places, column, strict=True) if not _is_success(meaning, token)]
-    for field in Evidence(cells, ()).message_fields:
-        yield field, [*places] if "remark" in candidate_meanings(field) else unsuccessful
+        unsuccessful += [index for index, token in zip(indices, column, strict=True) if not _is_success(meaning, token)]
+    for field in OutcomeEvidence(cells, ()).message_fields:
+        yield field, [*indices] if "remark" in candidate_meanings(field) else unsuccessful
 
 
 def require_decided_statuses(cells: Cells, options: Options) -> None:
@@ -100,7 +104,7 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
         is_success = flag == "answers" and known_meaning(key.rpartition(":")[2].strip('"')) == "ok"
         require(not is_success or user_meaning == "ok", "an option may be for a status or for a response")
 
-    evidence = Evidence(cells, ())
+    evidence = OutcomeEvidence(cells, ())
     responses = zip(cells.kinds, cells.outputs(), strict=True)
     reads_text = [kind in READ_OPS and type(output) is str and not is_blank(output) for kind, output in responses]
     writes = [kind in WRITE_OPS for kind in cells.kinds]

@@ -3,7 +3,7 @@
 from array import array
 from collections.abc import Sequence
 
-from ...column_functions import GREATER, compared, kinds, rows_with, take_rows
+from ...column_functions import GREATER, compare_columns, group_equal_rows, rows_with, take_rows
 from ..parsers.lines import Record
 from ..parsers.records import are_operations
 from ..rows.table import Table
@@ -51,12 +51,14 @@ class Excerpt(Table):
         numbers = {TimeType.INTEGER, TimeType.WHOLE_DECIMAL, TimeType.DECIMAL}
         return sum(len(rows_with(self.scan.cells[field], numbers)) for field in fields)
 
-    def require_all_repeats(self, fields: Sequence[str]) -> None:
+    def require_all_duplicates(self, fields: Sequence[str]) -> None:
         assert self.timeline is not None
-        columns = [self.scan.by_value(self.timeline.at_invocation(self.scan.column(field))) for field in fields]
-        filled = rows_with(compared(columns[-1], array("i", [ABSENT]) * len(columns[-1])), {GREATER})
+        columns = [
+            self.scan.merge_equal_values(self.timeline.at_invocation(self.scan.column(field))) for field in fields
+        ]
+        filled = rows_with(compare_columns(columns[-1], array("i", [ABSENT]) * len(columns[-1])), {GREATER})
         ids = [take_rows(column, filled) for column in columns]
-        is_unique = any(len(kinds(*scope)[1]) == len(filled) for scope in (ids[-1:], ids))
+        is_unique = any(len(group_equal_rows(*scope)[1]) == len(filled) for scope in (ids[-1:], ids))
         require(is_unique, "a repeated request id")
 
 

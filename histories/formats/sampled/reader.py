@@ -5,18 +5,18 @@ from typing import Final
 
 from ...field_mapping import FieldMapping, Options
 from ...history import History
-from ...time_limit import require_time
+from ...time_limit import check_deadline
 from ..etcd import is_request
-from ..inference.draft import MappingBuilder
+from ..inference.builder import MappingBuilder
 from ..inference.fields import infer_fields
 from ..inference.layout import infer_layout
 from ..inference.outcomes import infer_outcomes
-from ..inference.responses import infer_answers
+from ..inference.responses import infer_responses
 from ..inference.spellings import infer_spellings
 from ..mapping.apply import apply
 from ..mapping.cells import Cells
 from ..parsers import logs
-from ..parsers.records import SIZE
+from ..parsers.records import HEAD_BYTES
 from ..parsers.tables import header_of
 from ..rows.plain import NOT_PLAIN
 from ..vocabulary import UNITS
@@ -31,7 +31,7 @@ HEAD_RECORDS: Final = 200
 """The number of records from which the timestamp fields are guessed, before the whole file is scanned."""
 
 
-def try_reading(path: str, data: bytes, format: str, options: Options) -> History | None:
+def try_read(path: str, data: bytes, format: str, options: Options) -> History | None:
     """Return the history, or None if the file needs the general reader, which also reports all errors."""
     with suppress(NeedsGeneralReaderError, *NOT_PLAIN):
         return read(path, data, format, options)
@@ -41,9 +41,9 @@ def try_reading(path: str, data: bytes, format: str, options: Options) -> Histor
 def read(path: str, data: bytes, format: str, options: Options) -> History:
     """Return the history. Raises NeedsGeneralReaderError, or one of `NOT_PLAIN`."""
     builder, history = _as_recorded(path, data, format, options)
-    require_time(len(history))
-    infer_answers(builder, history)
-    return apply(builder.reading(), history)
+    check_deadline(len(history))
+    infer_responses(builder, history)
+    return apply(builder.build(), history)
 
 
 def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple[MappingBuilder, History]:
@@ -57,31 +57,31 @@ def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple
 
     builder = MappingBuilder(options, FieldMapping(records=len(scan)))
     infer_layout(builder, excerpt)
-    layout = builder.reading()
+    layout = builder.build()
     require((layout.fields, layout.invocations) == (guess.fields, guess.invocations), "the layout changes")
     require(layout.units == guess.units, "the time unit changes")
-    indices = sorted(selection.places)
+    indices = sorted(selection.indices)
     coverage.require_same_layout(layout, excerpt, timeline, indices)
 
     infer_fields(builder, excerpt)
-    coverage.require_supported(builder.reading(), excerpt)
+    coverage.require_supported(builder.build(), excerpt)
     infer_spellings(builder, excerpt)
-    coverage.require_one_spelling(builder.reading(), scan)
-    coverage.require_exact_times(builder.reading(), excerpt, timeline)
+    coverage.require_one_spelling(builder.build(), scan)
+    coverage.require_exact_times(builder.build(), excerpt, timeline)
 
-    selection.distinguish(builder.having("outcome", "error"))
+    selection.distinguish(builder.fields_for("outcome", "error"))
     excerpt = excerpt.with_rows(selection.rows())
-    for field, examples in coverage.messages_that_matter(Cells(builder.reading(), excerpt), sorted(selection.places)):
+    for field, examples in coverage.messages_that_matter(Cells(builder.build(), excerpt), sorted(selection.indices)):
         selection.add_values(field, examples)
     excerpt = excerpt.with_rows(selection.rows())
-    coverage.require_decided_statuses(Cells(builder.reading(), excerpt), options)
+    coverage.require_decided_statuses(Cells(builder.build(), excerpt), options)
     infer_outcomes(builder, excerpt)
-    return builder, assembled(builder.reading(), excerpt, timeline, selection)
+    return builder, assembled(builder.build(), excerpt, timeline, selection)
 
 
 def _delimiter_of(data: bytes) -> str:
     """The delimiter of a table, or "" for JSON."""
-    beginning = data[:SIZE].decode(errors="ignore")
+    beginning = data[:HEAD_BYTES].decode(errors="ignore")
     if beginning.lstrip().startswith(("{", "[")):
         return ""
     delimiter, header_line = header_of(beginning) or ("", 0)
@@ -95,8 +95,8 @@ def _guess_layout(path: str, format: str, head: Scan, options: Options) -> Field
     builder = MappingBuilder(options, FieldMapping())
     require(not is_request(excerpt.records[0]), "an etcd report")
     infer_layout(builder, excerpt)
-    coverage.require_supported(builder.reading(), excerpt)
-    return builder.reading()
+    coverage.require_supported(builder.build(), excerpt)
+    return builder.build()
 
 
 def _timestamp_units(mapping: FieldMapping) -> dict[str, int]:

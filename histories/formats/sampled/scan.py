@@ -16,7 +16,7 @@ from functools import cached_property
 from typing import Any, Final
 
 from ..._native import _reader
-from ...column_functions import kinds, rows_with, scatter, take_rows
+from ...column_functions import group_equal_rows, rows_with, scatter, take_rows
 from ...value import to_value
 from ..parsers.records import Records
 from ..parsers.tables import cell_of
@@ -27,7 +27,7 @@ ABSENT, OBJECT, NULL = range(3)
 """The fixed cell numbers of a missing field, a nested object and null."""
 
 _SPECIAL_VALUES: Final = (0, 1, -1, ())
-_LONGEST_TELLING_LIST: Final = 6
+_MAX_DISTINGUISHED_LENGTH: Final = 6
 
 
 class NeedsGeneralReaderError(Exception):
@@ -113,10 +113,10 @@ class Scan:
     def column(self, field: str) -> "array[int]":
         """The cells of a field that holds neither timestamps nor objects."""
         require(field in self.cells and field not in self.times, "a derived field, or a timestamp with another use")
-        require(not self.inside(field), "an object as a name or an id")
+        require(not self.nested_fields(field), "an object as a name or an id")
         return self.cells[field]
 
-    def inside(self, field: str) -> list[str]:
+    def nested_fields(self, field: str) -> list[str]:
         """The fields that are nested in this one."""
         return [name for name in self.cells if name.startswith(f"{field}.")]
 
@@ -132,13 +132,13 @@ class Scan:
                 values[index] = self._csv_values[text]
         return values
 
-    def by_value(self, column: "array[int]") -> "array[int]":
+    def merge_equal_values(self, column: "array[int]") -> "array[int]":
         """Return the column with one cell number for equal values, such as `1` and `1.0`, and with ABSENT for null."""
         cell_types = take_rows(self.types, column)
         if not rows_with(cell_types, {CellType.IRREGULAR, CellType.DECIMAL}):
             return column  # Plain integers and strings have only one spelling.
 
-        row_groups, first_rows = kinds(column)
+        row_groups, first_rows = group_equal_rows(column)
         distinct_cells = take_rows(column, first_rows)
         first_cell_by_value: dict[Hashable, int] = {None: ABSENT}
         merged_cells = array("i", map(first_cell_by_value.setdefault, self.values(distinct_cells), distinct_cells))
@@ -182,5 +182,5 @@ def _category(cell: int, value: Any) -> object:
         return cell
     if type(value) is tuple:
         is_variant = value[0] in ("ok", "error")
-        return is_variant, type(value[0]), type(value[-1]), min(len(value), _LONGEST_TELLING_LIST)
+        return is_variant, type(value[0]), type(value[-1]), min(len(value), _MAX_DISTINGUISHED_LENGTH)
     return "record" if may_hold_record(value) else type(value)

@@ -9,11 +9,11 @@ from array import array
 from collections.abc import Iterable
 from typing import Final
 
-from ...column_functions import grouped, kinds, rows_with, scatter, take_rows
+from ...column_functions import group_equal_rows, rows_with, scatter, sort_into_groups, take_rows
 from ...field_mapping import FieldMapping
 from ..field_names import candidate_meanings
-from ..inference.events import SAMPLE
-from ..inference.sample import FIRST_OF_KIND, RARE_VALUES
+from ..inference.events import SAMPLE_RECORDS
+from ..inference.sample import OPERATIONS_PER_KIND, VALUES_PER_FIELD
 from .scan import Scan, require, row_numbers
 from .timeline import Timeline
 
@@ -37,14 +37,14 @@ class Selection:
     def __init__(self, scan: Scan, timeline: Timeline, mapping: FieldMapping) -> None:
         self._scan = scan
         self._timeline = timeline
-        self._all_places = row_numbers(len(timeline.invoked))
+        self._all_indices = row_numbers(len(timeline.invoked))
         self.literal_fields = {*mapping.fields["f"], *mapping.fields.get("type", ())}
         of_records = self._record_shapes()
         columns = [timeline.at_invocation(of_records)]
         if mapping.invocations:
             columns.append(take_rows(of_records, timeline.completions))
-        self.shapes, self.examples = kinds(*columns)
-        self.places = {*self.examples}
+        self.shapes, self.examples = group_equal_rows(*columns)
+        self.indices = {*self.examples}
         self._add_rows(self._layout_rows())
         self._add_first_of_each_name(mapping)
         for field in scan.cells.keys() - scan.times.keys() - self.literal_fields:
@@ -53,7 +53,7 @@ class Selection:
     def rows(self) -> list[int]:
         """Return the rows of the sample, including all records that are not operations."""
         timeline = self._timeline
-        indices = array("i", self.places)
+        indices = array("i", self.indices)
         rows = {
             *take_rows(timeline.invocations, indices),
             *take_rows(timeline.completions, indices),
@@ -65,20 +65,20 @@ class Selection:
     def distinguish(self, fields: Iterable[str]) -> None:
         """Split the shapes by the values of these fields, and of the fields inside them."""
         scan, timeline = self._scan, self._timeline
-        names = {name for field in fields for name in (field, *scan.inside(field))}
+        names = {name for field in fields for name in (field, *scan.nested_fields(field))}
         for name in names & scan.cells.keys():
             cells = timeline.at_invocation(scan.cells[name]), timeline.at_completion(scan.cells[name])
-            self.shapes, self.examples = kinds(self.shapes, *cells)
+            self.shapes, self.examples = group_equal_rows(self.shapes, *cells)
             self.literal_fields.add(name)
-        self.places.update(self.examples)
+        self.indices.update(self.examples)
 
     def add_values(self, field: str, like: Iterable[int]) -> None:
         """Add each value that the field has in operations with the same shapes as the operations in `like`."""
         indices = rows_with(self.shapes, {self.shapes[index] for index in like})
-        names = {field, *self._scan.inside(field)} & self._scan.cells.keys()
+        names = {field, *self._scan.nested_fields(field)} & self._scan.cells.keys()
         columns = [self.shapes, *(self._timeline.at_completion(self._scan.cells[name]) for name in names)]
-        _, first_of_each_value = kinds(*(take_rows(column, indices) for column in columns))
-        self.places.update(take_rows(indices, first_of_each_value))
+        _, first_of_each_value = group_equal_rows(*(take_rows(column, indices) for column in columns))
+        self.indices.update(take_rows(indices, first_of_each_value))
 
     def _record_shapes(self) -> "array[int]":
         scan = self._scan
@@ -87,32 +87,38 @@ class Selection:
             cells if name in compared_by_cell else take_rows(scan.categories, cells)
             for name, cells in scan.cells.items()
         )
-        return kinds(*columns)[0]
+        return group_equal_rows(*columns)[0]
 
     def _layout_rows(self) -> list[int]:
         """The first records, the extreme times, and each value of the fields that may hold names or remarks."""
         scan, timeline = self._scan, self._timeline
-        rows = [*range(min(len(scan), SAMPLE + len(timeline.other_rows))), *scan.extreme_rows, *timeline.unsorted_rows]
+        rows = [
+            *range(min(len(scan), SAMPLE_RECORDS + len(timeline.other_rows))),
+            *scan.extreme_rows,
+            *timeline.unsorted_rows,
+        ]
         for field in scan.cells.keys() - scan.times.keys() - self.literal_fields:
             if candidate_meanings(field).keys() & {"f", "remark"}:
-                rows += kinds(scan.cells[field])[1]
+                rows += group_equal_rows(scan.cells[field])[1]
         return rows
 
     def _add_rows(self, rows: Iterable[int]) -> None:
         for column in (self._timeline.invocations, self._timeline.completions):
-            self.places.update(rows_with(column, {*rows}))
+            self.indices.update(rows_with(column, {*rows}))
 
     def _add_first_of_each_name(self, mapping: FieldMapping) -> None:
         """Mirrors `Sample`."""
-        names, first = kinds(*(self._timeline.at_invocation(self._scan.cells[field]) for field in mapping.fields["f"]))
-        indices, ends = grouped(names, len(first))
+        names, first = group_equal_rows(
+            *(self._timeline.at_invocation(self._scan.cells[field]) for field in mapping.fields["f"])
+        )
+        indices, ends = sort_into_groups(names, len(first))
         for begin, end in zip((0, *ends), ends, strict=False):
-            self.places.update(indices[begin : min(end, begin + FIRST_OF_KIND)])
+            self.indices.update(indices[begin : min(end, begin + OPERATIONS_PER_KIND)])
 
     def _add_rare_values(self, field: str) -> None:
         """Mirrors `Sample`, which takes the last occurrence of each of the first distinct values."""
-        numbers, first = kinds(self._timeline.at_completion(self._scan.cells[field]))
+        numbers, first = group_equal_rows(self._timeline.at_completion(self._scan.cells[field]))
         last = first[:]
-        scatter(last, numbers, self._all_places)
-        count = RARE_VALUES + _SPARE_VALUES
-        self.places.update(first[:count], last[:count])
+        scatter(last, numbers, self._all_indices)
+        count = VALUES_PER_FIELD + _SPARE_VALUES
+        self.indices.update(first[:count], last[:count])

@@ -12,8 +12,8 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from itertools import repeat
 from typing import Any, Final
 
-from ...column_functions import kinds, rows_with, scatter, take_rows
-from ...columns import NO_TIME, numbered
+from ...column_functions import group_equal_rows, rows_with, scatter, take_rows
+from ...columns import NO_TIME, intern_values
 from ...field_mapping import FieldMapping
 from ...operation import Value
 from ...value import to_value
@@ -56,11 +56,11 @@ def templates_of(
         first = timeline.invocations[index]
         last = timeline.completions[index]
         end = timeline.completed[index]
-        layout.asked.append(len(records))
+        layout.invocation_rows.append(len(records))
         records.append(_with_placeholders(record_in[first], _Placeholder, selection.literal_fields))
         if last != first:
             records.append(_with_placeholders(record_in[last], _CompletionPlaceholder, selection.literal_fields))
-        layout.answered.append(None if mapping.invocations and last == first else len(records) - 1)
+        layout.completion_rows.append(None if mapping.invocations and last == first else len(records) - 1)
         layout.invoked.append(timeline.invoked[index])
         layout.completed.append(None if end == NO_TIME else end)
 
@@ -68,10 +68,10 @@ def templates_of(
     used = (field for meaning, fields in mapping.fields.items() if meaning != "none" for field in fields)
     require(all(field in table for field in used), "a field that no operation has")
     cells = Cells(mapping, table, layout)
-    return operation_fields(cells, ()) | {"stated": [output is not None for output in cells.answered("output")]}
+    return operation_fields(cells, ()) | {"stated": [output is not None for output in cells.at_completion("output")]}
 
 
-def filled(
+def fill_templates(
     templates: Mapping[str, Sequence[Any]], shapes: "array[int]", scan: Scan, timeline: Timeline
 ) -> "tuple[dict[str, array[int]], list[Value]]":
     """Return the `VALUE_COLUMNS` of all operations, and the value table that they index."""
@@ -103,7 +103,7 @@ class _Filler:
 
     def column(self, templates: Sequence[Any]) -> "array[int]":
         constants = [None if [*_placeholders_in(template)] else to_value(template) for template in templates]
-        column = take_rows(numbered(constants, self.values, self._numbers), self._shapes)
+        column = take_rows(intern_values(constants, self.values, self._numbers), self._shapes)
         shapes_by_template = defaultdict(set)
         for shape, template in enumerate(templates):
             if [*_placeholders_in(template)]:
@@ -118,9 +118,11 @@ class _Filler:
             is_completion = isinstance(template, _CompletionPlaceholder)
             rows = self._timeline.completions if is_completion else self._timeline.invocations
             return take_rows(self._scan.column(template), take_rows(rows, indices))
-        combination, first = kinds(*(self._cells(placeholder, indices) for placeholder in _placeholders_in(template)))
+        combination, first = group_equal_rows(
+            *(self._cells(placeholder, indices) for placeholder in _placeholders_in(template))
+        )
         tuples = [*self._instances(template, take_rows(indices, first))]
-        return take_rows(numbered(tuples, self.values, self._numbers), combination)
+        return take_rows(intern_values(tuples, self.values, self._numbers), combination)
 
     def _instances(self, template: Any, indices: "array[int]") -> Iterable[Any]:
         if isinstance(template, _Placeholder):

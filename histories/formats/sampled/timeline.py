@@ -7,7 +7,17 @@ from typing import Any
 from msgspec import Struct
 
 from ..._native import _reader
-from ...column_functions import GREATER, LESS, among, compared, distinct, kinds, rows_with, scatter, take_rows
+from ...column_functions import (
+    GREATER,
+    LESS,
+    compare_columns,
+    distinct,
+    filter_rows,
+    group_equal_rows,
+    rows_with,
+    scatter,
+    take_rows,
+)
 from ...columns import NO_TIME
 from ...field_mapping import FieldMapping, option_token
 from ..vocabulary import CONNECT_ERROR, NEMESIS
@@ -43,10 +53,10 @@ def timeline_of(scan: Scan, mapping: FieldMapping, format: str) -> Timeline:
     names = _first_filled(scan, mapping.fields["f"])
     has_name = _flags(scan, names, lambda name: name not in (None, ""))
     if mapping.invocations:
-        timeline = _of_events(scan, mapping, format, names, has_name)
+        timeline = _event_timeline(scan, mapping, format, names, has_name)
     else:
-        timeline = _of_operations(scan, mapping, has_name)
-    early_ends = take_rows(timeline.completed, rows_with(compared(timeline.completed, timeline.invoked), {LESS}))
+        timeline = _operation_timeline(scan, mapping, has_name)
+    early_ends = take_rows(timeline.completed, rows_with(compare_columns(timeline.completed, timeline.invoked), {LESS}))
     require(early_ends.count(NO_TIME) == len(early_ends), "an operation ends before it begins")
     return timeline
 
@@ -56,7 +66,7 @@ def positions(count: int) -> "array[int]":
     return array("q", range(count))
 
 
-def _of_operations(scan: Scan, mapping: FieldMapping, has_name: "array[int]") -> Timeline:
+def _operation_timeline(scan: Scan, mapping: FieldMapping, has_name: "array[int]") -> Timeline:
     calls = mapping.fields.get("call", ())
     ends = mapping.fields.get("return", ())
     require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
@@ -68,7 +78,9 @@ def _of_operations(scan: Scan, mapping: FieldMapping, has_name: "array[int]") ->
     return Timeline(rows, rows, invoked, completed, array("i"), rows_with(has_name, {False}))
 
 
-def _of_events(scan: Scan, mapping: FieldMapping, format: str, names: "array[int]", has_name: "array[int]") -> Timeline:
+def _event_timeline(
+    scan: Scan, mapping: FieldMapping, format: str, names: "array[int]", has_name: "array[int]"
+) -> Timeline:
     fields = mapping.fields
     types = _first_filled(scan, fields["type"])
     is_event = _event_flags(scan, mapping, types, has_name)
@@ -85,11 +97,11 @@ def _of_events(scan: Scan, mapping: FieldMapping, format: str, names: "array[int
     last = array("i", last_bytes)
     require(not has_abandoned or format != "events", "a process has several operations open")
 
-    incomplete = rows_with(compared(last, first), {LESS})
+    incomplete = rows_with(compare_columns(last, first), {LESS})
     scatter(last, incomplete, take_rows(first, incomplete))
     completed = take_rows(times, last)
     scatter(completed, incomplete, NO_TIME)
-    inversion = len(rows) if is_sorted else compared(times[:-1], times[1:]).index(GREATER)
+    inversion = len(rows) if is_sorted else compare_columns(times[:-1], times[1:]).index(GREATER)
 
     timeline = Timeline(
         invocations=take_rows(rows, first),
@@ -101,9 +113,9 @@ def _of_events(scan: Scan, mapping: FieldMapping, format: str, names: "array[int
         unsorted_rows=rows[inversion : inversion + 2],
     )
 
-    _require_repeated(timeline, names)
+    _require_matching_completions(timeline, names)
     if "key" in scan.cells:
-        _require_repeated(timeline, scan.column("key"))
+        _require_matching_completions(timeline, scan.column("key"))
     return timeline
 
 
@@ -111,7 +123,7 @@ def _event_flags(scan: Scan, mapping: FieldMapping, types: "array[int]", has_nam
     """For each record, whether it belongs to an operation."""
     require(mapping.fields.get("client"), "events without clients")
     is_event = _flags(scan, types, lambda value: value not in (None, CONNECT_ERROR))
-    require(not among(rows_with(is_event, {False}), has_name, {True}), "an event without a type")
+    require(not filter_rows(rows_with(is_event, {False}), has_name, {True}), "an event without a type")
     clients = scan.column(mapping.fields["client"][0])
     scatter(is_event, rows_with(_flags(scan, clients, lambda client: client == NEMESIS), {True}), False)
     return is_event
@@ -126,7 +138,7 @@ def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "arra
         if number:
             scatter(times, missing, take_rows(scan.times[field], take_rows(rows, missing)))
         require(TimeType.NEVER not in distinct(scan.cells[field]), "an event at a time that never came")
-        missing = among(missing, take_rows(scan.cells[field], rows), {TimeType.MISSING})
+        missing = filter_rows(missing, take_rows(scan.cells[field], rows), {TimeType.MISSING})
     require(not missing, "an event without a time")
     return times
 
@@ -134,21 +146,21 @@ def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "arra
 def _indices(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
     indices = take_rows(scan.times[fields[0]], rows)
     are_integers = distinct(take_rows(scan.cells[fields[0]], rows)) <= {TimeType.ZERO, TimeType.INTEGER}
-    increases = len(rows_with(compared(indices[:-1], indices[1:]), {LESS})) == len(rows) - 1
+    increases = len(rows_with(compare_columns(indices[:-1], indices[1:]), {LESS})) == len(rows) - 1
     require(are_integers and increases, "indices that do not increase")
     return indices
 
 
 def _owners(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
-    columns = [scan.by_value(take_rows(scan.column(field), rows)) for field in fields]
+    columns = [scan.merge_equal_values(take_rows(scan.column(field), rows)) for field in fields]
     require(not any(rows_with(column, {ABSENT}) for column in columns), "an event without a client or an id")
-    return columns[0] if len(columns) == 1 else kinds(*columns)[0]
+    return columns[0] if len(columns) == 1 else group_equal_rows(*columns)[0]
 
 
-def _require_repeated(timeline: Timeline, column: "array[int]") -> None:
+def _require_matching_completions(timeline: Timeline, column: "array[int]") -> None:
     """A completion may omit a cell of its invocation, but not contradict it."""
     repeated = timeline.at_completion(column)
-    differing = rows_with(compared(timeline.at_invocation(column), repeated), {LESS, GREATER})
+    differing = rows_with(compare_columns(timeline.at_invocation(column), repeated), {LESS, GREATER})
     require(distinct(take_rows(repeated, differing)) <= {ABSENT, NULL}, "a completion of another operation")
 
 

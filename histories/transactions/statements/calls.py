@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...formats.inference.rounding import infer_rounding
 from ...formats.mapping.labels import labels_of
 from ...formats.mapping.rounding import widened_layout
@@ -47,14 +47,14 @@ def statements_of(log: Log, builder: MappingBuilder) -> tuple[list[Statement], L
         statements.append(Statement(log.lines[begin], text, kind, session, name, call, return_, request, response))
 
     # A start time that is computed from a duration is less precise, so sort by the end time then.
-    is_stamped_at_end = builder.having("return") and not builder.having("call")
+    is_stamped_at_end = builder.fields_for("return") and not builder.fields_for("call")
     statements.sort(key=lambda statement: (statement.return_ if is_stamped_at_end else statement.call) or 0)
     return statements, labels
 
 
 def first_field(builder: MappingBuilder, meaning: str) -> Any:
     """Return the first field with this meaning, or None, which is safe to pass to `record.get`."""
-    return next(iter(builder.having(meaning)), None)
+    return next(iter(builder.fields_for(meaning)), None)
 
 
 def _why_unknown(text: object, record: Record) -> str:
@@ -69,7 +69,7 @@ def _why_unknown(text: object, record: Record) -> str:
 
 
 def _calls(log: Log, builder: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
-    if not builder.invocations and not builder.having("call", "return"):
+    if not builder.invocations and not builder.fields_for("call", "return"):
         return ((index, index, None, None) for index in range(len(log.records))), Labels("none")
     f = first_field(builder, "f")
     if not builder.invocations:
@@ -77,7 +77,7 @@ def _calls(log: Log, builder: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
             if not record.get(f):  # the general reader would leave it out
                 raise HistoryError(_why_unknown(None, record), log.path, line)
     infer_rounding(builder, log.table)
-    mapping = builder.reading()
+    mapping = builder.build()
     layout = widened_layout(mapping, log.table)
-    calls = zip(layout.asked, layout.answered, layout.invoked, layout.completed, strict=True)
+    calls = zip(layout.invocation_rows, layout.completion_rows, layout.invoked, layout.completed, strict=True)
     return calls, labels_of(mapping, log.table, layout, (), ())

@@ -13,16 +13,16 @@ from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...formats.vocabulary import DUPLICATE
 from ...operation import Value
 from ..columns import DELETE, EXISTS
 from ..predicates import literal_of
+from .ambiguities import COUNTS_UNCHANGED
 from .computed import OLD, Computed
 from .execution import Execution, holds
-from .query import INSERT, Formula, Line, Opaque
-from .questions import COUNTS_UNCHANGED
-from .read_steps import Found, Reads
+from .query import INSERT, Formula, LinearFunction, Opaque
+from .read_steps import MatchedRows, Reads
 from .statement import READ, WRITE
 from .table import PRESENT, Key, Row, Table
 
@@ -46,26 +46,26 @@ class Changes:
         statement, rows = execution.statement, execution.rows
         if execution.query.verb == INSERT:
             return [*self._insert(execution)]
-        if statement.outcome == "ok" and not rows and (rows is not None or execution.answer.count == 0):
+        if statement.outcome == "ok" and not rows and (rows is not None or execution.response.count == 0):
             return self._no_change(execution)
         if statement.is_in_batch and statement.outcome == "ok" and len(execution.listed_keys() or ()) != 1:
             raise HistoryError(UNEVEN_BATCH)
 
-        matched = self._found(execution)
+        matched = self._matched_rows(execution)
         if matched is None:
             if statement.outcome == "fail":
                 return []
             raise HistoryError(_UNKNOWN_ROWS)
 
-        statement.is_uncounted = not rows and execution.answer.count is None and statement.outcome == "ok"
+        statement.is_uncounted = not rows and execution.response.count is None and statement.outcome == "ok"
         if execution.query.verb == DELETE:
             deletes = [step for key, _ in matched for step in _deletes(self.table, key)]
             return deletes if statement.is_uncounted else [*self.reads.steps(execution, matched), *deletes]
         return self._update(execution, matched)
 
-    def _found(self, execution: Execution) -> Found | None:
+    def _matched_rows(self, execution: Execution) -> MatchedRows | None:
         """Return the rows that a change matched, with the cells that it returned, or None if they are unknown."""
-        rows, count = execution.rows, execution.answer.count
+        rows, count = execution.rows, execution.response.count
         if rows and execution.query.assigned.keys().isdisjoint(self.table.key):
             return self.possible.with_keys(execution, rows)
         if (key := execution.only_key) is not None and count in (None, 1):
@@ -80,7 +80,7 @@ class Changes:
     def _insert(self, execution: Execution) -> Iterator[Any]:
         table = self.table
         statement = execution.statement
-        count = execution.answer.count
+        count = execution.response.count
         rows = [*execution.inserted()]
         if statement.outcome == "ok" and count not in (None, len(rows)) and not execution.rows:
             raise HistoryError(f"this insert of {len(rows)} rows reports a row count of {count}: record its error")
@@ -93,7 +93,7 @@ class Changes:
                     continue
                 raise _unknown_value(unknown[0])
             if len(rows) == 1 and statement.outcome == "fail" and self._is_duplicate_key(statement.error or ""):
-                statement.duplicate = table.register(key, table.kept[0])
+                statement.duplicate = table.register(key, table.register_columns[0])
             yield from _new_row(table, key, row)
 
         for row in execution.rows or ():
@@ -131,7 +131,7 @@ class Changes:
             return False
         for name, term in execution.query.assigned.items():
             if isinstance(term, Formula) and term.column == name and term.operator != "*" and not term.is_second:
-                if term.line(execution.constants) != Line():
+                if term.linear_function(execution.constants) != LinearFunction():
                     return False
             elif (value := execution.value_of(term, name)) is not None:
                 is_created = self.table.has_primary_key is not None
@@ -140,13 +140,13 @@ class Changes:
                     return False
         return True
 
-    def _update(self, execution: Execution, matched: Found) -> list[Any]:
+    def _update(self, execution: Execution, matched: MatchedRows) -> list[Any]:
         """The reads of the old rows, and then the writes."""
         table = self.table
         cells = execution.assigned()
         is_constant = not execution.rows and None not in cells.values() and cells.keys().isdisjoint(table.key)
         if is_constant and not execution.statement.is_uncounted:  # Fast path for the most common updates.
-            names = [name for name in table.kept if name in cells]
+            names = [name for name in table.register_columns if name in cells]
             writes = [(WRITE, table.register(key, name), cells[name]) for key, _ in matched for name in names]
             return self.reads.steps(execution, matched) + writes
 
@@ -156,7 +156,7 @@ class Changes:
         if execution.statement.is_uncounted and writes:
             return [*((READ, register, OLD) for register in needed), *writes]
         execution.statement.is_uncounted = False
-        if not writes and execution.answer.count is None and not execution.rows:
+        if not writes and execution.response.count is None and not execution.rows:
             return []  # It reveals nothing, and the changed columns are never observed.
 
         opaque = next((update.opaque for update in updates if update.opaque), "")
@@ -183,13 +183,16 @@ class _RowUpdate:
     def writes(self) -> list[Any]:
         table, assigned = self.table, self.execution.query.assigned
         if assigned.keys().isdisjoint(table.key):
-            cells = {name: self._new(name) for name in table.kept if name in assigned}
+            cells = {name: self._new_value(name) for name in table.register_columns if name in assigned}
             steps = [(WRITE, table.register(self.key, n), value) for n, value in cells.items() if value is not None]
             return steps + self._contradictions(self.key, cells) if self.returned else steps
         key = table.key_of(self.execution.assigned())
         if key is None:
             raise HistoryError("unsupported SQL (the new key is not a constant): record a delete and an insert")
-        cells = {name: self._new(name) if name in assigned else self._from(name, Line()) for name in table.observed}
+        cells = {
+            name: self._new_value(name) if name in assigned else self._computed_from(name, LinearFunction())
+            for name in table.observed
+        }
         return [*_deletes(table, self.key), *_new_row(table, key, cells), *self._contradictions(key, cells)]
 
     def _contradictions(self, key: Key, cells: dict[str, Any]) -> list[Any]:
@@ -197,7 +200,7 @@ class _RowUpdate:
         names = (name for name in self.table.observed if name in cells and name in self.returned)
         return [(READ, self.table.register(key, n), self.returned[n]) for n in names if self.returned[n] != cells[n]]
 
-    def _new(self, name: str) -> Any:
+    def _new_value(self, name: str) -> Any:
         """The value that is written to a column; None for an unknown value of a statement that has failed."""
         execution = self.execution
         term = self.execution.query.assigned[name]
@@ -206,9 +209,9 @@ class _RowUpdate:
         if name not in self.table.observed:
             return PRESENT
 
-        line = term.line(execution.constants) if isinstance(term, Formula) else None
+        line = term.linear_function(execution.constants) if isinstance(term, Formula) else None
         if name in self.returned:
-            old = line.before(self.returned[name]) if line else None
+            old = line.invert(self.returned[name]) if line else None
             if isinstance(term, Formula) and old is not None and term.column not in (*self.table.key, *self.old):
                 self.old[term.column] = old
             elif not isinstance(term, Opaque) or term.reads_row:
@@ -219,9 +222,9 @@ class _RowUpdate:
             return None
         if line is None or not isinstance(term, Formula):
             raise _unknown_value(name)
-        return self._from(term.column, line)
+        return self._computed_from(term.column, line)
 
-    def _from(self, source: str, line: Line) -> Any:
+    def _computed_from(self, source: str, line: LinearFunction) -> Any:
         """Apply `line` to the old value of column `source`, or return a `Computed` placeholder if that is not known.
 
         The old value may be known from the key, the result, or a condition such as `v = 10`.
@@ -231,7 +234,7 @@ class _RowUpdate:
         tested = {source: self.execution.constants[indices[0]]} if len(indices) == 1 else {}
         old = (tested | self.old | dict(zip(table.key, self.key, strict=True))).get(source)
         if old is not None and float not in map(type, (old, line.factor, line.term)):
-            if (new := line.after(old)) is None:
+            if (new := line.apply(old)) is None:
                 raise _unknown_value(source)
             return new
         if source not in table.observed:
@@ -241,14 +244,14 @@ class _RowUpdate:
 
 
 def _new_row(table: Table, key: Key, row: dict[str, Any]) -> Iterator[Any]:
-    for name in table.kept:
+    for name in table.register_columns:
         register = table.register(key, name)
         value = row.get(name)
         yield from ((READ, register, None), (WRITE, register, PRESENT if value is None else value))
 
 
 def _deletes(table: Table, key: Key) -> list[Any]:
-    return [(DELETE, table.register(key, name), None) for name in table.kept]
+    return [(DELETE, table.register(key, name), None) for name in table.register_columns]
 
 
 def _unknown_value(column: str) -> HistoryError:

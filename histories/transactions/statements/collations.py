@@ -19,7 +19,7 @@ def has_collation(statements: Sequence[Statement]) -> bool:
     return any(_INEXACT.search(statement.text) for statement in statements if statement.kind in (SETTING, RESET))
 
 
-def require_exact_comparisons(executions: Sequence[Execution], blame: ErrorLocation, *, is_collated: bool) -> None:
+def require_exact_comparisons(executions: Sequence[Execution], location: ErrorLocation, *, is_collated: bool) -> None:
     """Raise HistoryError for a condition whose string differs from a written one only in case, accents or padding.
 
     The engine may use such a collation even if the log names none, as MariaDB does by default. That is detected only if
@@ -28,18 +28,18 @@ def require_exact_comparisons(executions: Sequence[Execution], blame: ErrorLocat
     compared = [
         (execution, name, text)
         for execution in executions
-        if is_collated or execution.rows or execution.answer.count
+        if is_collated or execution.rows or execution.response.count
         for index, name in execution.query.where.compared.items()
         if isinstance(text := execution.constants[index], str)
     ]
     spellings: dict[tuple[str, str], set[str]] = {}
     if compared:
-        for name, text in {*_written_texts(executions, blame)}:
+        for name, text in {*_written_texts(executions, location)}:
             spellings.setdefault((name, _folded(text)), set()).add(text)
     for execution, name, text in compared:
         written = spellings.get((name, _folded(text)), set())
         if (others := written - {text}) and (is_collated or text not in written):
-            blame.statement = execution.statement
+            location.statement = execution.statement
             advice = "use one spelling for each string"
             raise HistoryError(f"the collation of the column {name} may treat {text!r} as {min(others)!r}: {advice}")
 

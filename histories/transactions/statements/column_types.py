@@ -12,16 +12,18 @@ from ...operation import Value
 from ..predicates import NULL
 
 NUMBER: Final = "number"
-TRUTH: Final = "truth"
+BOOLEAN: Final = "truth"
 TEXT: Final = "text"
 OTHER: Final = "other"
 """The kinds of declared types. Engines spell the values of other types, such as JSON or intervals, in their own way."""
 
-_TRUTHS: Final = dict.fromkeys(("t", "true", "y", "yes", "on"), 1) | dict.fromkeys(("f", "false", "n", "no", "off"), 0)
+_BOOLEAN_SPELLINGS: Final = dict.fromkeys(("t", "true", "y", "yes", "on"), 1) | dict.fromkeys(
+    ("f", "false", "n", "no", "off"), 0
+)
 _DECIMAL: Final = r"(?:Decimal\(')?([+-]?(?:\d{1,40}\.?\d{0,40}|\.\d{1,40})(?:[eE][+-]?\d\d?)?)(?:'\))?"
 
 
-def one_type(values: Collection[Value], kind: str | None = None) -> Callable[[Value], Value] | None:
+def converter_for(values: Collection[Value], kind: str | None = None) -> Callable[[Value], Value] | None:
     """Return a function that converts a column's values to one type, or None if no conversion is needed.
 
     SQL treats '1' and 1.0 as equal to 1, and some drivers return every value as a string.
@@ -31,10 +33,10 @@ def one_type(values: Collection[Value], kind: str | None = None) -> Callable[[Va
         kind == NUMBER or any(type(value) is str and value.startswith("Decimal('") for value in values)
     ):
         return as_decimal
-    types |= {bool} if kind == TRUTH and str in types else set()
+    types |= {bool} if kind == BOOLEAN and str in types else set()
     if len(types) <= 1 and float not in types:
         return None
-    return (lambda value: as_number(_TRUTHS.get(str(value).lower(), value))) if bool in types else as_number
+    return (lambda value: as_number(_BOOLEAN_SPELLINGS.get(str(value).lower(), value))) if bool in types else as_number
 
 
 def as_number(value: Value) -> Value:
@@ -59,36 +61,36 @@ def require_digits(column: str, values: Collection[Value]) -> None:
         raise HistoryError(f"numbers in the column {column} differ only after 15 digits: use fewer, or integers")
 
 
-def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Value], *, is_ordered: bool) -> bool:
+def is_mixed(kind: str | None, constants: Collection[Value], returned: Collection[Value], *, is_ordered: bool) -> bool:
     """Return whether a column has values that contradict its declared type, which engines compare differently.
 
     In SQLite, '10' < 9 in a text column, and a boolean column can hold 2 or the string 'true'.
     """
-    if kind == TRUTH:
-        has_texts = any(type(value) is str and value.isalpha() for value in {*given} & {*returned})
-        has_other_integers = any(type(value) is int and value not in (0, 1) for value in given)
-        return has_other_integers or (has_texts and bool in map(type, given))
-    if kind != TEXT or {int, float}.isdisjoint(map(type, (*given, *returned))):
+    if kind == BOOLEAN:
+        has_texts = any(type(value) is str and value.isalpha() for value in {*constants} & {*returned})
+        has_other_integers = any(type(value) is int and value not in (0, 1) for value in constants)
+        return has_other_integers or (has_texts and bool in map(type, constants))
+    if kind != TEXT or {int, float}.isdisjoint(map(type, (*constants, *returned))):
         return False
-    has_numbers = not {int, float}.isdisjoint(map(type, given))
+    has_numbers = not {int, float}.isdisjoint(map(type, constants))
     return (is_ordered and has_numbers) or any(
-        as_decimal(value) != as_number(value) for value in {*given} - {*returned}
+        as_decimal(value) != as_number(value) for value in {*constants} - {*returned}
     )
 
 
-def undeclared_kind(column: str, given: Collection[Value], returned: Collection[Value]) -> str | None:
+def undeclared_kind(column: str, constants: Collection[Value], returned: Collection[Value]) -> str | None:
     """Return `NUMBER` if the engine returns `100.00` for a written `100`. Raises HistoryError if this is ambiguous."""
-    given = {*given} - {NULL}
+    constants = {*constants} - {NULL}
     returned = {*returned} - {NULL}
     are_fixed = all(isinstance(value, str) and re.fullmatch(r"-?\d+\.\d+", value) for value in returned)
     if not are_fixed or len({len(str(value).partition(".")[2]) for value in returned}) != 1:
         return None
-    numbers = {*map(as_decimal, given)}
+    numbers = {*map(as_decimal, constants)}
     if str in map(type, numbers):
         return None
-    if returned - given or {*map(type, given)} != {str}:
+    if returned - constants or {*map(type, constants)} != {str}:
         return NUMBER
-    if len(numbers) < len(given):
+    if len(numbers) < len(constants):
         advice = "begin the log with its `create table`"
         raise HistoryError(f"the column {column} has an unknown type and strings that are equal as numbers: {advice}")
     return None
@@ -106,7 +108,7 @@ def is_structured(value: Value) -> bool:
     return isinstance(value, str) and re.match(r"[\[{]|\d+:\d\d|\d+ days?\b", value) is not None
 
 
-def loosely(value: Value) -> Value:
+def loose_form(value: Value) -> Value:
     """Return a coarse form of the value that is unaffected by an engine's rounding, padding or time zone conversion."""
     if isinstance(value, str):
         return "a time" if re.match(r"\d{4}-\d\d-\d\d|\d\d:\d\d", value) else re.sub(r"[\s%-]", "", value.lower())
@@ -116,8 +118,8 @@ def loosely(value: Value) -> Value:
 def stored_forms(value: Value) -> tuple[Value, ...]:
     """The loose forms that a written value may have in a result. A fraction may be rounded to a whole number."""
     if isinstance(value, float) and math.isfinite(value):
-        return loosely(value), math.floor(value), math.ceil(value)
-    return (loosely(value), loosely(NULL)) if value == "null" else (loosely(value),)  # drivers decode JSON
+        return loose_form(value), math.floor(value), math.ceil(value)
+    return (loose_form(value), loose_form(NULL)) if value == "null" else (loose_form(value),)  # drivers decode JSON
 
 
 def ascends(cells: Sequence[Any]) -> bool:

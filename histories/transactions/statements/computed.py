@@ -11,11 +11,11 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...operation import Value
 from ..columns import DELETE, EXISTS, SCAN
-from .query import Line
-from .questions import COMPUTED_IN_ORDER
+from .ambiguities import COMPUTED_IN_ORDER
+from .query import LinearFunction
 from .sessions import Transaction
 from .statement import READ, WRITE, Statement
 from .table import PRESENT
@@ -25,14 +25,14 @@ class Computed(Struct, frozen=True):
     """A placeholder for a written value that is computed from the old value of the register `source`."""
 
     source: Value
-    line: Line
+    line: LinearFunction
 
 
-OLD: Final = Computed(None, Line())
+OLD: Final = Computed(None, LinearFunction())
 """A placeholder for that old value, in the read that precedes the write."""
 
 
-def settle(transactions: Sequence[Transaction], builder: MappingBuilder) -> None:
+def resolve_placeholders(transactions: Sequence[Transaction], builder: MappingBuilder) -> None:
     """Replace all `Computed` placeholders with values."""
     statements = (statement for transaction in transactions for statement in transaction.statements)
     if not any(value is OLD for statement in statements for _, _, value in statement.steps):
@@ -44,15 +44,15 @@ def settle(transactions: Sequence[Transaction], builder: MappingBuilder) -> None
         for index, statement in enumerate(transaction.statements)
         if statement.steps
     ]
-    entries.sort(key=lambda entry: _answered(entry[0]))
-    registers = _Cells([statement for statement, _, _ in entries])
+    entries.sort(key=lambda entry: _completion_order(entry[0]))
+    registers = _Registers([statement for statement, _, _ in entries])
     for _, transaction, index in entries:
-        registers.follow(transaction, index)
+        registers.replay(transaction, index)
     if registers.has_guessed:
         COMPUTED_IN_ORDER.ask(builder)
 
 
-class _Cells:
+class _Registers:
     """Tracks register values while the statements are replayed in completion order.
 
     Attributes:
@@ -75,21 +75,21 @@ class _Cells:
                 if not isinstance(value, Computed):
                     self.latest.setdefault(register, value)  # The response to an insert may arrive late.
 
-    def follow(self, transaction: Transaction, place: int) -> None:
+    def replay(self, transaction: Transaction, index: int) -> None:
         """Resolve the placeholders of the transaction's statement at this index, and record its writes."""
-        statement = transaction.statements[place]
+        statement = transaction.statements[index]
         own = self.own[id(transaction)]
         old: dict[Value, Value] = {}
         steps = []
         for f, register, value in statement.steps:
             if value is OLD:
-                value, is_certain = self._old(transaction, place, register)
+                value, is_certain = self._old_value(transaction, index, register)
                 old[register] = value
                 self.has_guessed |= not is_certain
                 if value is None or (transaction.outcome == "fail" and not is_certain):
                     f, value = EXISTS, None
             elif isinstance(value, Computed):
-                value = value.line.after(old[value.source])
+                value = value.line.apply(old[value.source])
                 value = PRESENT if value is None else value
             if f == WRITE and statement.outcome != "fail":
                 own[register] = value
@@ -98,7 +98,7 @@ class _Cells:
             steps.append((f, register, value))
         statement.steps = tuple(steps)
 
-    def _old(self, transaction: Transaction, index: int, register: Value) -> tuple[Value, bool]:
+    def _old_value(self, transaction: Transaction, index: int, register: Value) -> tuple[Value, bool]:
         """Return the value that a statement saw in a register, and whether it is certain."""
         own = self.own[id(transaction)]
         steps = transaction.statements[index].steps
@@ -138,5 +138,5 @@ def _reads(steps: Sequence[Any]) -> Iterator[tuple[Value, Value]]:
             yield register, value
 
 
-def _answered(statement: Statement) -> tuple[int, int]:
+def _completion_order(statement: Statement) -> tuple[int, int]:
     return statement.return_ or statement.call or 0, statement.line

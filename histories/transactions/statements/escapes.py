@@ -4,9 +4,9 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ..predicates import constant_of, literal_of
-from .questions import BACKSLASH_ESCAPES
+from .ambiguities import BACKSLASH_ESCAPES
 from .responses import decoded
 from .statement import Statement
 
@@ -31,13 +31,13 @@ def undo_escapes(statements: Sequence[Statement], builder: MappingBuilder) -> No
 
 def _are_escapes(literals: set[str], statements: Sequence[Statement], builder: MappingBuilder) -> bool:
     """Return whether backslashes are escapes. The log does not name its engine, but its results may show this."""
-    if (user_choice := BACKSLASH_ESCAPES.given(builder)) is not None:
+    if (user_choice := BACKSLASH_ESCAPES.user_choice(builder)) is not None:
         return user_choice
     results = (
         statement.response.get(f)
         for statement in statements
         if statement.response
-        for f in builder.having("rows", "output", "value")
+        for f in builder.fields_for("rows", "output", "value")
     )
     returned = {text for result in results for text in _texts(decoded(result))}
     as_escapes = {*map(_unescaped, literals)}
@@ -47,7 +47,7 @@ def _are_escapes(literals: set[str], statements: Sequence[Statement], builder: M
     ends_in_a_text = any("\\'" in statement.text and statement.text.count("'") % 2 for statement in statements)
     if shows_escapes == shows_none and not ends_in_a_text:
         return BACKSLASH_ESCAPES.ask(builder)
-    return BACKSLASH_ESCAPES.settle(builder, answer=shows_escapes or ends_in_a_text)
+    return BACKSLASH_ESCAPES.record(builder, choice=shows_escapes or ends_in_a_text)
 
 
 def _unescaped(literal: str) -> str:

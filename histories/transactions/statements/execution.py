@@ -22,7 +22,7 @@ class Execution(Struct, gc=False):
     statement: Statement
     query: Query
     constants: list[Value]
-    answer: StatementResult = None  # type: ignore[assignment]
+    response: StatementResult = None  # type: ignore[assignment]
     table: Table = None  # type: ignore[assignment]
     rows: list[Row] | None = None
     only_key: Key | None = None
@@ -62,7 +62,7 @@ class Execution(Struct, gc=False):
         """The rows of an insert, with None for the cells that neither it nor its result shows. Raises HistoryError."""
         table = self.table
         returned = self.rows or []
-        names = self.query.named or table.columns
+        names = self.query.insert_columns or table.columns
         by_key = {table.key_of(row): row for row in returned}
         for index, terms in enumerate(self.query.inserted):
             if len(terms) > len(names):

@@ -6,15 +6,15 @@ automatically, which the log does not show.
 
 from collections.abc import Sequence
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...formats.vocabulary import rollback_scope
 from ...operation import Value
 from ..step_lists import QUERIES
-from .questions import ERRORS_ABORT
+from .ambiguities import ERRORS_ABORT
 from .statement import BEGIN, COMMIT, ENDS, STEPS, Statement
 
 
-def commits_that_end_nothing(statements: Sequence[Statement], builder: MappingBuilder) -> set[int]:
+def non_final_commits(statements: Sequence[Statement], builder: MappingBuilder) -> set[int]:
     """Return the `id()` of each failed commit that leaves its transaction open."""
     sequels: list[list[Statement]] = []  # each failed commit, and its session's statements up to a begin or an end
     open_sequels: dict[Value, list[Statement]] = {}
@@ -28,10 +28,16 @@ def commits_that_end_nothing(statements: Sequence[Statement], builder: MappingBu
             open_sequels[statement.session] = [statement]
             sequels.append(open_sequels[statement.session])
     has_begins = any(statement.kind == BEGIN for statement in statements)
-    return {id(commit) for commit, *sequel in sequels if _goes_on(commit, sequel, builder, has_begins=has_begins)}
+    return {
+        id(commit)
+        for commit, *sequel in sequels
+        if _transaction_continues(commit, sequel, builder, has_begins=has_begins)
+    }
 
 
-def _goes_on(commit: Statement, sequel: Sequence[Statement], builder: MappingBuilder, *, has_begins: bool) -> bool:
+def _transaction_continues(
+    commit: Statement, sequel: Sequence[Statement], builder: MappingBuilder, *, has_begins: bool
+) -> bool:
     """Whether the statements after a failed commit belong to its transaction."""
     if not sequel or sequel[0].txn != commit.txn or sequel[-1].kind == BEGIN:
         return False

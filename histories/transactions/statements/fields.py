@@ -6,23 +6,23 @@ from itertools import product
 from typing import Any, Final
 
 from ...field_mapping import FieldMapping, Options, field_option
-from ...formats.field_names import OF_SQL, OF_STATEMENTS, candidate_meanings, named, stem
-from ...formats.inference.draft import MappingBuilder
-from ...formats.inference.events import SAMPLE, Events
-from ...formats.inference.hints import invokes
-from ...formats.inference.layout import require_readable_times, take_options
+from ...formats.field_names import SQL_NAMES, STATEMENT_NAMES, candidate_meanings, fields_suggesting, stem
+from ...formats.inference.builder import MappingBuilder
+from ...formats.inference.events import SAMPLE_RECORDS, EventSearch
+from ...formats.inference.hints import is_invocation_word
+from ...formats.inference.layout import apply_field_options, require_readable_times
 from ...formats.mapping.layout import functions_of
-from ...formats.parsers.records import BEGINNING
+from ...formats.parsers.records import HEAD_RECORD_COUNT
 from ...formats.vocabulary import BOUNDARIES, OPERATIONS, SCANNING, known_meaning, normalize_name, operation
 from ..columns import APPEND, DELETE, SCAN
 from . import sql
 from .log import Log
 from .statement import READ, SETTING, STEPS, WRITE, Statement
 
-_OF_STATEMENTS: Final = ("txn", "f", "low", "high", "where", "table", "rows")
-_OTHERS: Final = ("client", "outcome", "error", "key", "value", "input", "output", "found")
+_STATEMENT_MEANINGS: Final = ("txn", "f", "low", "high", "where", "table", "rows")
+_GENERAL_MEANINGS: Final = ("client", "outcome", "error", "key", "value", "input", "output", "found")
 """A field gets the first meaning that fits it. Time fields are assigned between these two groups."""
-_OF_SEVERAL: Final = ("rows", "outcome", "error", "output")
+_MULTI_FIELD_MEANINGS: Final = ("rows", "outcome", "error", "output")
 """The meanings that several fields may have, such as `rows` and `rowcount`."""
 
 _KINDS: Final = {
@@ -63,89 +63,93 @@ def begins_with(text: str, start: str) -> bool:
     return re.match(rf"(?i)\s*{re.escape(start)}(?!\w)", text) is not None
 
 
-def draft_of(log: Log, options: Options) -> MappingBuilder:
+def infer_mapping(log: Log, options: Options) -> MappingBuilder:
     """Infer the log's field mapping. Raises HistoryError for options that do not fit the log."""
     builder = MappingBuilder(options, FieldMapping(records=len(log.records)))
-    take_options(builder, log.table)
-    _give(log, builder, _OF_STATEMENTS)
+    apply_field_options(builder, log.table)
+    _assign_fields(log, builder, _STATEMENT_MEANINGS)
     _find_times(log, builder)
-    _give(log, builder, _OTHERS)
+    _assign_fields(log, builder, _GENERAL_MEANINGS)
     require_readable_times(builder, log.table)
     return builder
 
 
-def first_draft(log: Log, options: Options) -> MappingBuilder:
+def preliminary_mapping(log: Log, options: Options) -> MappingBuilder:
     """Map only the statement and transaction id fields, from the first records."""
     builder = MappingBuilder(options, FieldMapping(records=len(log.records)))
     builder.fields = {
         meaning: (options["fields", meaning],) for meaning in ("txn", "f") if options.get(("fields", meaning))
     }
     builder.fields["none"] = tuple(name for flag, name in options if flag == "none")
-    _give(log, builder, ("txn", "f"))
+    _assign_fields(log, builder, ("txn", "f"))
     return builder
 
 
 def is_sql(log: Log, builder: MappingBuilder) -> bool:
     """Whether the statements of a log are SQL."""
-    return any(_has_sql(log, field) for field in builder.having("f"))
+    return any(_has_sql(log, field) for field in builder.fields_for("f"))
 
 
 def is_only_sql(log: Log, builder: MappingBuilder) -> bool:
     """Return whether the log has SQL and no separate operation name. With a name, the SQL may be only a detail."""
-    names = (name for field in builder.free(named("f", log.names)) for name in _first_values(log, field))
+    names = (name for field in builder.free(fields_suggesting("f", log.names)) for name in _first_values(log, field))
     return is_sql(log, builder) and not any(isinstance(name, str) and operation(name) in OPERATIONS for name in names)
 
 
-def _give(log: Log, builder: MappingBuilder, meanings: Sequence[str]) -> None:
+def _assign_fields(log: Log, builder: MappingBuilder, meanings: Sequence[str]) -> None:
     for meaning in meanings:
         fitting = [
             name for name in builder.free(_candidates(log, builder, meaning)) if _fits(log, builder, meaning, name)
         ]
-        if meaning in _OF_SEVERAL:
-            builder.give(meaning, *fitting)
-        elif not builder.having(meaning):
-            builder.give(meaning, *fitting[:1])
+        if meaning in _MULTI_FIELD_MEANINGS:
+            builder.assign(meaning, *fitting)
+        elif not builder.fields_for(meaning):
+            builder.assign(meaning, *fitting[:1])
 
 
 def _find_times(log: Log, builder: MappingBuilder) -> None:
     """Find the time fields, if any. They may describe single statements or whole transactions."""
-    search = Events(builder, log.table)
-    rows = range(min(len(log.records), SAMPLE))
-    types = builder.having("type") or [
-        f for f in builder.free(named("type", log.names)) if _has_invocations(log, builder, f)
+    search = EventSearch(builder, log.table)
+    rows = range(min(len(log.records), SAMPLE_RECORDS))
+    types = builder.fields_for("type") or [
+        f for f in builder.free(fields_suggesting("type", log.names)) if _has_invocations(log, builder, f)
     ]
     if types:
-        if not named("client", builder.free(log.names)) and not builder.is_given("client"):
-            builder.options = {**builder.options, **field_option("client", *builder.having("txn"))}
-            builder.fields["client"] = (*builder.having("txn"),)
+        if not fields_suggesting("client", builder.free(log.names)) and not builder.is_user_specified("client"):
+            builder.options = {**builder.options, **field_option("client", *builder.fields_for("txn"))}
+            builder.fields["client"] = (*builder.fields_for("txn"),)
         builder.fields["type"] = (types[0],)
-        is_found = search.events(functions_of(builder.reading(), log.table), by_word=True)
+        is_found = search.find_events(functions_of(builder.build(), log.table), by_word=True)
         builder.fields["type"] = (types[0],) if is_found else ()
         if is_found:
             return
 
-    ids = log.table.joined([*named("client", log.names)[:1], *builder.having("txn")])
+    ids = log.table.joined([*fields_suggesting("client", log.names)[:1], *builder.fields_for("txn")])
     first_rows_of_transactions = (
-        sorted({ids[row]: row for row in reversed(rows)}.values()) if builder.having("txn") else []
+        sorted({ids[row]: row for row in reversed(rows)}.values()) if builder.fields_for("txn") else []
     )
     for by_name, candidate_rows in product((True, False), filter(None, (rows, first_rows_of_transactions))):
-        if search.interval(candidate_rows, by_name=by_name):
+        if search.find_interval(candidate_rows, by_name=by_name):
             return
 
 
 def _has_invocations(log: Log, builder: MappingBuilder, field: str) -> bool:
     """Return whether the field has event types such as `invoke`. Alongside `select`, `begin` is a statement instead."""
-    return any(map(invokes, _first_values(log, field))) and not _fits(log, builder, "f", field)
+    return any(map(is_invocation_word, _first_values(log, field))) and not _fits(log, builder, "f", field)
 
 
 def _candidates(log: Log, builder: MappingBuilder, meaning: str) -> list[str]:
     """Return the fields whose names suggest the meaning, most likely first. SQL is recognized under any name."""
-    names = OF_STATEMENTS.get(meaning, frozenset())
-    if meaning in OF_SQL and is_sql(log, builder):
-        names |= OF_SQL[meaning]
+    names = STATEMENT_NAMES.get(meaning, frozenset())
+    if meaning in SQL_NAMES and is_sql(log, builder):
+        names |= SQL_NAMES[meaning]
     own = [name for name in log.names if stem(name) in names]
     with_sql = [name for name in log.names if meaning == "f" and _has_sql(log, name)]
-    return [*dict.fromkeys((*(name for name in own if name in with_sql), *with_sql, *own, *named(meaning, log.names)))]
+    return [
+        *dict.fromkeys(
+            (*(name for name in own if name in with_sql), *with_sql, *own, *fields_suggesting(meaning, log.names))
+        )
+    ]
 
 
 def _fits(log: Log, builder: MappingBuilder, meaning: str, field: str) -> bool:
@@ -159,18 +163,20 @@ def _fits(log: Log, builder: MappingBuilder, meaning: str, field: str) -> bool:
 
 def _has_outcomes_of_reads(log: Log, builder: MappingBuilder, field: str) -> bool:
     """Whether a field such as `result` says `ok` or `timeout` for reads, whose values are in another field."""
-    if len({*named("output", log.names), *named("value", log.names)}) < 2:
+    if len({*fields_suggesting("output", log.names), *fields_suggesting("value", log.names)}) < 2:
         return False
     if not all(type(value) in (str, bool) and known_meaning(value) for value in log.values(field)):
         return False
     with_value = (record for record in log.records if record.get(field) is not None)
     return any(
-        kind_of(record.get(f), builder.options) in (READ, SCAN) for record in with_value for f in builder.having("f")
+        kind_of(record.get(f), builder.options) in (READ, SCAN)
+        for record in with_value
+        for f in builder.fields_for("f")
     )
 
 
 def _first_values(log: Log, field: str) -> Iterator[Any]:
-    return (record.get(field) for record in log.records[:BEGINNING])
+    return (record.get(field) for record in log.records[:HEAD_RECORD_COUNT])
 
 
 def _has_sql(log: Log, field: str) -> bool:

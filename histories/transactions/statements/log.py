@@ -12,14 +12,14 @@ from splitbrain.errors import HistoryError
 
 from ...formats.detect import is_edn
 from ...formats.error_texts import text_of_error
-from ...formats.field_names import LISTS, OF_STATEMENTS, candidate_meanings, stem
+from ...formats.field_names import ARGUMENT_LISTS, STATEMENT_NAMES, candidate_meanings, stem
 from ...formats.parsers import edn
 from ...formats.parsers.forms import value_of
 from ...formats.parsers.lines import Record, Source
-from ...formats.parsers.records import BEGINNING, SIZE, Records, beginning, fields_of
+from ...formats.parsers.records import HEAD_BYTES, HEAD_RECORD_COUNT, Records, fields_of, head_records
 from ...formats.parsers.variants import without_variants
 from ...formats.rows.table import Table
-from ...time_limit import in_time
+from ...time_limit import with_deadline_checks
 from ...value import SCALARS
 from . import sql
 from .statement import STEPS
@@ -53,24 +53,24 @@ class Log(Struct, frozen=True, dict=True):
 
 def first_records(data: bytes) -> Log:
     """Read the first records of a log. The result is empty if the data cannot be parsed."""
-    text = data[:SIZE].decode(errors="ignore").encode()
+    text = data[:HEAD_BYTES].decode(errors="ignore").encode()
     records: list[Record] = []
     with suppress(HistoryError, RecursionError):
-        records.extend(islice(_as_written(Records("", text)), BEGINNING))
+        records.extend(islice(_as_written(Records("", text)), HEAD_RECORD_COUNT))
     if not is_edn(data) and not _has_sql(records):
-        records = beginning(data)
+        records = head_records(data)
     with suppress(HistoryError, RecursionError):
         return _log("", records, range(len(records)), ())
     return Log("", (), (), ())
 
 
-def whole(path: str, data: bytes, first: Log) -> Log:
+def read_log(path: str, data: bytes, first: Log) -> Log:
     """Read the whole log, given its `first` records. Raises HistoryError."""
     source = Records(path, data)
     is_plain = is_edn(data) or _has_sql(first.records)  # the general reader would take `id = 1` for a field
     records = []
     lines = []
-    for record in in_time(_as_written(source) if is_plain else source):
+    for record in with_deadline_checks(_as_written(source) if is_plain else source):
         records.append(record)
         lines.append(source.number)
     return _log(path, records, lines, source.warnings)
@@ -97,7 +97,7 @@ def _maps_of_edn(source: Records) -> Iterator[Record]:
     maps = (item for form in forms for item in (form if isinstance(form, list | tuple) else (form,)))
     for source.number, form in enumerate(maps, 1):
         if not isinstance(form, dict):
-            raise source.blame("a statement must be a map with fields")
+            raise source.error_here("a statement must be a map with fields")
         yield {str(name): value for name, value in _as_json(form).items()}
 
 
@@ -127,9 +127,9 @@ def _with_error_texts(record: Record) -> Record:
 
 
 def _is_data(name: str, value: Record) -> bool:
-    is_named = stem(name) in LISTS | OF_STATEMENTS["rows"] | OF_STATEMENTS["input"]
+    is_named = stem(name) in ARGUMENT_LISTS | STATEMENT_NAMES["rows"] | STATEMENT_NAMES["input"]
     is_result = not candidate_meanings(name).keys().isdisjoint(("value", "output"))
     has_fields = any(
-        stem(str(field)) in OF_STATEMENTS["rows"] or "error" in candidate_meanings(str(field)) for field in value
+        stem(str(field)) in STATEMENT_NAMES["rows"] or "error" in candidate_meanings(str(field)) for field in value
     )
     return (is_named or is_result) and not has_fields

@@ -7,15 +7,15 @@ from typing import Any
 from splitbrain.errors import HistoryError
 
 from ...field_mapping import ALL
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...formats.parsers.forms import value_of
 from ...formats.vocabulary import DUPLICATE, operation, stems
 from ...operation import Value
 from ..columns import APPEND, DELETE, EXISTS, SCAN
+from .ambiguities import COUNTS_UNCHANGED
 from .column_types import as_number
 from .fields import is_select_without_table
-from .questions import COUNTS_UNCHANGED
-from .responses import Answers, StatementResult, decoded
+from .responses import ResponseReader, StatementResult, decoded
 from .statement import READ, STEPS, WRITE, ErrorLocation, Statement
 
 
@@ -25,7 +25,7 @@ def add_steps(statements: Sequence[Statement], builder: MappingBuilder, path: st
     with ErrorLocation(path) as location:
         for location.statement in statements:
             reader.read(location.statement)
-    reader.answers.ask()
+    reader.responses.ask()
     _decode_numbers(statements, reader.written, builder)
 
 
@@ -35,18 +35,20 @@ class _Reader:
         self.written = {
             self._key_and_value(statement)[1] for statement in statements if statement.kind in (WRITE, APPEND)
         }
-        self.answers = Answers(builder, statements, self.written)
+        self.responses = ResponseReader(builder, statements, self.written)
         self.has_tables = len({self._cell(statement, "table") for statement in statements} - {None}) > 1
         deletes = (statement.response or {} for statement in statements if statement.kind == DELETE)
-        self.deletes_tell = any(record.get(field) is False for record in deletes for field in self.answers.results)
+        self.deletes_report_presence = any(
+            record.get(field) is False for record in deletes for field in self.responses.result_fields
+        )
         """Whether a delete that returns true found its row, because others return false."""
         outputs = (self._cell(statement, "output") for statement in statements if statement.kind == WRITE)
-        self.writes_count = any(type(output) is int and output == 1 for output in outputs)
+        self.writes_report_counts = any(type(output) is int and output == 1 for output in outputs)
         """Whether a write that returns 0 changed no row, because others return 1. Otherwise, 0 means success."""
 
     def read(self, statement: Statement) -> None:
         """Set the outcome and the steps of a statement."""
-        response = self.answers.read(statement, has_input=statement.kind in (WRITE, APPEND))
+        response = self.responses.read(statement, has_input=statement.kind in (WRITE, APPEND))
         if is_select_without_table(statement, self.builder.options):  # or a name such as `select for update`
             raise HistoryError(f"use --f to specify whether {statement.text[:40]!r} is a read, a scan or none")
         if statement.kind not in STEPS:
@@ -64,7 +66,7 @@ class _Reader:
 
     def _cell(self, statement: Statement, *meanings: str) -> Any:
         """The first value in the fields with these meanings."""
-        for field in self.builder.having(*meanings):
+        for field in self.builder.fields_for(*meanings):
             for record in (statement.request, statement.response or {}):
                 if record.get(field) is not None:
                     return value_of(record[field])
@@ -73,7 +75,7 @@ class _Reader:
     def _key_and_value(self, statement: Statement) -> tuple[Value, Value]:
         """The key and the input. Without a field for keys they may be a pair, as Jepsen has it."""
         value = self._cell(statement, "input", "value")
-        if not self.builder.having("key") and isinstance(value, tuple) and len(value) == 2:
+        if not self.builder.fields_for("key") and isinstance(value, tuple) and len(value) == 2:
             return value[0], value[1]
         return self._cell(statement, "key"), value
 
@@ -87,7 +89,7 @@ class _Reader:
         return key
 
     def _query(self, statement: Statement, response: StatementResult) -> Any:
-        if not self.builder.having("output", "value", "rows"):
+        if not self.builder.fields_for("output", "value", "rows"):
             raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
         result = None if self._cell(statement, "found") is False else value_of(response.result)
         if response.count and result is None:
@@ -96,7 +98,9 @@ class _Reader:
         if statement.kind == SCAN or (has_range and self._cell(statement, "key") is None):
             return SCAN, self._bounds(statement), result or ()
         key = self._key(statement)
-        is_pair = not self.builder.having("key") and isinstance(result, tuple) and len(result) == 2 and result[0] == key
+        is_pair = (
+            not self.builder.fields_for("key") and isinstance(result, tuple) and len(result) == 2 and result[0] == key
+        )
         return READ, key, result[1] if is_pair and isinstance(result, tuple) else result
 
     def _bounds(self, statement: Statement) -> Value:
@@ -104,7 +108,7 @@ class _Reader:
         where = self._cell(statement, "where")
         low = self._cell(statement, "low")
         high = self._cell(statement, "high")
-        if not isinstance(key, tuple) and key is not None and not self.builder.having("high"):
+        if not isinstance(key, tuple) and key is not None and not self.builder.fields_for("high"):
             raise HistoryError("a scan needs [LOW, HIGH] as its key, or the fields low and high")
         if self._cell(statement, "input") is not None:
             raise HistoryError("this scan has arguments: record its bounds in the fields low and high")
@@ -115,7 +119,7 @@ class _Reader:
         """The steps of a write, an append or a delete. Its count says whether it found a row."""
         kind = statement.kind
         key = self._key(statement)
-        if kind != DELETE and not self.builder.having("input", "value"):
+        if kind != DELETE and not self.builder.fields_for("input", "value"):
             raise HistoryError("cannot find the field with written values: specify it with --fields input=FIELD")
         value = None if kind == DELETE else self._key_and_value(statement)[1]
         if kind == DELETE and response.result:
@@ -141,8 +145,8 @@ class _Reader:
         if statement.outcome != "ok":
             return None
         if statement.kind == DELETE:
-            return 1 if response.count is None and self.deletes_tell else response.count
-        is_code = not self.writes_count and self._cell(statement, "output") == 0
+            return 1 if response.count is None and self.deletes_report_presence else response.count
+        is_code = not self.writes_report_counts and self._cell(statement, "output") == 0
         return None if is_code and self._cell(statement, "rows") is None else response.count
 
     def _needs_absence(self, name: str) -> bool:
@@ -170,7 +174,7 @@ def _decode_numbers(statements: Sequence[Statement], written: set[Value], builde
 
     steps = [tuple(decoded_step(*step) for step in statement.steps) for statement in statements]
     if steps != [statement.steps for statement in statements]:
-        meaning = builder.given_meaning("read", ALL) or builder.meaning(ALL, ("decoded", "value"), "read")
+        meaning = builder.user_meaning("read", ALL) or builder.choose_meaning(ALL, ("decoded", "value"), "read")
         if meaning == "decoded":
             for statement, own in zip(statements, steps, strict=True):
                 statement.steps = own

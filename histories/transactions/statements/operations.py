@@ -6,13 +6,13 @@ from typing import Any
 
 from msgspec import Struct
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...formats.rows.time_order import in_time_order
 from ...operation import Operation, Outcome, Value
 from ..columns import DELETE, EXISTS
 from ..session_files import request_of
 from ..step_lists import QUERIES
-from .questions import UNCOMMITTED_READS
+from .ambiguities import UNCOMMITTED_READS
 from .sessions import Transaction
 from .statement import READ, WRITE, Statement
 from .uncommitted import reads_of
@@ -24,7 +24,7 @@ class _Part(Struct, frozen=True, gc=False):
     statements: Sequence[Statement]
     steps: tuple[Any, ...]
     outcome: Outcome
-    is_apart: bool = False
+    is_outside_session: bool = False
     """Whether it is excluded from session order, because it overlaps another part."""
 
     @property
@@ -44,7 +44,7 @@ def operations_of(
     transactions: Sequence[Transaction], builder: MappingBuilder
 ) -> tuple[list[Operation], list[tuple[int, str]]]:
     """The operations in the order of their calls, and the name of the session or transaction of each process."""
-    _drop_implied(transactions)
+    _drop_implied_exists(transactions)
     parts = [part for transaction in transactions for part in _parts(transaction, builder)]
     calls = [part.call for part in parts]
     ends = [part.end for part in parts]
@@ -78,7 +78,7 @@ def operations_of(
     return operations, names
 
 
-def _drop_implied(transactions: Sequence[Transaction]) -> None:
+def _drop_implied_exists(transactions: Sequence[Transaction]) -> None:
     """Drop each `exists` of a row that its transaction has read and that is never deleted. These are slow to check."""
     deleted = {
         key for transaction in transactions for own in transaction.statements for f, key, _ in own.steps if f == DELETE
@@ -112,20 +112,20 @@ def _parts(transaction: Transaction, builder: MappingBuilder) -> Iterator[_Part]
 
     if outcome == "ok":  # a refused insert has found a row
         steps = tuple(step for statement in statements for step in _duplicate(statement) or _steps(statement, outcome))
-    yield _Part(statements, steps, outcome, is_apart=outcome == "fail")
+    yield _Part(statements, steps, outcome, is_outside_session=outcome == "fail")
     if outcome == "fail" and _has_seen_conflict(statements):
         before_writes = takewhile(
             _only_reads, (statement for statement in statements if statement.outcome == "ok" and statement.steps)
         )
         yield from (_Part((statement,), statement.steps, "ok") for statement in before_writes)
     elif reads:
-        yield _Part(statements, reads, "ok", is_apart=outcome == "info")
+        yield _Part(statements, reads, "ok", is_outside_session=outcome == "info")
 
     if outcome != "ok":
         written = {step[1] for step in done if step[0] not in QUERIES}
         for insert in duplicates:
             if insert.duplicate not in written:
-                yield _Part((insert,), _duplicate(insert), "ok", is_apart=True)
+                yield _Part((insert,), _duplicate(insert), "ok", is_outside_session=True)
 
 
 def _has_seen_conflict(statements: Sequence[Statement]) -> bool:
@@ -162,7 +162,7 @@ def _processes(parts: Sequence[_Part], ends: Sequence[int | None]) -> tuple[list
     last_of_session: dict[Value, tuple[int, int | None]] = {}
     for part, end in zip(parts, ends, strict=True):
         first = part.statements[0]
-        is_in_session = first.session is not None and not part.is_apart
+        is_in_session = first.session is not None and not part.is_outside_session
         process, free_at = last_of_session.get(first.session, (0, None)) if is_in_session else (0, None)
         if free_at is None or part.call < free_at:
             process = len(clients)

@@ -9,12 +9,12 @@ from typing import Any, Final
 from splitbrain.errors import HistoryError
 
 from ...field_mapping import UnsupportedChoice, field_option, option_token
-from ...formats.field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, MACHINES, QUALIFIERS, candidate_meanings, stem
-from ...formats.inference.draft import MappingBuilder
+from ...formats.field_names import CONTEXT_FIELDS, IGNORABLE_FIELDS, MACHINES, QUALIFIERS, candidate_meanings, stem
+from ...formats.inference.builder import MappingBuilder
 from ...formats.parsers.times import is_recent, is_time, zone_of
 from ...formats.vocabulary import UNITS, known_meaning
 from .log import Log
-from .remarks import FEW, tells_of_trouble
+from .remarks import MAX_CATEGORIES, reports_failure
 from .statement import BEGIN, COMMIT, STEPS, Statement
 
 _TIMES: Final = frozenset(("time", "call", "return", "duration"))
@@ -36,11 +36,11 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
     that is known to change what a statement means.
     """
     others = builder.free(log.names)
-    if others and not builder.having("client", "txn"):
+    if others and not builder.fields_for("client", "txn"):
         advice = f"pass --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:
-        _doubt_times(log, builder, others)
+        _ask_about_times(log, builder, others)
 
     ignored = []
     for field in others:
@@ -49,33 +49,35 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
             advice = f"if it changes no result, pass --fields none={field}"
             raise HistoryError(f"statements with the field {field} cannot be checked: {advice}", log.path)
         are_texts = str in map(type, values) and not is_time(values[0])
-        is_known = _is_harmless(field) or (are_texts and all(map(tells_of_trouble, values)))
+        is_known = _is_ignorable(field) or (are_texts and all(map(reports_failure, values)))
         if not is_known and _may_matter(field, statements):
             builder.ask(f"what `{field}` is", {"irrelevant": field_option("none", field)}, _MEANS_MORE)
-        elif not builder.having("txn") and _may_group(field, statements):
+        elif not builder.fields_for("txn") and _may_group(field, statements):
             choices = {"irrelevant": field_option("none", field), "the transaction": field_option("txn", field)}
             builder.ask(f"what `{field}` is", choices)
         elif are_texts:
-            builder.give("remark", field)
+            builder.assign("remark", field)
         elif not is_known:
             ignored.append(field)
 
-    builder.fields["none"] = (*builder.having("none"), *builder.free(others))
+    builder.fields["none"] = (*builder.fields_for("none"), *builder.free(others))
     return [f"unknown fields were ignored: {', '.join(ignored)}"] if ignored else []
 
 
-def _doubt_times(log: Log, builder: MappingBuilder, fields: Sequence[str]) -> None:
+def _ask_about_times(log: Log, builder: MappingBuilder, fields: Sequence[str]) -> None:
     """Ask if a log without times has a clock, and a second field that may be one or a duration.
 
     A single clock orders nothing, since it may be read before a statement begins or after it has ended.
     """
     columns = {
-        field: log.values(field) for field in fields if candidate_meanings(field).keys() <= _TIMES or _is_named(field)
+        field: log.values(field)
+        for field in fields
+        if candidate_meanings(field).keys() <= _TIMES or _is_named_like_time(field)
     }
     pairs = [field for field, values in columns.items() if values and all(map(_is_interval, values[:100]))]
     columns = {field: values for field, values in columns.items() if values and all(map(_may_be_time, values[:100]))}
-    measured = [field for field, values in columns.items() if _is_named(field) or len({*values}) > 1]
-    has_clock = any(_is_named(field) or _is_clock(columns[field]) for field in measured)
+    measured = [field for field, values in columns.items() if _is_named_like_time(field) or len({*values}) > 1]
+    has_clock = any(_is_named_like_time(field) or _is_clock(columns[field]) for field in measured)
     if doubtful := pairs + (measured if has_clock and len(measured) > 1 else []):
         subject = f"the meaning of {' and '.join(f'`{field}`' for field in doubtful)}"
         builder.ask(subject, {"irrelevant": field_option("none", *doubtful)}, _MEANS_TIMES)
@@ -90,7 +92,7 @@ def _is_interval(value: Any) -> bool:
     return isinstance(value, list) and len(value) == 2 and all(map(is_time, value))
 
 
-def _is_named(field: str) -> bool:
+def _is_named_like_time(field: str) -> bool:
     return not _TIMES.isdisjoint(candidate_meanings(field))
 
 
@@ -100,8 +102,8 @@ def _is_clock(values: Sequence[Any]) -> bool:
     return all(isinstance(value, int | float) for value in values) and values == sorted(values)
 
 
-def _is_harmless(field: str) -> bool:
-    is_metadata = stem(field) in IGNORABLE_FIELDS | MACHINES | CIRCUMSTANCES
+def _is_ignorable(field: str) -> bool:
+    is_metadata = stem(field) in IGNORABLE_FIELDS | MACHINES | CONTEXT_FIELDS
     return is_metadata or not _REMARKS.isdisjoint(candidate_meanings(field))
 
 
@@ -118,17 +120,17 @@ def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
     on_steps = {option_token(_cell(statement, field)) for statement in statements if statement.kind in STEPS}
     on_commits = {option_token(_cell(statement, field)) for statement in statements if statement.kind == COMMIT}
     is_failure_flag = on_commits == {"true"} and known_meaning(stem(field)) == "fail"
-    if 1 < len(on_commits) <= FEW or "false" in on_commits or is_failure_flag:
+    if 1 < len(on_commits) <= MAX_CATEGORIES or "false" in on_commits or is_failure_flag:
         return True
     if on_steps <= {"null"}:
         return False
     has_lists = len(on_steps) > 1 and any(token.lstrip('"').startswith("[") for token in on_steps)
-    return "null" in on_steps or 1 < len(on_steps) <= FEW or on_commits == {"null"} or has_lists
+    return "null" in on_steps or 1 < len(on_steps) <= MAX_CATEGORIES or on_commits == {"null"} or has_lists
 
 
 def _may_group(field: str, statements: Sequence[Statement]) -> bool:
     """Return whether the field may be a transaction id: each session uses a value for one consecutive run only."""
-    if _is_harmless(field) or any(statement.kind in (BEGIN, COMMIT) for statement in statements):
+    if _is_ignorable(field) or any(statement.kind in (BEGIN, COMMIT) for statement in statements):
         return False
     cells = [(str(statement.session), option_token(_cell(statement, field))) for statement in statements]
     runs = Counter(cell for cell, _ in groupby(sorted(cells, key=lambda cell: cell[0])))

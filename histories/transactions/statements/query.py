@@ -18,7 +18,7 @@ INSERT: Final = "insert"
 UPDATE: Final = "update"
 
 STAR: Final = "*"
-NULL_PLACE: Final = -1
+NULL_INDEX: Final = -1
 """The index of null, which is appended to every statement's constants."""
 
 
@@ -30,37 +30,37 @@ class Formula(Struct, frozen=True):
     operand: int | None = None
     is_second: bool = False
 
-    def line(self, constants: list[Value]) -> "Line | None":
+    def linear_function(self, constants: list[Value]) -> "LinearFunction | None":
         """Return the formula as a linear function, or None if its constant is not a number."""
         operand: Any = 0 if self.operand is None else constants[self.operand]
         if type(operand) not in (int, float):
             return None
         if self.operator == "-":
-            return Line(-1, operand) if self.is_second else Line(1, -operand)
-        return Line(operand, 0) if self.operator == "*" else Line(1, operand)
+            return LinearFunction(-1, operand) if self.is_second else LinearFunction(1, -operand)
+        return LinearFunction(operand, 0) if self.operator == "*" else LinearFunction(1, operand)
 
 
-class Line(Struct, frozen=True):
+class LinearFunction(Struct, frozen=True):
     """The function `factor * old + term`."""
 
     factor: int | float = 1
     term: int | float = 0
 
-    def after(self, old: Any) -> Value:
+    def apply(self, old: Any) -> Value:
         """Compute the new value, or return None if that is impossible.
 
         Rounds to 9 digits, to match decimal arithmetic.
         """
-        if old == NULL or self == Line():
+        if old == NULL or self == LinearFunction():
             return old  # type: ignore[no-any-return]
         if type(old) not in (int, float):
             return None
         new: float = round(self.factor * old + self.term, 9)
         return int(new) if new % 1 == 0 else new
 
-    def before(self, new: Any) -> Value:
+    def invert(self, new: Any) -> Value:
         """Invert the function. Return None if the old value is uncertain, as it is with floats."""
-        if new == NULL or self == Line():
+        if new == NULL or self == LinearFunction():
             return new  # type: ignore[no-any-return]
         if {type(new), type(self.factor), type(self.term)} != {int} or not self.factor:
             return None
@@ -95,7 +95,7 @@ class Where:
     constant: tuple[tuple[int, ...], ...] = ()
     """The constants of each part such as `true` or `1 = 1`."""
 
-    def places_of(self, key: tuple[str, ...]) -> list[int] | None:
+    def key_indices(self, key: tuple[str, ...]) -> list[int] | None:
         """Return the indices of the key's constants if the whole condition is one equality per key column, or None."""
         per_column = [self.listed.get(name, ()) for name in key]
         is_key_lookup = self.tests.keys() == {*key} and all(len(indices) == 1 for indices in per_column)
@@ -112,10 +112,10 @@ class Query:
     table: str
     where: Where = field(default_factory=Where)
     assigned: Mapping[str, Term] = field(default_factory=dict)
-    named: tuple[str, ...] = ()
+    insert_columns: tuple[str, ...] = ()
     """The columns that an insert lists."""
     inserted: tuple[tuple[Term, ...], ...] = ()
-    shown: tuple[str, ...] = ()
+    result_columns: tuple[str, ...] = ()
     """The columns of the result, or `STAR` alone. The name of a constant, as in `select 1`, is empty."""
     labels: tuple[str, ...] = ()
     """The names that the result gives to these columns."""
@@ -131,7 +131,7 @@ class Query:
     def names(self) -> list[str]:
         """All columns that the statement names."""
         sources = (term.column for term in self.assigned.values() if isinstance(term, Formula))
-        columns = (*self.named, *self.shown, *self.where.tests, *self.assigned, *sources)
+        columns = (*self.insert_columns, *self.result_columns, *self.where.tests, *self.assigned, *sources)
         return [name for name in dict.fromkeys(columns) if name not in ("", STAR)]
 
 
@@ -147,7 +147,7 @@ class Definition:
     """The value of each column that an insert leaves out, if it is a constant."""
     generated: frozenset[str]
     """The columns that the engine computes or updates automatically."""
-    follows: frozenset[str]
+    cascades_from: frozenset[str]
     """The tables whose deletes change this one, as with `on delete cascade`."""
     types: Mapping[str, str]
     """The kind of each declared type: see `column_types.py`."""

@@ -20,10 +20,10 @@ from .possible_rows import PossibleRows
 from .statement import READ
 from .table import PRESENT, Key, Row, Table
 
-MOST: Final = 2_000_000
+MAX_COVERED_ROWS: Final = 2_000_000
 """The most rows that all conditions on one table may cover, if each cell is a register."""
 
-Found = Sequence[tuple[Key, Row]]
+MatchedRows = Sequence[tuple[Key, Row]]
 """The rows that a statement has found, each with the cells that the log shows."""
 
 
@@ -35,7 +35,9 @@ class Reads:
         self.possible = possible
         self.covered = 0
 
-    def steps(self, execution: Execution, found: Found, more: Mapping[str, str] = {}, opaque: str = "") -> list[Any]:
+    def steps(
+        self, execution: Execution, found: MatchedRows, more: Mapping[str, str] = {}, opaque: str = ""
+    ) -> list[Any]:
         """The steps for exactly these rows. The condition may have `more` tests, and another `opaque` part."""
         table, key = self.table, execution.only_key
         if key is not None and not more and not opaque:  # A lookup by key needs no scan.
@@ -43,47 +45,47 @@ class Reads:
                 return [(READ, table.register(key, self._column(execution)), None)]
             found_key, found_row = found[0]
             if len(found) == 1 and found_key == key:
-                return self._of_row(execution, key, found_row, {})
+                return self._row_steps(execution, key, found_row, {})
 
         names = dict.fromkeys((*execution.query.where.tests, *more))
         tests = {name: all_of(execution.test(name), more.get(name, "")) for name in names if name not in table.key}
         ignored = [f"({tests.pop(name)})" for name in [*tests] if name not in table.observed]
         opaque = all_of(execution.opaque(), opaque, *ignored)
-        if table.is_plain and all(not table.kept[0] or row.keys() & table.observed for _, row in found):
-            rows = tuple((key[0], row.get(table.kept[0], PRESENT)) for key, row in found)
+        if table.is_plain and all(not table.register_columns[0] or row.keys() & table.observed for _, row in found):
+            rows = tuple((key[0], row.get(table.register_columns[0], PRESENT)) for key, row in found)
             return [(SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), opaque)), rows)]
 
         if malformed := self._malformed(execution, found, tests):
             return [malformed]
-        steps = [step for key, row in found for step in self._of_row(execution, key, row, tests)]
+        steps = [step for key, row in found for step in self._row_steps(execution, key, row, tests)]
         if opaque:
-            return [*steps, _unjudged(opaque)]
-        return [*steps, *self._of_others(execution, [key for key, _ in found], tests)]
+            return [*steps, _uncheckable_scan(opaque)]
+        return [*steps, *self._exclusion_steps(execution, [key for key, _ in found], tests)]
 
     def _column(self, execution: Execution) -> str:
         """Choose the column that represents a row's existence. Any works, but one that the query uses is clearest."""
-        columns, query = self.table.kept, execution.query
+        columns, query = self.table.register_columns, execution.query
         return (
             columns[0]
             if len(columns) == 1
-            else next((n for n in (*query.assigned, *query.shown) if n in columns), columns[0])
+            else next((n for n in (*query.assigned, *query.result_columns) if n in columns), columns[0])
         )
 
-    def _of_row(self, execution: Execution, key: Key, row: Row, tests: Mapping[str, str]) -> list[Any]:
+    def _row_steps(self, execution: Execution, key: Key, row: Row, tests: Mapping[str, str]) -> list[Any]:
         table = self.table
         steps = [(READ, table.register(key, name), row[name]) for name in table.observed if name in row]
         if tests:
-            steps += [_passed(table.register(key, name), test) for name, test in tests.items() if name not in row]
+            steps += [_passing_step(table.register(key, name), test) for name, test in tests.items() if name not in row]
         return steps or [(EXISTS, table.register(key, self._column(execution)), None)]
 
-    def _malformed(self, execution: Execution, found: Found, tests: Mapping[str, str]) -> Any:
+    def _malformed(self, execution: Execution, found: MatchedRows, tests: Mapping[str, str]) -> Any:
         """If a row is duplicated or fails the condition, return a scan that shows this to the checker, or else None."""
         table = self.table
         seen = set[Key]()
         all_tests = {**tests, **{name: execution.test(name) for name in table.key}}
         for key, row in found:
             cells = row | dict(zip(table.key, key, strict=True))
-            cell = table.register(key, table.kept[0]), row.get(table.kept[0], PRESENT)
+            cell = table.register(key, table.register_columns[0]), row.get(table.register_columns[0], PRESENT)
             if key in seen:
                 return SCAN, (None, None, ""), (cell, cell)
             if any(holds(test, cells.get(name)) is False for name, test in all_tests.items()):
@@ -91,7 +93,9 @@ class Reads:
             seen.add(key)
         return None
 
-    def _of_others(self, execution: Execution, matched_keys: Sequence[Key], tests: Mapping[str, str]) -> Iterator[Any]:
+    def _exclusion_steps(
+        self, execution: Execution, matched_keys: Sequence[Key], tests: Mapping[str, str]
+    ) -> Iterator[Any]:
         """Yield the steps which assert that no other row met the condition."""
         table = self.table
         listed = execution.listed_keys()
@@ -111,16 +115,20 @@ class Reads:
                 continue
             doubtful = [name for name in tests if results[name] != {True}]
             if len(doubtful) > 1 or None in map(holds, of_key, key):
-                yield _unjudged(all_of(*(f"({execution.test(name, name)})" for name in execution.query.where.tests)))
+                yield _uncheckable_scan(
+                    all_of(*(f"({execution.test(name, name)})" for name in execution.query.where.tests))
+                )
                 return
             column = doubtful[0] if doubtful else self._column(execution)
             register: Any = table.register(key, column)
             yield SCAN, (register, (*register, 0), tests[column] if doubtful else ""), ()
-        if self.covered > MOST:
-            raise HistoryError(f"the predicates up to this line cover more than {MOST:,} rows: check a shorter log")
+        if self.covered > MAX_COVERED_ROWS:
+            raise HistoryError(
+                f"the predicates up to this line cover more than {MAX_COVERED_ROWS:,} rows: check a shorter log"
+            )
 
 
-def _passed(register: Value, test: str) -> Any:
+def _passing_step(register: Value, test: str) -> Any:
     """Return a step which asserts that a cell passes the test. For `value = 5`, this is a read of 5."""
     predicate = predicate_of(test)
     match predicate and predicate.of_value:
@@ -129,6 +137,6 @@ def _passed(register: Value, test: str) -> Any:
     return EXISTS, register, test
 
 
-def _unjudged(condition: str) -> Any:
+def _uncheckable_scan(condition: str) -> Any:
     """A scan whose predicate the checker does not understand, so that the verdict cannot be valid."""
     return SCAN, (None, None, condition), ()

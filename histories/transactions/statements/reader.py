@@ -10,12 +10,12 @@ from splitbrain.errors import HistoryError
 from splitbrain.support.garbage_collection import without_collector
 
 from ...field_mapping import NO_OPTIONS, Options, UnsupportedChoice
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...formats.vocabulary import operation
 from ...history import History
-from . import computed, fields, named_steps, questions, uncounted
+from . import ambiguities, computed, fields, named_steps, uncounted
 from .calls import first_field, statements_of
-from .log import Log, first_records, whole
+from .log import Log, first_records, read_log
 from .operations import operations_of
 from .other_fields import account_for_others
 from .sessions import transactions_of
@@ -26,7 +26,7 @@ _NO_BOUNDARIES: Final = "the file has no `begin` and no `commit`, so each statem
 _UNRECORDED: Final = UnsupportedChoice(
     "in transactions that the log lacks", "record each begin, commit and rollback too"
 )
-_OF_TRANSACTIONS: Final = (
+_TRANSACTION_SIGNS: Final = (
     r"(?i)\bfor (?:no key |key )?(?:update|share)\b|in share mode|^\s*savepoint\b"
     r"|could not serialize|serialization.?failure|deadlock|transaction is aborted|\b40001$"
 )
@@ -37,14 +37,16 @@ _NO_TIMES: Final = "the file has no statement start or end times, so statements 
 def read(name: str, data: bytes, options: Options) -> History | None:
     """Read a statement log, or return None if the file is not one. Raises HistoryError."""
     first = first_records(data)
-    builder = fields.first_draft(first, options)
+    builder = fields.preliminary_mapping(first, options)
     f = first_field(builder, "f")
     kinds = {fields.kind_of(record.get(f), options) for record in first.records}
-    is_sure = not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_only_sql(first, builder) or builder.is_given("txn")
-    if kinds.isdisjoint(STEPS) or not (is_sure or builder.having("txn")):
+    is_sure = (
+        not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_only_sql(first, builder) or builder.is_user_specified("txn")
+    )
+    if kinds.isdisjoint(STEPS) or not (is_sure or builder.fields_for("txn")):
         return None
     with without_collector():
-        log = whole(name, data, first)
+        log = read_log(name, data, first)
         if is_sure:
             return _history(log, options)
         try:
@@ -55,7 +57,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
 
 def _has_groups(log: Log, builder: MappingBuilder) -> bool:
     """Return whether several statements share a transaction id."""
-    statements, _ = statements_of(log, fields.draft_of(log, builder.options))
+    statements, _ = statements_of(log, fields.infer_mapping(log, builder.options))
     ids = [(statement.session, statement.txn) for statement in statements if statement.txn is not None]
     return len({*ids}) < len(ids)
 
@@ -64,7 +66,7 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     """Build the history. The `more` options override `options`."""
     options = {**options, **more}
     with without_collector():
-        builder = _draft(log, options)
+        builder = _mapping_builder(log, options)
         statements, labels = statements_of(log, builder)
         warnings = [
             *log.warnings,
@@ -73,38 +75,38 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
         ]
         unchecked_reason = _add_steps(statements, log, builder)
         transactions = transactions_of(statements, builder, log.path)
-        uncounted.settle(transactions, builder, log.path)
-        computed.settle(transactions, builder)
+        uncounted.resolve_changes(transactions, builder, log.path)
+        computed.resolve_placeholders(transactions, builder)
         operations, clients = operations_of(transactions, builder)
 
-    if builder.having("txn") and not any(statement.kind in (BEGIN, COMMIT) for statement in statements):
+    if builder.fields_for("txn") and not any(statement.kind in (BEGIN, COMMIT) for statement in statements):
         warnings.append(_NO_ENDS)
-    if not builder.having("txn"):
-        warnings += _doubt_autocommit(statements, builder, log.path)
+    if not builder.fields_for("txn"):
+        warnings += _ask_about_autocommit(statements, builder, log.path)
     if labels.times == "none":
         warnings.append(_NO_TIMES)
 
-    mapping = builder.reading()
+    mapping = builder.build()
     labels = replace(labels, clients=tuple(clients))
     empty = History(warnings=(*warnings, *map(str, mapping.questions)), coarse=True, labels=labels)
     history = empty.with_operations(operations).with_source(reading=mapping, unjudged=unchecked_reason)
     return history.with_reader(partial(_history, log, options)) if mapping.questions else history
 
 
-def _doubt_autocommit(statements: list[Statement], builder: MappingBuilder, path: str) -> list[str]:
+def _ask_about_autocommit(statements: list[Statement], builder: MappingBuilder, path: str) -> list[str]:
     """Return a warning if the log has no `begin` or `commit`, and ask if it has signs of transactions.
 
     Django's `execute_wrapper`, for example, records neither.
     """
-    ambiguity = questions.AUTOCOMMIT
+    ambiguity = ambiguities.AUTOCOMMIT
     if any(
         statement.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for statement in statements
-    ) or ambiguity.given(builder):
+    ) or ambiguity.user_choice(builder):
         return []
-    if ambiguity.given(builder) is False:
+    if ambiguity.user_choice(builder) is False:
         raise HistoryError(f"the log does not show where transactions end: {_UNRECORDED.advice}", path)
     if any(
-        re.search(_OF_TRANSACTIONS, text)
+        re.search(_TRANSACTION_SIGNS, text)
         for text in {f"{statement.text} {statement.error}" for statement in statements}
     ):
         builder.ask(ambiguity.subject, {ambiguity.yes: {("answers", ambiguity.name): "true"}}, _UNRECORDED)
@@ -121,11 +123,11 @@ def _add_steps(statements: list[Statement], log: Log, builder: MappingBuilder) -
     return sql_steps.add_steps(statements, builder, log.path)
 
 
-def _draft(log: Log, options: Options) -> MappingBuilder:
+def _mapping_builder(log: Log, options: Options) -> MappingBuilder:
     """Infer the field mapping, and record the user's choices even for questions that this log does not raise."""
-    builder = fields.draft_of(log, options)
-    for ambiguity in questions.ALL:
-        ambiguity.given(builder)
+    builder = fields.infer_mapping(log, options)
+    for ambiguity in ambiguities.ALL:
+        ambiguity.user_choice(builder)
     if renamed := {name: kind for (flag, name), kind in options.items() if flag == "f"}:
         names = {name for name in log.values(first_field(builder, "f")) if isinstance(name, str)}
         starts = {name for name, kind in renamed.items() if kind == "none"}

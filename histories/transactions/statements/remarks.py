@@ -7,13 +7,13 @@ from functools import lru_cache
 from typing import Final
 
 from ...formats.error_texts import is_lost
-from ...formats.field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, candidate_meanings, stem
+from ...formats.field_names import CONTEXT_FIELDS, IGNORABLE_FIELDS, candidate_meanings, stem
 from ...formats.mapping.cells import failure_in
 from ...formats.parsers.lines import Record
 from ...formats.vocabulary import REFUSED, is_blank, known_meaning, rollback_scope
 from .statement import BEGIN, COMMIT, Statement
 
-FEW: Final = 8
+MAX_CATEGORIES: Final = 8
 """A field with more different values than this measures or numbers something, and holds no outcomes or tables."""
 
 
@@ -26,7 +26,9 @@ class Remarks:
     def __init__(self, field: str, statements: Sequence[Statement], has_succeeded: Callable[[Record], bool]) -> None:
         self.field = field
         responses = [(statement.kind, statement.response) for statement in statements if statement.response]
-        self.usual = {self._form(record) for kind, record in responses if kind == BEGIN or has_succeeded(record)}
+        self.success_forms = {
+            self._form(record) for kind, record in responses if kind == BEGIN or has_succeeded(record)
+        }
 
         forms: dict[str, Counter[str]] = defaultdict(Counter)
         for kind, record in responses:
@@ -34,38 +36,42 @@ class Remarks:
         everywhere = sum(forms.values(), Counter())
         on_commits = forms[COMMIT]
         if len(everywhere) == 1:
-            self.usual |= everywhere.keys()
-        elif self.usual - {""} or "" not in everywhere:  # the recorder has texts for successes, perhaps one per kind
+            self.success_forms |= everywhere.keys()
+        elif (
+            self.success_forms - {""} or "" not in everywhere
+        ):  # the recorder has texts for successes, perhaps one per kind
             majority_forms = (
                 form for counts in forms.values() for form, count in counts.items() if 2 * count > counts.total()
             )
-            self.usual.update(form for form in majority_forms if not tells_of_trouble(form))
+            self.success_forms.update(form for form in majority_forms if not reports_failure(form))
 
         is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
-        is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CIRCUMSTANCES
-        self.has_words = is_message and (len(self.usual) <= FEW or 1 < len(on_commits) <= FEW)
+        is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CONTEXT_FIELDS
+        self.may_hold_statuses = is_message and (
+            len(self.success_forms) <= MAX_CATEGORIES or 1 < len(on_commits) <= MAX_CATEGORIES
+        )
         """Whether an unrecognized text may be a status."""
 
-    def doubtful(self, record: Record) -> str | None:
+    def possible_failure(self, record: Record) -> str | None:
         """The text of a record, if it may report a failure."""
         text = record.get(self.field)
         if not isinstance(text, str) or is_blank(text):
             return None
-        if self._form(record) in self.usual and not rollback_scope(text):
+        if self._form(record) in self.success_forms and not rollback_scope(text):
             return None
-        return text if tells_of_trouble(text) or (self.has_words and known_meaning(text) != "ok") else None
+        return text if reports_failure(text) or (self.may_hold_statuses and known_meaning(text) != "ok") else None
 
     def _form(self, record: Record) -> str:
         return _without_numbers(text) if isinstance(text := record.get(self.field), str) else ""
 
 
-def tells_of_trouble(text: object) -> bool:
+def reports_failure(text: object) -> bool:
     """Whether the value is a text with a known word for a failure."""
-    return isinstance(text, str) and _tells_of_trouble(text)
+    return isinstance(text, str) and _text_reports_failure(text)
 
 
 @lru_cache(4096)
-def _tells_of_trouble(text: str) -> bool:
+def _text_reports_failure(text: str) -> bool:
     return bool(rollback_scope(text) or re.search(REFUSED, text) or failure_in(text) or is_lost(text))
 
 

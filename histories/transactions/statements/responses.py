@@ -14,8 +14,8 @@ from msgspec import Struct
 
 from ...field_mapping import ALL, option_token
 from ...formats.error_texts import is_lost, text_of_error
-from ...formats.inference.draft import MappingBuilder
-from ...formats.inference.errors import DoubtfulErrors, answers_in
+from ...formats.inference.builder import MappingBuilder
+from ...formats.inference.errors import AmbiguousErrors, definite_meanings
 from ...formats.inference.hints import is_negative
 from ...formats.parsers.forms import value_of
 from ...formats.parsers.lines import Record
@@ -32,10 +32,10 @@ from ...formats.vocabulary import (
 )
 from ...operation import Outcome
 from ..columns import DELETE, SCAN
-from .remarks import Remarks, tells_of_trouble
+from .remarks import Remarks, reports_failure
 from .statement import BEGIN, COMMIT, ENDS, READ, STEPS, Statement
 
-WORDS: Final = 4
+MAX_SEPARATE_TOKENS: Final = 4
 """The number of unknown tokens that get separate questions. All further ones share one."""
 
 
@@ -46,25 +46,25 @@ class StatementResult(Struct, gc=False):
     result: Any = None
 
 
-class Answers:
+class ResponseReader:
     """Interprets the responses in a log. A `written` string is a value, even if it looks like a status."""
 
     def __init__(self, builder: MappingBuilder, statements: Sequence[Statement], written: Collection[Any]) -> None:
         self.builder = builder
         self.written = written
-        self.errors = builder.having("error")
-        self.counts = builder.having("rows")
-        self.outcomes = builder.having("outcome", "type")
-        self.outputs = builder.having("output")
-        self.results = builder.having("value", "output")
+        self.error_fields = builder.fields_for("error")
+        self.count_fields = builder.fields_for("rows")
+        self.outcome_fields = builder.fields_for("outcome", "type")
+        self.output_fields = builder.fields_for("output")
+        self.result_fields = builder.fields_for("value", "output")
         commits = (statement.response for statement in statements if statement.kind == COMMIT and statement.response)
-        self.codes = {code for record in commits for f in self.results if type(code := record.get(f)) is int}
+        self.codes = {code for record in commits for f in self.result_fields if type(code := record.get(f)) is int}
         """The integers that commits returned."""
         self.has_texts = str in map(type, written)
         self.meanings: dict[tuple[Any, ...], str] = {}
-        self.asked: set[str] = set()
-        self.doubtful = DoubtfulErrors(builder)
-        self.remarks = [Remarks(field, statements, self._has_succeeded) for field in builder.having("remark")]
+        self.ambiguous_tokens: set[str] = set()
+        self.ambiguous_errors = AmbiguousErrors(builder)
+        self.remarks = [Remarks(field, statements, self._has_succeeded) for field in builder.fields_for("remark")]
 
     def read(self, statement: Statement, *, has_input: bool = False) -> StatementResult:
         """Return the statement's result, and set its outcome and error.
@@ -78,13 +78,13 @@ class Answers:
             statement.outcome = "info"
             return result
 
-        tokens = [("error", _text(value)) for field in self.errors if (value := record.get(field))]
-        tokens += [("outcome", value) for field in self.outcomes if (value := record.get(field)) is not None]
-        result_fields = self.outputs if has_input else self.results
+        tokens = [("error", _text(value)) for field in self.error_fields if (value := record.get(field))]
+        tokens += [("outcome", value) for field in self.outcome_fields if (value := record.get(field)) is not None]
+        result_fields = self.output_fields if has_input else self.result_fields
         for field in result_fields:
             if (value := record.get(field)) is not None and not (has_input and value in self._inputs(statement)):
                 self._take(decoded(value), kind, result, tokens)
-        for field in self.counts:
+        for field in self.count_fields:
             if type(value := record.get(field)) is int:
                 result.count = value if value >= 0 else result.count  # drivers give -1 where they do not count
             elif value is not None:
@@ -93,30 +93,33 @@ class Answers:
         if tokens:
             self._conclude(statement, result, tokens)
         if self.remarks and statement.outcome != "fail" and kind in (*STEPS, COMMIT):
-            texts = [text for remarks in self.remarks if (text := remarks.doubtful(record))]
+            texts = [text for remarks in self.remarks if (text := remarks.possible_failure(record))]
             known = [text for text in texts if rollback_scope(text)]  # beside these, `level=error` adds nothing
             self._conclude(statement, result, [*tokens, *(("note", text) for text in known or texts)])
         return result
 
     def ask(self) -> None:
         """Ask about the errors that may be definite results. Call this after reading all statements."""
-        self.doubtful.ask()
+        self.ambiguous_errors.ask()
 
     def has_error(self, statement: Statement) -> bool:
         """Return whether the statement has an error, including a known database error in another field."""
         record = statement.response or {}
-        words = (record.get(field) for field in (*self.outcomes, *self.results, *self.builder.having("remark")))
-        return any(map(record.get, self.errors)) or any(
+        words = (
+            record.get(field)
+            for field in (*self.outcome_fields, *self.result_fields, *self.builder.fields_for("remark"))
+        )
+        return any(map(record.get, self.error_fields)) or any(
             isinstance(word, str) and rollback_scope(word) for word in words
         )
 
     def _has_succeeded(self, record: Record) -> bool:
         """Return whether the record has rows, or a positive count."""
-        cells = (decoded(record.get(field)) for field in (*self.counts, *self.results))
+        cells = (decoded(record.get(field)) for field in (*self.count_fields, *self.result_fields))
         return any((type(cell) is int and cell > 0) or (type(cell) is list and cell) for cell in cells)
 
     def _inputs(self, statement: Statement) -> list[Any]:
-        return [statement.request.get(field) for field in self.builder.having("input", "value")]
+        return [statement.request.get(field) for field in self.builder.fields_for("input", "value")]
 
     def _take(self, value: Any, kind: str, result: StatementResult, tokens: list[tuple[str, Any]]) -> None:
         """Store one cell as the result, as the row count, or as a (source, value) entry of `tokens`."""
@@ -139,7 +142,7 @@ class Answers:
         """Derive the outcome and the row count from the tokens. A timeout or lost connection overrides a rejection."""
         failures: dict[str, str] = {}
         for source, value in tokens:
-            is_remark = source in ("error", "note") and self._is_answered(statement.kind, result, tokens)
+            is_remark = source in ("error", "note") and self._has_result(statement.kind, result, tokens)
             meaning = self._meaning("remark" if is_remark else source, statement.kind, value_of(value))
             if meaning in ("fail", "info"):
                 is_open = meaning == "info" and _is_unsure(str(value))
@@ -154,7 +157,7 @@ class Answers:
             statement.outcome = outcome
             statement.error = ": ".join(failures)
 
-    def _is_answered(self, kind: str, result: StatementResult, tokens: Sequence[tuple[str, Any]]) -> bool:
+    def _has_result(self, kind: str, result: StatementResult, tokens: Sequence[tuple[str, Any]]) -> bool:
         """Whether the log has rows, a count or a word for success. Recorders also write `[]` and 0 after an error."""
         words = (value for source, value in tokens if source != "error" and isinstance(value, str))
         return bool(result.result or result.count) or any(_known(word, kind) == "ok" for word in words)
@@ -167,42 +170,44 @@ class Answers:
         """
         key = source, kind, type(value), value
         if key not in self.meanings:
-            self.meanings[key] = self._decided(source, kind, value)
+            self.meanings[key] = self._decide_meaning(source, kind, value)
         return self.meanings[key]
 
-    def _decided(self, source: str, kind: str, value: Any) -> str:
+    def _decide_meaning(self, source: str, kind: str, value: Any) -> str:
         f = kind
         if kind in STEPS:
             f = "read" if kind in (READ, SCAN) else "write"
         token = option_token(value)
-        if user_meaning := self.builder.given_meaning(f, token):
+        if user_meaning := self.builder.user_meaning(f, token):
             self.builder.outcomes.setdefault(f, {})[token] = user_meaning
             return user_meaning
 
         if source == "remark":
-            meanings = self._of_remark(kind, value)
+            meanings = self._remark_meanings(kind, value)
         elif source == "note":
-            meanings = self._of_note(kind, value)
+            meanings = self._note_meanings(kind, value)
         else:
-            meanings = self._of_read(kind, value) if source == "read" else self._of_word(source, kind, value)
+            meanings = (
+                self._read_meanings(kind, value) if source == "read" else self._status_meanings(source, kind, value)
+            )
 
         if len(meanings) == 1:
             return meanings[0]
         if meanings[0] == "info" and {*meanings} <= {"info", "fail", "absent"}:
-            return self.doubtful.decide(f, token, meanings)
-        if token not in self.asked and len(self.asked) >= WORDS:
-            return self.builder.given_meaning(f, ALL) or self.builder.meaning(ALL, meanings, f)
-        self.asked.add(token)
-        return self.builder.meaning(token, meanings, "" if isinstance(value, str) and source != "remark" else f)
+            return self.ambiguous_errors.decide(f, token, meanings)
+        if token not in self.ambiguous_tokens and len(self.ambiguous_tokens) >= MAX_SEPARATE_TOKENS:
+            return self.builder.user_meaning(f, ALL) or self.builder.choose_meaning(ALL, meanings, f)
+        self.ambiguous_tokens.add(token)
+        return self.builder.choose_meaning(token, meanings, "" if isinstance(value, str) and source != "remark" else f)
 
-    def _of_read(self, kind: str, value: Any) -> Sequence[str]:
+    def _read_meanings(self, kind: str, value: Any) -> Sequence[str]:
         """The meanings that a word may have where the rows or the value of a read should be."""
         if value in self.written or (isinstance(value, str) and re.fullmatch(r"-?[\d.]+", value)):
             return ("value",)
         if not isinstance(value, str):
             return ("value",) if value is True else ("value", "null")
         known = _known(value, kind)
-        if known == "info" and (re.search(MAYBE_NO_ROWS, value) or answers_in(value, "read")):
+        if known == "info" and (re.search(MAYBE_NO_ROWS, value) or definite_meanings(value, "read")):
             return ("info", "null")
         if known in ("fail", "info", "absent", "null") or count_in(value) is not None:
             return (known or "ok",)
@@ -210,22 +215,22 @@ class Answers:
             return ("null", "info", "value")
         return ("value",) if self.has_texts and kind == READ else ("value", "null")
 
-    def _of_remark(self, kind: str, value: Any) -> Sequence[str]:
+    def _remark_meanings(self, kind: str, value: Any) -> Sequence[str]:
         """Return the possible meanings of an error that comes with a result. It may be from an earlier statement."""
-        meanings = self._of_word("error", kind, value)
+        meanings = self._status_meanings("error", kind, value)
         if _is_notice(value):
             return meanings[:1]
         is_settled = rollback_scope(str(value)) or "ok" in meanings or {*meanings}.isdisjoint(("info", "fail"))
         return meanings if is_settled else (*meanings, "ok")
 
-    def _of_note(self, kind: str, text: str) -> Sequence[str]:
+    def _note_meanings(self, kind: str, text: str) -> Sequence[str]:
         """Return the possible meanings of a message. Only a known engine's error is definitely a failure."""
-        meanings = self._of_word("error", kind, text)
+        meanings = self._status_meanings("error", kind, text)
         if rollback_scope(text) or "ok" in meanings:
             return meanings
-        return (*meanings, "ok") if tells_of_trouble(text) else ("ok", *meanings)
+        return (*meanings, "ok") if reports_failure(text) else ("ok", *meanings)
 
-    def _of_word(self, source: str, kind: str, value: Any) -> Sequence[str]:
+    def _status_meanings(self, source: str, kind: str, value: Any) -> Sequence[str]:
         """The meanings that an error, an outcome, or the result of a change or of a commit may have."""
         # For a begin or a rollback, the surrounding statements say more than the response.
         if kind not in (*STEPS, COMMIT):
@@ -246,7 +251,7 @@ class Answers:
         if known in (None, "info") and kind in STEPS and re.search(MAYBE_NO_ROWS, str(value)):
             return ("info", "fail", "absent")
         if known == "info" or (source == "error" and (known is None or value is True)):
-            return ("info", *answers_in(value, "read" if kind in (READ, SCAN) else "txn"))
+            return ("info", *definite_meanings(value, "read" if kind in (READ, SCAN) else "txn"))
         if known is not None:
             return (known,)
         return ("info", "fail") if is_negative(value) else ("info", "ok", "fail")
@@ -256,7 +261,7 @@ class Answers:
         if code == 0:
             return 1 not in self.codes
         is_count = self.codes == {code} and abs(code) == 1
-        is_version = code > 0 and len(self.codes) > WORDS
+        is_version = code > 0 and len(self.codes) > MAX_SEPARATE_TOKENS
         return source == "result" and (is_count or is_version)
 
 

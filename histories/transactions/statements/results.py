@@ -8,44 +8,46 @@ from typing import Any, Final
 from splitbrain.errors import HistoryError
 
 from ...field_mapping import UnsupportedChoice
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ..predicates import NULL
+from .ambiguities import ROWS_REORDERED
 from .column_types import (
     OTHER,
     as_number,
     ascends,
+    converter_for,
     is_mixed,
     is_printed_object,
     is_structured,
-    loosely,
-    one_type,
+    loose_form,
     require_digits,
     stored_forms,
     undeclared_kind,
 )
 from .execution import Execution
 from .query import SELECT, STAR, Formula, Query
-from .questions import ROWS_REORDERED
 from .statement import ErrorLocation
 from .table import Row
 
-_CELLS: Final = frozenset((int, float, str, bool))
+_CELL_TYPES: Final = frozenset((int, float, str, bool))
 
 
 def read_result(execution: Execution, builder: MappingBuilder) -> None:
     """Set the rows of an execution, or its count if the result is one. Raises HistoryError."""
-    query, response = execution.query, execution.answer
+    query, response = execution.query, execution.response
     if execution.statement.outcome != "ok":
         return
-    if query.verb == SELECT and not builder.having("output", "value", "rows"):
+    if query.verb == SELECT and not builder.fields_for("output", "value", "rows"):
         raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
     if query.is_count:
         response.count = count_in(response.result)
         if response.count is None:
             raise HistoryError("the result of count(*) must be a number, such as [[2]]")
     elif query.verb != SELECT and not response.result:  # without `returning`, an empty list says nothing
-        execution.rows = [] if query.shown and response.result is not None and not response.count else None
-    elif not query.shown and (count := count_in(response.result)) is not None:  # DuckDB returns the count as a row.
+        execution.rows = [] if query.result_columns and response.result is not None and not response.count else None
+    elif (
+        not query.result_columns and (count := count_in(response.result)) is not None
+    ):  # DuckDB returns the count as a row.
         response.count = count
     else:
         execution.rows = rows = _rows(execution)
@@ -77,7 +79,7 @@ def unify_types(executions: Sequence[Execution]) -> None:
             raise HistoryError(
                 f"engines differ on how they compare the values in the column {name}: use values of its type"
             )
-        convert = one_type([*returned, *constants, defaults.get(name, NULL)], kind)
+        convert = converter_for([*returned, *constants, defaults.get(name, NULL)], kind)
         if convert is None:
             continue
 
@@ -91,7 +93,7 @@ def unify_types(executions: Sequence[Execution]) -> None:
     table.defaults = defaults
 
 
-def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation) -> None:
+def require_same_spelling(executions: Sequence[Execution], location: ErrorLocation) -> None:
     """Raise HistoryError for an unwritten result value that may be a written one, as reformatted by the engine."""
     table = executions[0].table
     has_fractions = any(float in map(type, execution.constants) for execution in executions)
@@ -120,25 +122,25 @@ def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation)
     printed = {name for name, value in written if is_printed_object(value)} if unwritten else set()
     for (name, value), execution in unwritten.items():
         kind = table.types.get(name) or (OTHER if is_structured(value) else None)
-        may_be_written = (kind == OTHER and value != NULL) or (name, loosely(value)) in loose_forms
+        may_be_written = (kind == OTHER and value != NULL) or (name, loose_form(value)) in loose_forms
         if name in printed or (may_be_written and table.begins_empty):
-            blame.statement = execution.statement
+            location.statement = execution.statement
             advice = "write the values of this column as the engine returns them"
             raise HistoryError(f"{value!r} in the column {name} may be another spelling of a written value: {advice}")
 
 
-def doubt_order(execution: Execution, builder: MappingBuilder) -> None:
+def ask_about_order(execution: Execution, builder: MappingBuilder) -> None:
     """Ask about rows that contradict `order by`. No isolation level covers this, so it cannot make a log invalid."""
     query = execution.query
     rows = execution.rows or ()
     cells = [row[query.order] for row in rows if query.order in row]
-    if isinstance(execution.answer.result, dict) or ascends(cells[::-1] if query.descends else cells):
+    if isinstance(execution.response.result, dict) or ascends(cells[::-1] if query.descends else cells):
         return
     ambiguity = ROWS_REORDERED
     why = f"the engine has sorted the rows of line {execution.statement.line} wrongly"
-    if ambiguity.given(builder) is False:
+    if ambiguity.user_choice(builder) is False:
         raise HistoryError(why)
-    if ambiguity.given(builder) is None:
+    if ambiguity.user_choice(builder) is None:
         choices = {ambiguity.yes: {("answers", ambiguity.name): "true"}}
         builder.ask(ambiguity.subject, choices, UnsupportedChoice(ambiguity.no, why, only_adds=True))
 
@@ -152,11 +154,11 @@ def count_in(result: Any) -> int | None:
 
 
 def _rows(execution: Execution) -> list[Row]:
-    result = execution.answer.result
+    result = execution.response.result
     query = execution.query
     columns = execution.table.columns
-    is_whole = query.shown in ((), (STAR,))
-    names, labels = (columns, columns) if is_whole else (query.shown, query.labels)
+    is_whole = query.result_columns in ((), (STAR,))
+    names, labels = (columns, columns) if is_whole else (query.result_columns, query.labels)
     if result is None:
         return []
     if type(result) is list and "" not in names:
@@ -177,7 +179,7 @@ def _rows(execution: Execution) -> list[Row]:
 
 
 def _is_plain(row: Any, width: int) -> bool:
-    return type(row) is list and len(row) == width and _CELLS.issuperset(map(type, row))
+    return type(row) is list and len(row) == width and _CELL_TYPES.issuperset(map(type, row))
 
 
 def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Execution) -> Row:
@@ -193,7 +195,7 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
             cells = [*cells.values()]
 
     if isinstance(cells, list | tuple) and len(cells) != len(names) and len(columns) == 2:
-        is_value = len(cells) == 1 and execution.query.where.places_of(execution.table.key) is not None
+        is_value = len(cells) == 1 and execution.query.where.key_indices(execution.table.key) is not None
         names = columns[1:] if is_value else columns  # the recorder has left out the key, or has added it
     if not isinstance(cells, list | tuple) or len(cells) != len(names):
         advice = "if a word means an empty result, pass --answers WORD=null"
@@ -201,10 +203,10 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
 
     row = dict(zip(names, cells, strict=True))
     row.pop("", None)
-    if not _CELLS.issuperset(map(type, cells)):
+    if not _CELL_TYPES.issuperset(map(type, cells)):
         row = {name: NULL if cell is None else cell for name, cell in row.items()}
         for name, cell in row.items():
-            if type(cell) not in _CELLS:
+            if type(cell) not in _CELL_TYPES:
                 raise HistoryError(
                     f"a cell of this result is a list or an object: use numbers and strings in the column {name}"
                 )
@@ -225,6 +227,6 @@ def _require_all_rows(execution: Execution, rows: int) -> None:
 def _columns_of_constants(query: Query, columns: Sequence[str]) -> list[tuple[int, str]]:
     """The index of each constant that is written to a column or compared with one, and that column."""
     terms = [*query.assigned.items()]
-    terms += (cell for row in query.inserted for cell in zip(query.named or columns, row, strict=False))
+    terms += (cell for row in query.inserted for cell in zip(query.insert_columns or columns, row, strict=False))
     operands = ((term.operand if isinstance(term, Formula) else term, name) for name, term in terms)
     return [*query.where.compared.items(), *((index, name) for index, name in operands if type(index) is int)]

@@ -16,10 +16,10 @@ from .table import Table
 KEYS: Final = ("id", "key", "k")
 """The column names that are assumed to be the key if the log has no `create table`, most reliable first."""
 
-_CREATE: Final = "begin the log with its `create table`"
+_CREATE_ADVICE: Final = "begin the log with its `create table`"
 
 
-def table_of(definition: Definition | None, executions: Sequence[Execution], blame: ErrorLocation) -> Table:
+def table_of(definition: Definition | None, executions: Sequence[Execution], location: ErrorLocation) -> Table:
     """Build the table for these executions. Raises HistoryError if a column that they name cannot be located."""
     first_use: dict[Query, Execution] = {}
     for execution in executions:
@@ -35,9 +35,9 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], bla
         table = Table(name, columns, _undeclared_key(columns[:1], executions) if len(columns) == 1 else columns[:1])
 
     for query, execution in first_use.items():
-        blame.statement = execution.statement
+        location.statement = execution.statement
         if unknown := [column for column in query.names if column not in table.columns]:
-            why = "its `create table` lacks it" if definition else _CREATE
+            why = "its `create table` lacks it" if definition else _CREATE_ADVICE
             raise HistoryError(f"the position of the column {unknown[0]} in the table {name} is not known: {why}")
     return table
 
@@ -59,15 +59,15 @@ class _Usage:
         starred = [
             row
             for execution in executions
-            if execution.query.shown == (STAR,)
-            for row in _listed(execution.answer.result)
+            if execution.query.result_columns == (STAR,)
+            for row in _result_rows(execution.response.result)
         ]
         names = [name for query in queries for name in (*query.names, query.order) if name]
         labels = dict.fromkeys(name for row in starred if isinstance(row, dict) for name in row)
         self.names = [*dict.fromkeys((*names, *(str(name).lower() for name in labels)))]
-        self.lists = [row for row in starred if not isinstance(row, dict)]
+        self.unnamed_rows = [row for row in starred if not isinstance(row, dict)]
         """The rows of `select *` whose cells have no names."""
-        self.widths = {len(row) for query in queries if not query.named for row in query.inserted}
+        self.insert_widths = {len(row) for query in queries if not query.insert_columns for row in query.inserted}
 
     def columns(self) -> tuple[str, ...]:
         """Return the column names in table order, key first.
@@ -75,21 +75,23 @@ class _Usage:
         A column that cannot be matched to a name gets its number.
         """
         key = self._key()
-        if key and not self.widths and not self.lists:
+        if key and not self.insert_widths and not self.unnamed_rows:
             others = [name for name in self.names if name != key]
-            if not others and any(query.shown == (STAR,) for query in self.queries):
+            if not others and any(query.result_columns == (STAR,) for query in self.queries):
                 return key, "2"
             return key, *others
 
-        width = max(self.widths, default=0) or max(len(self.names), *map(len, self.lists[:1]), 1 if self.lists else 2)
-        is_usual = width <= 2 and not any(key in query.named[1:] for query in self.queries)
-        if key and not is_usual and 0 not in self._places(key, [*range(width)]):
+        width = max(self.insert_widths, default=0) or max(
+            len(self.names), *map(len, self.unnamed_rows[:1]), 1 if self.unnamed_rows else 2
+        )
+        is_usual = width <= 2 and not any(key in query.insert_columns[1:] for query in self.queries)
+        if key and not is_usual and 0 not in self._likely_positions(key, [*range(width)]):
             return tuple(map(str, range(1, width + 1)))
 
         # Locate each column by its values. One remaining name gets the one remaining position.
         columns = {0: key} if key else {}
         for name in self.names:
-            positions = [] if name == key else self._places(name, [*range(bool(key), width)])
+            positions = [] if name == key else self._likely_positions(name, [*range(bool(key), width)])
             if len(positions) == 1:
                 columns.setdefault(positions[0], name)
         names = [n for n in self.names if n not in columns.values()]
@@ -100,18 +102,28 @@ class _Usage:
 
     def _key(self) -> str | None:
         """Guess the key column: a conventional name, one that an insert leaves to the engine, or an insert's first."""
-        inserts = [query for query in self.queries if query.named]
-        chosen = [query.shown[0] for query in inserts if query.shown and query.shown[0] not in (STAR, *query.named)]
-        candidates = [*(name for name in KEYS if name in self.names), *chosen, *(query.named[0] for query in inserts)]
-        if not candidates and not self.widths and not self.lists:  # No statement uses columns by position.
+        inserts = [query for query in self.queries if query.insert_columns]
+        chosen = [
+            query.result_columns[0]
+            for query in inserts
+            if query.result_columns and query.result_columns[0] not in (STAR, *query.insert_columns)
+        ]
+        candidates = [
+            *(name for name in KEYS if name in self.names),
+            *chosen,
+            *(query.insert_columns[0] for query in inserts),
+        ]
+        if (
+            not candidates and not self.insert_widths and not self.unnamed_rows
+        ):  # No statement uses columns by position.
             assigned = {name for query in self.queries for name in query.assigned}
             candidates = [
                 name for query in self.queries for name in query.where.listed if name not in {*assigned, *VALUES}
             ]
-            candidates += [query.shown[0] for query in self.queries if len(query.shown) > 1]
+            candidates += [query.result_columns[0] for query in self.queries if len(query.result_columns) > 1]
         return next(iter(candidates), None)
 
-    def _places(self, name: str, positions: list[int]) -> list[int]:
+    def _likely_positions(self, name: str, positions: list[int]) -> list[int]:
         """Narrow a column's possible positions to the ones that share the most values with it."""
         is_assigned = any(name in query.assigned for query in self.queries)
         is_lookup_column = any(name in query.where.listed for query in self.queries)
@@ -124,7 +136,11 @@ class _Usage:
             values[column].add(as_number(value) if isinstance(value, str | int | float) else None)
         shared = {position: len(values[name] & values[position]) for position in positions}
         best = [position for position in positions if shared[position] == max(shared.values())]
-        in_lists = (q.named.index(name) for q in self.queries if name in q.named and len(q.named) == positions[-1] + 1)
+        in_lists = (
+            q.insert_columns.index(name)
+            for q in self.queries
+            if name in q.insert_columns and len(q.insert_columns) == positions[-1] + 1
+        )
         return [position for position in in_lists if position in best][:1] or best
 
     def _cells(self) -> Iterator[tuple[str | int, Any]]:
@@ -134,20 +150,20 @@ class _Usage:
             terms = [*query.assigned.items(), *((name, at) for at, name in query.where.compared.items())]
             if query.verb == INSERT:
                 for row in query.inserted:
-                    terms += zip(query.named or range(len(row)), row, strict=False)  # type: ignore[arg-type]
+                    terms += zip(query.insert_columns or range(len(row)), row, strict=False)  # type: ignore[arg-type]
             yield from ((column, execution.constants[term]) for column, term in terms if type(term) is int)
-            if not query.shown:
+            if not query.result_columns:
                 continue
-            for result_row in _listed(execution.answer.result):
+            for result_row in _result_rows(execution.response.result):
                 if isinstance(result_row, dict):
                     yield from ((str(label).lower(), value) for label, value in result_row.items())
-                elif query.shown == (STAR,):
+                elif query.result_columns == (STAR,):
                     yield from enumerate(result_row)
                 else:
-                    yield from zip(query.shown, result_row, strict=False)
+                    yield from zip(query.result_columns, result_row, strict=False)
 
 
-def _listed(result: Any) -> Sequence[Any]:
+def _result_rows(result: Any) -> Sequence[Any]:
     """Return the result's rows if it clearly has rows. A single object may instead map keys to values."""
     if isinstance(result, dict):
         return [result] if any(str(name).lower() in (*KEYS, *VALUES) for name in result) else ()

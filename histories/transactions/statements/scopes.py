@@ -13,12 +13,14 @@ from .sql import without_comments
 from .sql_parser import definition_of
 from .statement import RESET, SETTING, ErrorLocation, Statement
 
-_CHOICE: Final = re.compile(r"(?i)\s*(?:use\b|set\s+(?:\w+\s+)?(?:search_path|schema|database)\s*(?:=|to\b))\W*(\w+)")
+_SCHEMA_SELECTION: Final = re.compile(
+    r"(?i)\s*(?:use\b|set\s+(?:\w+\s+)?(?:search_path|schema|database)\s*(?:=|to\b))\W*(\w+)"
+)
 _TEMPORARY: Final = re.compile(r"(?i)\s*create\s[\w\s]*?\btemp(?:orary)?\s+table\b")
 
 
 def require_one_scope(
-    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: ErrorLocation
+    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], location: ErrorLocation
 ) -> None:
     """Raise HistoryError if statements with the same table name may have used different tables.
 
@@ -27,7 +29,7 @@ def require_one_scope(
     """
     settings = (statement for statement in statements if statement.kind in (SETTING, RESET))
     texts = {id(setting): without_comments(setting.text) for setting in settings}
-    if not any(_CHOICE.match(text) or _TEMPORARY.match(text) for text in texts.values()):
+    if not any(_SCHEMA_SELECTION.match(text) or _TEMPORARY.match(text) for text in texts.values()):
         return
 
     tables = {id(execution.statement): name for name, own in by_table.items() if "." not in name for execution in own}
@@ -37,7 +39,7 @@ def require_one_scope(
     scopes: dict[str, set[object]] = defaultdict(set)
     for statement in statements:
         text = texts.get(id(statement), "")
-        if choice := _CHOICE.match(text):
+        if choice := _SCHEMA_SELECTION.match(text):
             schemas[statement.session] = choice[1].lower()
         elif text and (definition := definition_of(text)):
             created[definition.table.rpartition(".")[2]] += 1
@@ -47,7 +49,7 @@ def require_one_scope(
             is_temporary = (statement.session, name) in temporary
             scopes[name].add(("temporary", statement.session) if is_temporary else schemas.get(statement.session))
             if len(scopes[name] if created[name] > 1 else scopes[name] - {None}) > 1:
-                blame.statement = statement
+                location.statement = statement
                 why = "it is temporary" if is_temporary else "the schema or the session differs"
                 advice = "use a unique name for each table"
                 raise HistoryError(f"{name} may refer to a different table than before, because {why}: {advice}")

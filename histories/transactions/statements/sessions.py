@@ -12,17 +12,17 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...formats.vocabulary import rollback_scope
 from ...operation import Outcome, Value
 from ..columns import SCAN
 from ..step_lists import QUERIES
 from . import sql
-from .failed_commits import commits_that_end_nothing
-from .questions import AUTOCOMMIT, AUTOCOMMIT_SESSIONS, BEGIN_COMMITS, BEGIN_ENDS, ERRORS_ABORT, SELECT_BEGINS
+from .ambiguities import AUTOCOMMIT, AUTOCOMMIT_SESSIONS, BEGIN_COMMITS, BEGIN_ENDS, ERRORS_ABORT, SELECT_BEGINS
+from .failed_commits import non_final_commits
 from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, ROLLBACK, STEPS, Statement
 
-_REACHES: Final = ("statement", None, "until the end", "transaction")
+_ROLLBACK_SCOPES: Final = ("statement", None, "until the end", "transaction")
 """The rollback scopes of errors (see `rollback_scope`), narrowest first."""
 
 _NOT_SQLITE: Final = re.compile(r"(?i)%s\b|%\(|\$\d|\bfor (?:update|share)\b|^\s*set\s")
@@ -64,8 +64,8 @@ class _Sessions:
         )
         # Otherwise, each session may number its transactions independently.
         self.are_ids_global = self.has_commits and max(ends.values()) == 1
-        self.retried = commits_that_end_nothing(statements, builder)
-        self.ending = {statement.session for statement in statements if statement.kind in ENDS}
+        self.retried = non_final_commits(statements, builder)
+        self.sessions_with_ends = {statement.session for statement in statements if statement.kind in ENDS}
         """The sessions that have a commit or a rollback."""
 
         self.running: dict[_Owner, list[Statement]] = {}
@@ -74,8 +74,8 @@ class _Sessions:
         """The sessions that have set `autocommit`."""
 
     @cached_property
-    def may_be_of_sqlite(self) -> bool:
-        return _may_be_of_sqlite(self.statements)
+    def may_be_sqlite(self) -> bool:
+        return _may_be_sqlite(self.statements)
 
     def transactions(self) -> Iterator[Transaction]:
         for statement in self.statements:
@@ -83,13 +83,13 @@ class _Sessions:
                 yield from self._without_begin(self.loose.pop(statement.session, []))
                 self.autocommit[statement.session] = statement.kind == AUTOCOMMIT_ON
             elif statement.kind in STEPS or statement.kind == BEGIN or statement.kind in ENDS:
-                yield from self._after(statement)
+                yield from self._process(statement)
         for group in self.running.values():
             yield from self._split(group)
         for group in self.loose.values():
             yield from self._without_begin(group)
 
-    def _after(self, statement: Statement) -> Iterator[Transaction]:
+    def _process(self, statement: Statement) -> Iterator[Transaction]:
         """Process a statement, and yield the transactions that it completes."""
         owner = self._owner(statement)
         session = statement.session
@@ -117,7 +117,7 @@ class _Sessions:
             if is_last:
                 yield from self._split(self.running.pop(owner))
         elif self.has_ids:
-            yield from _alone([statement])
+            yield from _autocommitted([statement])
         else:
             self.loose.setdefault(session, []).append(statement)
             if is_last:
@@ -139,26 +139,26 @@ class _Sessions:
         """Group statements that no `begin` precedes. They form one transaction, unless they are autocommitted."""
         if not any(statement.kind in STEPS for statement in group):
             return
-        alone = len(group) if self._commit_by_themselves(group) else self._selects_before_begin(group)
-        yield from _alone(group[:alone])
+        alone = len(group) if self._are_autocommitted(group) else self._selects_before_begin(group)
+        yield from _autocommitted(group[:alone])
         if any(statement.kind in STEPS for statement in group[alone:]):
             yield from self._split(group[alone:])
 
     def _selects_before_begin(self, group: Sequence[Statement]) -> int:
         """How many of these statements precede their transaction. Python's sqlite3 begins one at the first change."""
         selects = len([*takewhile(lambda statement: statement.kind == SCAN, group)])
-        return selects if selects and self.may_be_of_sqlite and not SELECT_BEGINS.ask(self.builder) else 0
+        return selects if selects and self.may_be_sqlite and not SELECT_BEGINS.ask(self.builder) else 0
 
-    def _commit_by_themselves(self, group: Sequence[Statement]) -> bool:
+    def _are_autocommitted(self, group: Sequence[Statement]) -> bool:
         """Whether these statements without a `begin` ran in autocommit mode."""
         if group[0].session in self.autocommit:
             return self.autocommit[group[0].session]
-        if AUTOCOMMIT.given(self.builder):
+        if AUTOCOMMIT.user_choice(self.builder):
             return True
         if group[-1].kind not in ENDS:
             if self.has_begins and not any(statement.kind == COMMIT for statement in group):
                 return True
-            is_setup = group[0].session not in self.ending and any(map(_writes, group))
+            is_setup = group[0].session not in self.sessions_with_ends and any(map(_writes, group))
             return not self.has_commits or (is_setup and AUTOCOMMIT_SESSIONS.ask(self.builder))
         if not self.has_begins:
             return False
@@ -178,7 +178,7 @@ class _Sessions:
             ):
                 error_scopes.append(rollback_scope(statement.error or ""))
             elif error_scopes and statement.kind != ROLLBACK:
-                if self._has_ended(max(error_scopes, key=_REACHES.index), statement):
+                if self._has_ended(max(error_scopes, key=_ROLLBACK_SCOPES.index), statement):
                     yield Transaction(group[:index], "fail")
                     yield from self._without_begin(group[index:])
                     return
@@ -225,7 +225,7 @@ def _require_whole_batches(transaction: Transaction, path: str) -> None:
             raise HistoryError(f"cannot determine which parameter sets were applied: {advice}", path, statement.line)
 
 
-def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:
+def _autocommitted(group: Sequence[Statement]) -> Iterator[Transaction]:
     return (Transaction((statement,), statement.outcome) for statement in group if statement.kind in STEPS)
 
 
@@ -242,7 +242,7 @@ def _writes(statement: Statement) -> bool:
     return any(step[0] not in QUERIES for step in statement.steps)
 
 
-def _may_be_of_sqlite(statements: Sequence[Statement]) -> bool:
+def _may_be_sqlite(statements: Sequence[Statement]) -> bool:
     """Whether the log is in SQL, and has no tag, error, placeholder or setting that only other engines know."""
     steps = [statement for statement in statements if statement.kind in STEPS]
     has_tags = any(statement.has_tag for statement in steps)

@@ -17,8 +17,8 @@ from splitbrain.errors import HistoryError
 from ...operation import Value
 from ..columns import DELETE
 from ..predicates import LITERAL, NULL, constant_of, literal_of
-from .column_types import NUMBER, OTHER, TEXT, TRUTH
-from .query import DEFAULT, INSERT, NULL_PLACE, SELECT, STAR, UPDATE, Definition, Formula, Opaque, Query, Term, Where
+from .column_types import BOOLEAN, NUMBER, OTHER, TEXT
+from .query import DEFAULT, INSERT, NULL_INDEX, SELECT, STAR, UPDATE, Definition, Formula, Opaque, Query, Term, Where
 from .sql import without_comments
 
 logging.getLogger("sqlglot").addHandler(logging.NullHandler())  # else it prints each statement that it cannot parse
@@ -70,7 +70,7 @@ def query_of(shape: str) -> Query | None:
     text = re.sub(r"\?", lambda _: f" :p{next(indices)} ", shape.replace("%%", "%"))
     tree = _tree(re.sub(r"(?i)^\s*do\b", "select", text), _DIALECTS)
     if tree is None or type(tree) not in _CLAUSES:
-        raise _refusal("it is not a single select, insert, update or delete")
+        raise _unsupported("it is not a single select, insert, update or delete")
     for call in tree.find_all(exp.Anonymous):
         if not re.fullmatch(_HARMLESS, call.name.lower()) and not call.find_ancestor(exp.Where, exp.Values, exp.Update):
             advice = "if it does not, leave the statement out with --f STATEMENT=none"
@@ -111,23 +111,23 @@ def _tree(text: str, dialects: Sequence[str]) -> Any:
     return None
 
 
-def _refusal(why: str) -> HistoryError:
+def _unsupported(why: str) -> HistoryError:
     return HistoryError(f"unsupported SQL ({why}): record it as a read, write, delete or scan")
 
 
 def _query(tree: Any) -> Query:
     table, *others = [node for node in tree.find_all(exp.Table) if not node.find_ancestor(exp.Lock)] or [None]
     if table is None or others or any(select is not tree for select in tree.find_all(exp.Select)):
-        raise _refusal("it has a join or a subquery")
+        raise _unsupported("it has a join or a subquery")
     for node in (tree, table):
         if unknown := [name for name, part in node.args.items() if part and name not in _CLAUSES[type(node)]]:
-            raise _refusal(f"it uses `{unknown[0].rstrip('_')}`")
+            raise _unsupported(f"it uses `{unknown[0].rstrip('_')}`")
     if any(lock.args.get("wait") is False for lock in tree.args.get("locks") or ()):
-        raise _refusal("it skips locked rows")
+        raise _unsupported("it skips locked rows")
 
     # Remove each unary minus from the tree. Its constant is negated instead.
     signs = [node for node in tree.find_all(exp.Neg) if isinstance(node.this, exp.Placeholder)]
-    negated = tuple(_needed_place(sign.replace(sign.this)) for sign in signs)
+    negated = tuple(_required_constant_index(sign.replace(sign.this)) for sign in signs)
     returning = tree if isinstance(tree, exp.Select) else tree.args.get("returning")
     parts: dict[str, Any] = {"table": _name(table), "negated": negated, "where": _where(tree.args.get("where"))}
     parts |= _result(returning.expressions if returning else [])
@@ -139,10 +139,10 @@ def _query(tree: Any) -> Query:
     if isinstance(tree, exp.Delete):
         return Query(DELETE, **parts)
     if not isinstance(tree.expression, exp.Values):
-        raise _refusal("it has no `values`")
+        raise _unsupported("it has no `values`")
     named = tuple(column.name.lower() for column in tree.this.expressions)
     rows = tuple(tuple(_term(cell, in_row=False) for cell in row.expressions) for row in tree.expression.expressions)
-    return Query(INSERT, **parts, named=named, inserted=rows)
+    return Query(INSERT, **parts, insert_columns=named, inserted=rows)
 
 
 def _name(table: exp.Table) -> str:
@@ -155,16 +155,16 @@ def _column(node: Any) -> str | None:
     return node.name.lower() if isinstance(node, exp.Column) else None
 
 
-def _place(node: Any) -> int | None:
+def _constant_index(node: Any) -> int | None:
     """The index of a constant. A cast, as ORMs add it, only repeats the type of the column."""
     while isinstance(node, exp.Paren | exp.Cast):
         node = node.this
     return int(node.name[1:]) if isinstance(node, exp.Placeholder) and node.name[1:].isdecimal() else None
 
 
-def _needed_place(node: Any) -> int:
-    if (index := _place(node)) is None:
-        raise _refusal("its limit is not a number")
+def _required_constant_index(node: Any) -> int:
+    if (index := _constant_index(node)) is None:
+        raise _unsupported("its limit is not a number")
     return index
 
 
@@ -178,19 +178,19 @@ def _result(items: Sequence[Any]) -> dict[str, Any]:
     nodes = [item.unalias() for item in items]
     if len(nodes) == 1 and isinstance(nodes[0], exp.Count):
         counted = nodes[0].this
-        if isinstance(counted, exp.Star) or _place(counted) is not None:
+        if isinstance(counted, exp.Star) or _constant_index(counted) is not None:
             return {"is_count": True}
     columns = [*map(_result_column, nodes)]
     if None in columns or (STAR in columns and len(columns) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
-        raise _refusal("it selects something other than columns")
-    return {"shown": tuple(columns), "labels": tuple(item.alias_or_name.lower() for item in items)}
+        raise _unsupported("it selects something other than columns")
+    return {"result_columns": tuple(columns), "labels": tuple(item.alias_or_name.lower() for item in items)}
 
 
 def _result_column(node: Any) -> str | None:
     """Return `STAR`, a column's name, "" for a constant, or None for any other expression."""
     if node.is_star:
         return STAR
-    return "" if _place(node) is not None else _column(node)
+    return "" if _constant_index(node) is not None else _column(node)
 
 
 def _stars(nodes: Sequence[Any]) -> Iterator[exp.Star]:
@@ -206,32 +206,32 @@ def _order_and_limit(tree: Any) -> dict[str, Any]:
         parts |= {"order": (name and aliases.get(name, name)) or "", "descends": bool(first.args.get("desc"))}
     for name in ("limit", "offset"):
         if clause := tree.args.get(name):
-            parts[name] = _needed_place(clause.args.get("expression") or clause.args.get("count"))
+            parts[name] = _required_constant_index(clause.args.get("expression") or clause.args.get("count"))
     return parts
 
 
 def _assigned(assignments: Sequence[Any]) -> dict[str, Term]:
     if not all(isinstance(assignment, exp.EQ) and _column(assignment.this) for assignment in assignments):
-        raise _refusal("it assigns several columns at once")
+        raise _unsupported("it assigns several columns at once")
     terms = {assignment.this.name.lower(): _term(assignment.expression, in_row=True) for assignment in assignments}
     if any(isinstance(term, Formula) and term.column in terms.keys() - {name} for name, term in terms.items()):
-        raise _refusal("engines differ on whether an assignment sees an earlier one")
+        raise _unsupported("engines differ on whether an assignment sees an earlier one")
     return terms
 
 
 def _term(node: Any, *, in_row: bool) -> Term:
     node = node.unnest()
-    if (index := _place(node)) is not None:
+    if (index := _constant_index(node)) is not None:
         return index
     if isinstance(node.this if isinstance(node, exp.Cast) else node, exp.Null):
-        return NULL_PLACE
+        return NULL_INDEX
     if node.sql().lower() == "default":
         return DEFAULT
     if in_row and (column := _column(node)):
         return Formula(column)
     if in_row and (operator := _OPERATORS.get(type(node))):
         for one, other in ((node.left, node.right), (node.right, node.left)):
-            if (column := _column(one)) and (index := _place(other)) is not None:
+            if (column := _column(one)) and (index := _constant_index(other)) is not None:
                 return Formula(column, operator, index, is_second=one is node.right)
     return Opaque(_text(node), reads_row=node.find(exp.Column) is not None)
 
@@ -241,7 +241,7 @@ def _where(clause: Any) -> Where:
     opaque = []
     constant = []
     if clause:
-        for part in _joined(clause.this, exp.And):
+        for part in _operands(clause.this, exp.And):
             if indices := _constants_of(part):
                 constant.append(indices)
             elif (tests := _tests(part)) and (column := _column_of(tests[0][0])):
@@ -252,13 +252,13 @@ def _where(clause: Any) -> Where:
     return Where(
         {name: " and ".join(map(_template, own)) for name, own in by_column.items()},
         {name: tuple(indices) for name, sign, indices in plain if sign == "=" and len(by_column[name]) == 1},
-        {index: name for name, _, indices in plain for index in indices if index != NULL_PLACE},
+        {index: name for name, _, indices in plain for index in indices if index != NULL_INDEX},
         " and ".join(opaque),
         tuple(constant),
     )
 
 
-def _joined(node: Any, connector: type[exp.Connector]) -> Iterator[Any]:
+def _operands(node: Any, connector: type[exp.Connector]) -> Iterator[Any]:
     """The operands of a chain of `and` or of `or`."""
     waiting = [node]
     while waiting:
@@ -271,14 +271,14 @@ def _joined(node: Any, connector: type[exp.Connector]) -> Iterator[Any]:
 
 def _column_of(subject: Any) -> str | None:
     """The column of `v` or of `v % 3`."""
-    is_remainder = isinstance(subject, exp.Mod) and _place(subject.right) is not None
+    is_remainder = isinstance(subject, exp.Mod) and _constant_index(subject.right) is not None
     return _column(subject.left if is_remainder else subject)
 
 
 def _constants_of(node: Any) -> tuple[int, ...]:
     """The indices in `true` or `1 = 1`; none for any other condition."""
     operands = [node.left, node.right] if isinstance(node, exp.EQ) else [node]
-    indices = [index for operand in operands if (index := _place(operand)) is not None]
+    indices = [index for operand in operands if (index := _constant_index(operand)) is not None]
     return tuple(indices) if len(indices) == len(operands) else ()
 
 
@@ -290,7 +290,7 @@ def _tests(node: Any) -> list[_Test]:
                 return [(subject, "<>", [index]) for index in indices]
         return []
     if isinstance(node, exp.Or):
-        alternatives = [_tests(operand) for operand in _joined(node, exp.Or)]
+        alternatives = [_tests(operand) for operand in _operands(node, exp.Or)]
         return _as_in_list(alternatives)
     return _plain_tests(node)
 
@@ -301,7 +301,7 @@ def _as_in_list(alternatives: Sequence[list[_Test]]) -> list[_Test]:
     all_indices: list[int] = []
     for tests in alternatives:
         match tests:
-            case [(subject, "=", indices)] if NULL_PLACE not in indices:
+            case [(subject, "=", indices)] if NULL_INDEX not in indices:
                 subjects.add(subject)
                 all_indices += indices
             case _:
@@ -311,26 +311,28 @@ def _as_in_list(alternatives: Sequence[list[_Test]]) -> list[_Test]:
 
 def _plain_tests(node: Any) -> list[_Test]:
     if isinstance(node, exp.Is) and isinstance(node.expression, exp.Null):
-        return [(node.this.unnest(), "=", [NULL_PLACE])] if _column(node.this) else []
+        return [(node.this.unnest(), "=", [NULL_INDEX])] if _column(node.this) else []
     if isinstance(node, exp.In) and node.expressions:
         comparisons = [(node.this, "=", node.expressions)]
     elif isinstance(node, exp.Between) and not node.args.get("symmetric"):
         comparisons = [(node.this, ">=", [node.args["low"]]), (node.this, "<=", [node.args["high"]])]
     elif sign := _SIGNS.get(type(node)):
-        is_mirrored = _place(node.left) is not None
+        is_mirrored = _constant_index(node.left) is not None
         comparisons = [
             (node.right, _MIRRORED.get(sign, sign), [node.left]) if is_mirrored else (node.left, sign, [node.right])
         ]
     else:
         return []
-    tests: list[Any] = [(subject.unnest(), sign, [*map(_place, operands)]) for subject, sign, operands in comparisons]
+    tests: list[Any] = [
+        (subject.unnest(), sign, [*map(_constant_index, operands)]) for subject, sign, operands in comparisons
+    ]
     return [] if any(None in indices for _, _, indices in tests) else tests
 
 
 def _template(test: _Test) -> str:
     subject, sign, indices = test
-    constants = [literal_of(NULL) if index == NULL_PLACE else f"{{{index}}}" for index in indices]
-    name = f"{{column}} % {{{_place(subject.right)}}}" if isinstance(subject, exp.Mod) else "{column}"
+    constants = [literal_of(NULL) if index == NULL_INDEX else f"{{{index}}}" for index in indices]
+    name = f"{{column}} % {{{_constant_index(subject.right)}}}" if isinstance(subject, exp.Mod) else "{column}"
     return f"{name} {sign} {constants[0]}" if len(constants) == 1 else f"{name} in ({', '.join(constants)})"
 
 
@@ -360,7 +362,7 @@ def _definition(schema: Any) -> Definition:
 
 def _kind_of_type(declared: exp.DataType) -> str:
     if declared.is_type("boolean"):
-        return TRUTH
+        return BOOLEAN
     if declared.this in exp.DataType.NUMERIC_TYPES or "SERIAL" in declared.sql().upper():
         return OTHER if re.match("BIT|.*MONEY", declared.sql()) else NUMBER
     return TEXT if re.search("TEXT|CHAR", declared.this.name) else OTHER

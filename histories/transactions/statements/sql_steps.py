@@ -9,12 +9,13 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...operation import Value
-from ...time_limit import in_time
+from ...time_limit import with_deadline_checks
 from ..columns import DELETE, SCAN
 from ..predicates import NULL, literal_of
 from . import results, sql
+from .ambiguities import COMPUTED_IN_ORDER
 from .calls import first_field
 from .change_steps import UNEVEN_BATCH, Changes
 from .collations import has_collation, require_exact_comparisons
@@ -24,9 +25,8 @@ from .execution import Execution
 from .fields import is_select_without_table
 from .possible_rows import PossibleRows, written_by
 from .query import INSERT, SELECT, STAR, Definition, Formula, Query
-from .questions import COMPUTED_IN_ORDER
 from .read_steps import Reads
-from .responses import Answers, StatementResult, decoded
+from .responses import ResponseReader, StatementResult, decoded
 from .schema import KEYS, table_of
 from .scopes import require_one_scope
 from .sql_parser import query_of
@@ -43,7 +43,7 @@ def add_steps(statements: list[Statement], builder: MappingBuilder, path: str) -
     """
     undo_escapes(statements, builder)
     with ErrorLocation(path) as location:
-        executions = _answered(statements, builder, location)
+        executions = _parse_executions(statements, builder, location)
         by_table: dict[str, list[Execution]] = defaultdict(list)
         for execution in without_setup(statements, executions, location):
             by_table[execution.query.table].append(execution)
@@ -58,18 +58,18 @@ def add_steps(statements: list[Statement], builder: MappingBuilder, path: str) -
             unchecked_reason = (
                 _choose_columns(table, definitions.get(name), table_executions, builder, location) or unchecked_reason
             )
-            table.is_plain = len(by_table) == len(table.key) == len(table.kept) == 1
+            table.is_plain = len(by_table) == len(table.key) == len(table.register_columns) == 1
             _add_steps(table, table_executions, builder, location)
     return unchecked_reason
 
 
-def _answered(statements: list[Statement], builder: MappingBuilder, location: ErrorLocation) -> list[Execution]:
+def _parse_executions(statements: list[Statement], builder: MappingBuilder, location: ErrorLocation) -> list[Execution]:
     """Parse the statements, and read their responses."""
     parsed = cache(query_of)
     parameters = first_field(builder, "input")
     split = cache(sql.split)
     batches: list[list[Execution] | None] = []  # Each statement's executions, or None for one such as `commit`.
-    for statement in in_time(statements):
+    for statement in with_deadline_checks(statements):
         if statement.kind in STEPS or is_select_without_table(statement, builder.options):
             location.statement = statement
             shape, tokens = split(statement.text)
@@ -80,7 +80,9 @@ def _answered(statements: list[Statement], builder: MappingBuilder, location: Er
             batches.append(None)
 
     changes = (execution for batch in batches if batch for execution in batch if execution.query.verb != SELECT)
-    responses = Answers(builder, statements, {constant for change in changes for constant in change.constants[:-1]})
+    responses = ResponseReader(
+        builder, statements, {constant for change in changes for constant in change.constants[:-1]}
+    )
     executions: list[Execution] = []
     expanded: list[Statement] = []
     for statement, batch in zip(statements, batches, strict=True):
@@ -89,12 +91,12 @@ def _answered(statements: list[Statement], builder: MappingBuilder, location: Er
         response = responses.read(statement)
         if batch and len(batch) > 1:
             location.statement = statement
-            _share(batch, response)
+            _split_batch(batch, response)
             expanded += (execution.statement for execution in batch)
         else:
             expanded.append(statement)
             for execution in batch or ():
-                execution.answer = response
+                execution.response = response
         executions += batch or ()
 
     responses.ask()
@@ -122,12 +124,12 @@ def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
     return constants
 
 
-def _share(batch: Sequence[Execution], response: StatementResult) -> None:
+def _split_batch(batch: Sequence[Execution], response: StatementResult) -> None:
     """Split an `executemany` into statements, each with its share of the response. Drivers report the total count."""
     first = batch[0]
     count = response.count
     result = response.result
-    if not first.query.shown and results.count_in(result) is not None:
+    if not first.query.result_columns and results.count_in(result) is not None:
         result = None  # DuckDB's row has the count of the last execution only
     has_row_each = isinstance(result, list | tuple) and len(result) == len(batch)
     share = len(first.query.inserted) or 1
@@ -136,7 +138,7 @@ def _share(batch: Sequence[Execution], response: StatementResult) -> None:
         raise HistoryError(UNEVEN_BATCH)
     for index, execution in enumerate(batch):
         execution.statement = replace(execution.statement, is_in_batch=True)
-        execution.answer = StatementResult(count and share, [result[index]] if has_row_each else None)
+        execution.response = StatementResult(count and share, [result[index]] if has_row_each else None)
 
 
 def _require_distinct(by_table: dict[str, list[Execution]], location: ErrorLocation) -> None:
@@ -157,12 +159,14 @@ def _with_rows(
         results.read_result(execution, builder)
     results.unify_types(executions)
     indices_by_query = {
-        query: query.where.places_of(table.key) for query in {execution.query for execution in executions}
+        query: query.where.key_indices(table.key) for query in {execution.query for execution in executions}
     }
     for execution in executions:
         if (indices := indices_by_query[execution.query]) is not None:
             execution.only_key = tuple(map(execution.constants.__getitem__, indices))
-    table.begins_empty = bool(definition or _has_inserts(executions)) and _with_older_row(executions, location) is None
+    table.begins_empty = (
+        bool(definition or _has_inserts(executions)) and _first_with_preexisting_row(executions, location) is None
+    )
     results.require_same_spelling(executions, location)
     return table
 
@@ -175,7 +179,7 @@ def _makes_keys(execution: Execution) -> bool:
     return execution.query.verb == INSERT or not execution.query.assigned.keys().isdisjoint(execution.table.key)
 
 
-def _with_older_row(executions: Sequence[Execution], location: ErrorLocation) -> Execution | None:
+def _first_with_preexisting_row(executions: Sequence[Execution], location: ErrorLocation) -> Execution | None:
     """The first execution that has found a row which the log does not insert."""
     table = executions[0].table
     inserted = set[Key | None]((None,))
@@ -184,7 +188,7 @@ def _with_older_row(executions: Sequence[Execution], location: ErrorLocation) ->
             location.statement = execution.statement
             inserted.update(key for key, _, _ in written_by(execution))
     for execution in executions:
-        if execution.rows or (execution.answer.count and execution.query.verb != INSERT):
+        if execution.rows or (execution.response.count and execution.query.verb != INSERT):
             keys = [execution.only_key] if execution.only_key else map(table.key_of, execution.rows or ())
             if not inserted.issuperset(keys):
                 return execution
@@ -205,7 +209,7 @@ def _choose_columns(
     }
     observed |= {name for query in queries for name in query.where.tests}
     # An update that counted no rows may have found its new values there already.
-    unchanged = {execution.query for execution in executions if execution.answer.count == 0}
+    unchanged = {execution.query for execution in executions if execution.response.count == 0}
     observed |= {name for query in unchanged for name, term in query.assigned.items() if type(term) is int}
     formulas = [
         (query, name, term.column)
@@ -228,7 +232,7 @@ def _choose_columns(
     # Without `returning`, a computed value is known only if the old value is.
     computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
     unchecked_reason = ""
-    if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(builder) is False):
+    if computed and (not table.begins_empty or COMPUTED_IN_ORDER.user_choice(builder) is False):
         advice = (
             "record the rows of `returning`" if table.begins_empty else "begin the log with the inserts of all rows"
         )
@@ -244,12 +248,12 @@ def _choose_columns(
 
 
 def _returns(query: Query, column: str) -> bool:
-    return column in query.shown or STAR in query.shown
+    return column in query.result_columns or STAR in query.result_columns
 
 
 def _add_steps(table: Table, executions: Sequence[Execution], builder: MappingBuilder, location: ErrorLocation) -> None:
     is_set_up = table.begins_empty or (table.has_primary_key is not None and _has_inserts(executions))
-    if not table.is_plain and not is_set_up and (older := _with_older_row(executions, location)):
+    if not table.is_plain and not is_set_up and (older := _first_with_preexisting_row(executions, location)):
         location.statement = older.statement
         advice = "begin the log with `create table` and the inserts of all rows"
         raise HistoryError(f"this statement found a row that no statement inserts: {advice}")
@@ -257,18 +261,18 @@ def _add_steps(table: Table, executions: Sequence[Execution], builder: MappingBu
     possible = PossibleRows(table, executions)
     reads = Reads(table, possible)
     changes = Changes(reads, builder)
-    for execution in in_time(executions):
+    for execution in with_deadline_checks(executions):
         location.statement = statement = execution.statement
         if execution.query.verb != SELECT:
             statement.steps = tuple(changes.steps(execution))
         elif execution.query.is_count and statement.outcome == "ok":
-            keys = possible.found_by(execution, execution.answer.count) if execution.answer.count else []
+            keys = possible.found_by(execution, execution.response.count) if execution.response.count else []
             if keys is None:
                 raise HistoryError("the rows that this statement counted are not known: select them instead")
             statement.steps = tuple(reads.steps(execution, [(key, {}) for key in keys]))
         elif execution.rows is not None:
             if execution.query.order and len(execution.rows) > 1:
-                results.doubt_order(execution, builder)
+                results.ask_about_order(execution, builder)
             statement.steps = tuple(reads.steps(execution, possible.with_keys(execution, execution.rows)))
     _require_key(table, executions, location)
 
@@ -281,7 +285,7 @@ def _require_key(table: Table, executions: Sequence[Execution], location: ErrorL
     """
     if table.has_primary_key is None and table.key:
         is_usual = any(execution.only_key for execution in executions) or not any(
-            execution.query.named for execution in executions
+            execution.query.insert_columns for execution in executions
         )
         if table.key[0] in KEYS or (len(table.columns) == 2 and is_usual):
             return

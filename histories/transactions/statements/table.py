@@ -39,7 +39,7 @@ class Table(Struct):
     """Whether each row is one register."""
 
     @property
-    def kept(self) -> tuple[str, ...]:
+    def register_columns(self) -> tuple[str, ...]:
         """The columns that have registers. There is at least one, to track which rows exist."""
         return self.observed or (next((name for name in self.columns if name not in self.key), ""),)
 

@@ -15,7 +15,7 @@ from .statement import BEGIN, ENDS, RESET, ROLLBACK, SETTING, ErrorLocation, Sta
 
 
 def without_setup(
-    statements: Sequence[Statement], executions: Sequence[Execution], blame: ErrorLocation
+    statements: Sequence[Statement], executions: Sequence[Execution], location: ErrorLocation
 ) -> list[Execution]:
     """The executions of the test itself. Raises HistoryError if a table is dropped or emptied between them."""
     position_of = dict(zip(map(id, statements), count()))
@@ -27,7 +27,7 @@ def without_setup(
     for uses in by_table.values():
         while uses and _clears(uses[0]) and _precedes_test(uses, statements[position_of[id(uses[0].statement)] :]):
             uses.pop(0).statement.kind = SETTING
-        if uses and _clears(uses[-1]) and uses[-1].answer.count is None and not uses[-1].answer.result:
+        if uses and _clears(uses[-1]) and uses[-1].response.count is None and not uses[-1].response.result:
             uses.pop().statement.kind = SETTING
 
     spans = {
@@ -38,7 +38,7 @@ def without_setup(
     for position, statement in enumerate(statements):
         if statement.kind != RESET:
             continue
-        blame.statement = statement
+        location.statement = statement
         names = emptied_by(statement.text)
         if any(first < position < last for name, (first, last) in spans.items() if names is None or name in names):
             raise HistoryError("this statement removes all rows: use a separate file for each test")
@@ -46,7 +46,7 @@ def without_setup(
 
 
 def definitions_in(
-    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: ErrorLocation
+    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], location: ErrorLocation
 ) -> dict[str, Definition]:
     """The last definition of each table before its use. Raises HistoryError if a delete may change a second table."""
     definitions = dict[str, Definition]()
@@ -56,7 +56,7 @@ def definitions_in(
         if id(statement) in firsts:
             used.add(firsts[id(statement)])
         elif statement.kind in (SETTING, RESET):
-            blame.statement = statement
+            location.statement = statement
             if re.search(r"(?i)\bon\s+conflict\s+(?:replace|ignore|rollback)\b", statement.text):
                 raise HistoryError("with `on conflict`, an insert may do something else: declare the table without it")
             if (parsed := definition_of(statement.text)) is None:
@@ -66,7 +66,7 @@ def definitions_in(
             if parsed.table not in used:
                 definitions[parsed.table] = parsed
 
-    _require_no_cascades(definitions, by_table, blame)
+    _require_no_cascades(definitions, by_table, location)
     return definitions
 
 
@@ -76,7 +76,7 @@ def _require_no_cascades(
     for name, definition in definitions.items():
         if name not in by_table:
             continue
-        for parent in sorted(definition.follows):
+        for parent in sorted(definition.cascades_from):
             key = definitions[parent].key if parent in definitions else ()
             for change in by_table.get(parent, ()):
                 if change.query.verb == DELETE or not change.query.assigned.keys().isdisjoint(key):
@@ -87,7 +87,7 @@ def _require_no_cascades(
 def _clears(execution: Execution) -> bool:
     """Whether it is a `delete from t` without a condition and without `returning`."""
     query = execution.query
-    is_whole = not (query.where.tests or execution.opaque() or query.shown)
+    is_whole = not (query.where.tests or execution.opaque() or query.result_columns)
     return query.verb == DELETE and is_whole and execution.statement.outcome == "ok"
 
 
@@ -102,5 +102,5 @@ def _precedes_test(uses: Sequence[Execution], statements: Sequence[Statement]) -
         ),
         None,
     )
-    following = next((use for use in uses[1:] if use.query.verb != SELECT or use.answer.result), None)
+    following = next((use for use in uses[1:] if use.query.verb != SELECT or use.response.result), None)
     return end != ROLLBACK and following is not None and (following.query.verb == INSERT or _clears(following))

@@ -7,16 +7,16 @@ from typing import Any
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import MappingBuilder
+from ...formats.inference.builder import MappingBuilder
 from ...operation import Value
 from ..columns import DELETE, EXISTS, SCAN
+from .ambiguities import ROWS_FOUND
 from .computed import OLD
-from .questions import ROWS_FOUND
 from .sessions import Transaction
 from .statement import READ, WRITE, Statement
 
 
-def settle(transactions: Sequence[Transaction], builder: MappingBuilder, path: str) -> None:
+def resolve_changes(transactions: Sequence[Transaction], builder: MappingBuilder, path: str) -> None:
     """Drop the steps of each uncounted change that found no row. Raises HistoryError if this cannot be determined."""
     uncounted = [
         (transaction, statement)
@@ -24,7 +24,7 @@ def settle(transactions: Sequence[Transaction], builder: MappingBuilder, path: s
         for statement in transaction.statements
         if statement.is_uncounted
     ]
-    if not uncounted or ROWS_FOUND.given(builder):
+    if not uncounted or ROWS_FOUND.user_choice(builder):
         return
     rows = _Rows(transactions)
     for transaction, statement in uncounted:

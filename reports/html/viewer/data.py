@@ -22,10 +22,10 @@ from ...model.checked_run import CheckedRun
 from ...model.server_record import LogLine
 from ...trace.history_events import fault_text, response_text
 
-MOST_OPERATIONS: Final = 1_000
-MOST_UNRESOLVED: Final = 200
-MOST_LOG_LINES: Final = 2_000
-LONGEST_LOG_LINE: Final = 1_000
+MAX_OPERATIONS: Final = 1_000
+MAX_UNRESOLVED: Final = 200
+MAX_LOG_LINES: Final = 2_000
+MAX_LOG_LINE_CHARS: Final = 1_000
 
 
 class OperationRow(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -81,9 +81,9 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     end = max(times)
 
     all_operations = history.operations
-    window = _window(run, [operation.invoked for operation in all_operations], MOST_OPERATIONS)
+    window = _window(run, [operation.invoked for operation in all_operations], MAX_OPERATIONS)
     counterexample_indices = (
-        [operation.index for operation in counterexample.operations[-MOST_OPERATIONS:]] if counterexample else []
+        [operation.index for operation in counterexample.operations[-MAX_OPERATIONS:]] if counterexample else []
     )
     culprit = run.violation.operation if run.violation else None
     unresolved = _unresolved(all_operations[: window.start], counterexample)
@@ -129,7 +129,7 @@ def _window(run: CheckedRun, times: Sequence[int], limit: int) -> slice:
 def _unresolved(earlier: Sequence[Operation], counterexample: Evidence | None) -> list[Operation]:
     """Return earlier operations on the counterexample's keys that got no response, so they may still take effect."""
     keys = {operation.key for operation in counterexample.operations} if counterexample else set()
-    return [op for op in earlier if op.outcome == "info" and op.key in keys][-MOST_UNRESOLVED:]
+    return [op for op in earlier if op.outcome == "info" and op.key in keys][-MAX_UNRESOLVED:]
 
 
 def _operation_rows(run: CheckedRun, operations: Sequence[Operation]) -> list[OperationRow]:
@@ -173,5 +173,5 @@ def _roles(run: CheckedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
 def _logs(run: CheckedRun, trace: Trace) -> list[LogLine]:
     lines = sorted((*run.servers.logs, *run.servers.events), key=lambda line: line.time) if run.servers else []
     lines = lines or [LogLine(event.node, event.time, event.text) for event in trace.events if event.kind == "log"]
-    window = _window(run, [line.time for line in lines], MOST_LOG_LINES)
-    return [replace(line, text=truncate_text(line.text, LONGEST_LOG_LINE)) for line in lines[window]]
+    window = _window(run, [line.time for line in lines], MAX_LOG_LINES)
+    return [replace(line, text=truncate_text(line.text, MAX_LOG_LINE_CHARS)) for line in lines[window]]

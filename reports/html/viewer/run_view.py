@@ -17,9 +17,9 @@ from ...events.schema import Field, Trace
 from ...formatting.clients import client_names
 from ...formatting.fault_spans import spans
 from ...formatting.times import TimeFormat, format_of, has_durations
-from ...metrics.crash_points import place_label
+from ...metrics.crash_points import location_label
 from ...metrics.fault_phase import under_faults
-from ...metrics.latency import Count, counts
+from ...metrics.latency import LatencyStats, counts
 from ...model.assertions import Assertion
 from ...model.checked_run import CheckedRun
 from ...trace.from_history import trace_of_history
@@ -30,7 +30,7 @@ from .data import RunData, run_data
 from .fault_rows import FaultRow, fault_rows
 from .packing import packed
 
-MOST_COUNTEREXAMPLES: Final = 50
+MAX_COUNTEREXAMPLES: Final = 50
 """The maximum number of counterexamples shown per checker."""
 
 
@@ -80,7 +80,7 @@ class RunView:
             fields.append(Field("Broken invariant", sign.name, next(events, None)))
         fields += self.trace.conclusions.fields
         if record.place and all(field.value != record.place for field in fields):
-            fields.append(Field(place_label(record.effects), record.place))
+            fields.append(Field(location_label(record.effects), record.place))
         return fields
 
     @cached_property
@@ -96,7 +96,7 @@ class RunView:
         explained: list[Explanation] = []
         for verdict in sorted(self.run.verdicts, key=lambda verdict: self.counterexample not in verdict.evidence):
             ordered = sorted(verdict.evidence, key=lambda proof: proof is not self.counterexample)
-            truncated = replace(verdict, evidence=tuple(ordered[:MOST_COUNTEREXAMPLES]))
+            truncated = replace(verdict, evidence=tuple(ordered[:MAX_COUNTEREXAMPLES]))
             explained += explanations(truncated, self.run.history, self.run.record.started_at)
         return explained
 
@@ -141,7 +141,7 @@ class RunView:
         return charts(self.run, self.axis) if len(history) and has_durations(history) else None
 
     @property
-    def latencies(self) -> Sequence[Count]:
+    def latencies(self) -> Sequence[LatencyStats]:
         return counts(self.run.history.operations)
 
     @cached_property

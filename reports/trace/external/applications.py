@@ -9,10 +9,10 @@ from splitbrain.nemesis.family import KILLS
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
 from ...formatting.fault_spans import active
-from ...formatting.named_values import named_by, words_of
+from ...formatting.named_values import operations_by_mentioned_value, words_of
 from ...formatting.text import pluralize, truncate_text
 from ...model.record import Finding
-from ...traffic.chains import REACTION, Chains
+from ...traffic.chains import MAX_REACTION_NS, Chains
 from ...traffic.conflicts import writes
 from ...traffic.exchanges import Exchange
 from ...traffic.formatting import request_text
@@ -23,8 +23,8 @@ from .faults import BLOCKING, InjectedFault
 from .observed import ExternalTimeline
 from .refs import Selected
 
-MOST_FAULTS, MOST_LINES = 4, 3
-MOST_IMPORTANT: Final = 6
+MAX_FAULTS, MAX_LOG_LINES = 4, 3
+MAX_IMPORTANT_REQUESTS: Final = 6
 """The number of requests that even the shortest output shows."""
 
 
@@ -74,7 +74,9 @@ def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
     started = observed.run.record.started_at
     exchanges = [exchange for exchange in observed.network.exchanges if started <= exchange.sent <= failed.time]
     chains = Chains(exchanges, operations, observed.servers.names)
-    return Selection(chains, failed.sentence, named_by(failed.sentence, operations), since, checker)
+    return Selection(
+        chains, failed.sentence, operations_by_mentioned_value(failed.sentence, operations), since, checker
+    )
 
 
 def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
@@ -85,7 +87,7 @@ def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
     ]
     # Without an id, the selection starts with the statements that race, and their reads matter as much.
     preferred = side_effects if selection.named else []
-    important = list(dict.fromkeys((*preferred, *selection.chosen)))[:MOST_IMPORTANT]
+    important = list(dict.fromkeys((*preferred, *selection.chosen)))[:MAX_IMPORTANT_REQUESTS]
     for exchange in selection.chosen:
         reason = "related request" if exchange in selection.work else "read by the check"
         key = KeyEventReason(reason, IMPORTANT if exchange in important else RELEVANT)
@@ -138,7 +140,7 @@ def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[I
     blocking: list[InjectedFault] = []
     disturbed = [exchange for exchange in work if exchange.is_disturbed]
     for exchange in sorted(disturbed, key=lambda exchange: exchange.sent):
-        meanwhile = active(faults, exchange.sent, exchange.returned or exchange.end + REACTION)
+        meanwhile = active(faults, exchange.sent, exchange.returned or exchange.end + MAX_REACTION_NS)
         blocking += (fault for fault in meanwhile if fault.family in BLOCKING)
     first = min(exchange.sent for exchange in work)
     last = max(exchange.end for exchange in work)
@@ -146,14 +148,14 @@ def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[I
     during = [kill for kill in kills if kill.start <= last]
     losses = [kill for kill in kills if kill.harms_files]
     by_priority = (*blocking[:2], *kills[:1], *blocking, *during, *losses[:1])
-    return list(dict.fromkeys(by_priority))[:MOST_FAULTS]
+    return list(dict.fromkeys(by_priority))[:MAX_FAULTS]
 
 
 def _nearest(faults: Sequence[InjectedFault], time: int) -> list[InjectedFault]:
     def distance(fault: InjectedFault) -> int:
         return max(0, fault.start - time, 0 if fault.stop is None else time - fault.stop)
 
-    return sorted(faults, key=distance)[:MOST_FAULTS]
+    return sorted(faults, key=distance)[:MAX_FAULTS]
 
 
 def _lines_with(observed: ExternalTimeline, value: str, since: int, *, has_requests: bool) -> Selected:
@@ -161,7 +163,7 @@ def _lines_with(observed: ExternalTimeline, value: str, since: int, *, has_reque
     lines = [line for line in recent if value in words_of(line.text)]
     if has_requests:  # Database logs and access logs would only repeat them.
         lines = [line for line in lines if line.server not in observed.databases and " HTTP/1." not in line.text]
-    for line in (*lines[: MOST_LINES - 1], *lines[-1:]):
+    for line in (*lines[: MAX_LOG_LINES - 1], *lines[-1:]):
         yield refs.log(line), KeyEventReason(f"contains {truncate_text(value, 40)}", IMPORTANT)
 
 
@@ -172,7 +174,7 @@ def _last_lines(observed: ExternalTimeline, faults: Sequence[InjectedFault]) -> 
     first = min(fault.start for fault in faults)
     recent = (line for line in observed.servers.logs if first <= line.time <= observed.failed_at)
     last = {line.server: line for line in recent if line.text.strip()}
-    for line in sorted(last.values(), key=lambda line: line.time)[:MOST_LINES]:
+    for line in sorted(last.values(), key=lambda line: line.time)[:MAX_LOG_LINES]:
         yield refs.log(line), KeyEventReason("last output", RELEVANT)
 
 

@@ -61,7 +61,7 @@ class TraceBuilder:
         key_ids = [id for id, ref in enumerate(observed.timeline) if ref in self._keys]
         focus = highlights.focus or (observed.failed_at if observed.failure else 0)
         self._context = Context(observed, key_ids, focus, highlights.routine)
-        self._events = {id: self._event(observed.timeline[id]) for id in sorted(self._context.kept())}
+        self._events = {id: self._event(observed.timeline[id]) for id in sorted(self._context.included_ids())}
         self._ids = {observed.timeline[id]: id for id in self._events}
 
     def trace(self) -> Trace:
@@ -128,7 +128,7 @@ class TraceBuilder:
                 if ref.stage == "invoke":
                     return invocation_event(operation, client, server)
                 never_connected = (operation.error or "").startswith(NO_CONNECTION)
-                is_silent = observed.contacts.is_unanswered(operation) or never_connected
+                is_silent = observed.contacts.received_nothing(operation) or never_connected
                 return completion_event(self._observed.run, operation, client, "" if is_silent else server)
             case Transfer():
                 return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)

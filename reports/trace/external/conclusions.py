@@ -8,7 +8,7 @@ from splitbrain.support.installation import install_command
 
 from ...events.schema import Conclusions, Field
 from ...formatting.text import duration, keyed_request, truncate_text
-from ...metrics.crash_points import place_label
+from ...metrics.crash_points import location_label
 from ..fault_fields import faults_field
 from . import refs
 from .observed import ExternalTimeline
@@ -21,8 +21,8 @@ def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses:
         return Conclusions()
     fields, required = [], []
     if record.place:
-        localized_ids = [ids.get(fault.ref) for fault in observed.faults if fault.is_blamed]
-        fields.append(Field(place_label(record.effects), record.place, localized_ids[-1] if localized_ids else None))
+        localized_ids = [ids.get(fault.ref) for fault in observed.faults if fault.is_localized]
+        fields.append(Field(location_label(record.effects), record.place, localized_ids[-1] if localized_ids else None))
     if observed.is_minimal:
         # Shrinking keeps a later fault if removing it changes the failure's name, but such a fault is not a cause.
         until = record.ended_at if failure.kind == "liveness" else failure.time
@@ -57,6 +57,6 @@ def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int])
         outcome = refs.outcome(operation)
         if operation.index in observed.servers.unconfirmed:
             yield Field("Faster than a quorum round trip", request, ids.get(outcome))
-        elif (last_peer_message_at := observed.contacts.unheard_since(server, operation)) is not None:
+        elif (last_peer_message_at := observed.contacts.peers_silent_since(server, operation)) is not None:
             silence = duration(operation.invoked - last_peer_message_at)
             yield Field("No peer message during", f"{request} (the last arrived {silence} earlier)", ids.get(outcome))

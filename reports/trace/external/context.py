@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, islice, zip_longest
 from typing import Final
 
-from ...model.server_record import LONGEST_EXCERPT, LogLine
+from ...model.server_record import MAX_EXCERPT_ENTRIES, LogLine
 from ...traffic.observations import FileCall
 from ...traffic.payloads import shape
 from ...traffic.transfer import Transfer
@@ -14,15 +14,15 @@ from .logs import pattern_of
 from .observed import ExternalTimeline
 from .other_keys import OtherKeys
 
-WINDOW: Final = 2_000
+WINDOW_EVENTS: Final = 2_000
 """The number of consecutive events around the failure. A shorter run is kept whole."""
 NEIGHBOURS: Final = 12
 """The number of events on each side of a key event."""
-PER_KIND: Final = 300
+MAX_PER_KIND: Final = 300
 """The limit for each category of extra events: faults, roles, log lines, and operations on the failing key."""
 PERIOD: Final = 4
 """A transfer is a repetition if it equals one of this many recent transfers on its link."""
-RARE: Final = 0.05
+MAX_RARE_SHARE: Final = 0.05
 """A shape of messages or calls is rare if it has at most this share of the traffic."""
 
 
@@ -36,12 +36,12 @@ class Context:
         self._timeline = observed.timeline
         self._key_ids = sorted(key_ids)
         self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)
-        first = max(0, min(self._focus - WINDOW * 7 // 8, len(self._timeline) - WINDOW))
-        self.window = range(first, min(first + WINDOW, len(self._timeline)))
+        first = max(0, min(self._focus - WINDOW_EVENTS * 7 // 8, len(self._timeline) - WINDOW_EVENTS))
+        self.window = range(first, min(first + WINDOW_EVENTS, len(self._timeline)))
         self.traffic = self._ranked_traffic(routine)
         """Transfers and file system calls, the most relevant first."""
 
-    def kept(self) -> set[int]:
+    def included_ids(self) -> set[int]:
         all_ids = range(len(self._timeline))
         culprit = self._observed.run.culprit
         on_key = {op.index for op in self._observed.operations.values() if culprit and op.key == culprit.key}
@@ -50,10 +50,10 @@ class Context:
             *self.window,
             *self.traffic,
             *(id for key in self._key_ids for id in all_ids[max(0, key - NEIGHBOURS) : key + NEIGHBOURS + 1]),
-            *self._nearest(operations, PER_KIND),
-            *self._nearest(self._faults(), PER_KIND),
-            *self._nearest(self._ids("role"), PER_KIND),
-            *self._log_lines(PER_KIND),
+            *self._nearest(operations, MAX_PER_KIND),
+            *self._nearest(self._faults(), MAX_PER_KIND),
+            *self._nearest(self._ids("role"), MAX_PER_KIND),
+            *self._log_lines(MAX_PER_KIND),
         }
 
     def nearby(self) -> set[int]:
@@ -69,7 +69,7 @@ class Context:
         return self._ids("network fault", "disk stall", "server fault", "fault end")
 
     def _nearest(self, ids: Sequence[int], limit: int) -> Iterator[int]:
-        return islice(_around(ids, self._focus, before=3), limit)
+        return islice(_outwards_from(ids, self._focus, before=3), limit)
 
     def _log_lines(self, limit: int) -> Iterator[int]:
         """Return the nearest lines, and each pattern's last earlier line, so that noise cannot hide a rare line."""
@@ -86,17 +86,17 @@ class Context:
         operations = [id for id in self._key_ids if self._timeline[id].stage in ("invoke", "complete")]
         faults = [id for id in reversed(self._faults()) if id < self._focus]
 
-        near_focus = _around(ids, self._focus, before=3)
-        near_operations = _in_turn(*((_around(ids, id), 1) for id in reversed(operations)))
+        near_focus = _outwards_from(ids, self._focus, before=3)
+        near_operations = _interleave(*((_outwards_from(ids, id), 1) for id in reversed(operations)))
         rare = self._rare(ids[: bisect_left(ids, self._focus)])
-        near_faults = chain.from_iterable(islice(_around(ids, id), 24) for id in faults)
-        candidates = _in_turn((near_focus, 4), (near_operations, 5), (rare, 3), (near_faults, 2))
+        near_faults = chain.from_iterable(islice(_outwards_from(ids, id), 24) for id in faults)
+        candidates = _interleave((near_focus, 4), (near_operations, 5), (rare, 3), (near_faults, 2))
 
         ranked = dict.fromkeys(
             id for id in self._key_ids if isinstance(self._timeline[id].subject, Transfer | FileCall)
         )
         for id in candidates:
-            if len(ranked) >= LONGEST_EXCERPT:
+            if len(ranked) >= MAX_EXCERPT_ENTRIES:
                 break
             ranked[id] = None
         return list(ranked)
@@ -129,17 +129,17 @@ class Context:
             elif isinstance(subject, Transfer) and subject.src in servers and subject.dst in servers:
                 decoded = messages.decoded.get(subject)
                 by_shape[decoded[0].name.partition("#")[0] if decoded else shape(messages.payload(subject))].append(id)
-        rare = [group for group in by_shape.values() if len(group) <= RARE * len(ids)]
+        rare = [group for group in by_shape.values() if len(group) <= MAX_RARE_SHARE * len(ids)]
         return (id for turn in zip_longest(*rare) for id in turn if id is not None)
 
 
-def _around(ids: Sequence[int], middle: int, before: int = 1) -> Iterator[int]:
+def _outwards_from(ids: Sequence[int], middle: int, before: int = 1) -> Iterator[int]:
     """Order the ids from `middle` outwards, with `before` earlier ones for each later one."""
     split = bisect_left(ids, middle)
-    return (ids[index] for index in _in_turn((range(split - 1, -1, -1), before), (range(split, len(ids)), 1)))
+    return (ids[index] for index in _interleave((range(split - 1, -1, -1), before), (range(split, len(ids)), 1)))
 
 
-def _in_turn(*sources: tuple[Iterable[int], int]) -> Iterator[int]:
+def _interleave(*sources: tuple[Iterable[int], int]) -> Iterator[int]:
     """Interleave `(source, share)` pairs, taking `share` items from each source per round."""
     iterators = [(iter(source), share) for source, share in sources]
     while taken := [item for source, share in iterators for item in islice(source, share)]:

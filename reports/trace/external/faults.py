@@ -18,7 +18,7 @@ from .refs import Ref
 
 BLOCKING: Final = (*STOPS, "partition", "links.hold", "messages.hold", "stall")
 """Under these faults a node cannot act or cannot be reached, so later events depend on their ends."""
-MOST_LOSSES: Final = 20
+MAX_LOSSES: Final = 20
 
 
 @dataclass(frozen=True)
@@ -29,8 +29,8 @@ class InjectedFault(Span):
     """
 
     disk_stall: int = 0
-    place: FaultLocation | None = None
-    is_blamed: bool = False
+    location: FaultLocation | None = None
+    is_localized: bool = False
     losses: tuple[Loss, ...] = field(default=(), compare=False)
 
     @property
@@ -61,7 +61,7 @@ def injected_faults(
     history: History,
     effects: Sequence[Effect],
     power_failures: Mapping[int | None, int] | None = None,
-    blamed: Collection[int] = (),
+    localized_ids: Collection[int] = (),
 ) -> list[InjectedFault]:
     """Return the faults in start order. `power_failures` maps a fault id to the time at which the power failed."""
     by_unit: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
@@ -73,7 +73,9 @@ def injected_faults(
         start = min(due, span.stop or due)
         fault = InjectedFault(span.unit, span.family, start, span.stop, span.targets, span.detail, start - span.start)
         if effect := by_unit.get(span.unit):
-            fault = replace(fault, place=effect.place, is_blamed=effect.unit in blamed, losses=effect.losses)
+            fault = replace(
+                fault, location=effect.place, is_localized=effect.unit in localized_ids, losses=effect.losses
+            )
             with_damage = replace(fault, detail=effect.detail)  # The history is written before the damage is known.
             fault = with_damage if with_damage.harms_files else fault
         faults.append(fault)
@@ -104,7 +106,7 @@ def start_event(fault: InjectedFault) -> Event:
     family = "power failure" if fault.family == "power" else fault.family
     text = fault_text(family, fault.detail or " ".join(fault.targets))
     if fault.family == "stall":
-        location = fault.place.words.partition(";")[0] if fault.place else ""  # The rest is about later events.
+        location = fault.location.words.partition(";")[0] if fault.location else ""  # The rest is about later events.
         text = f"thread suspended {location}".strip()
     return _event(fault, fault.start, text, fault.targets, dict(_details(fault)))
 
@@ -151,12 +153,12 @@ def _event(
 
 
 def _details(fault: InjectedFault) -> Iterator[tuple[str, str]]:
-    if point := fault.place:
+    if point := fault.location:
         yield "location", f"{point.server}{' (recovering)' if point.in_recovery else ''}: {point.words}"
-    for loss in fault.losses[:MOST_LOSSES]:
+    for loss in fault.losses[:MAX_LOSSES]:
         yield f"lost in {loss.server}/{loss.path}", loss_text(loss)
-    if len(fault.losses) > MOST_LOSSES:
-        yield "other files with losses", f"{len(fault.losses) - MOST_LOSSES:,}"
+    if len(fault.losses) > MAX_LOSSES:
+        yield "other files with losses", f"{len(fault.losses) - MAX_LOSSES:,}"
 
 
 def _last_holder(fault: InjectedFault, server: str, later_stops: Sequence[InjectedFault]) -> InjectedFault:

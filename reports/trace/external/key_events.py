@@ -20,8 +20,8 @@ from .observed import ExternalTimeline
 from .refs import Ref, Selected
 from .suspect_faults import elections, faults_and_failovers
 
-MOST_OPERATIONS: Final = 6
-MOST_EARLIER_FAULTS: Final = 6
+MAX_OPERATIONS: Final = 6
+MAX_EARLIER_FAULTS: Final = 6
 
 
 def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFault] = ()) -> Selected:
@@ -69,7 +69,7 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
         return operation.index == evidence.culprit, operation.index == contradicted, operation.outcome == "ok"
 
     recorded = (op for op in observed.operations.values() if op.index in indexes)
-    operations = sorted(recorded, key=importance)[-MOST_OPERATIONS:]
+    operations = sorted(recorded, key=importance)[-MAX_OPERATIONS:]
     if not operations:
         return
     for operation in operations:
@@ -102,7 +102,7 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
     """
     on_key = [op for op in observed.operations.values() if op.key == culprit.key]
     for stall in observed.faults:
-        if stall.family == "stall" and stall.is_blamed and stall.stop and stall.start <= observed.failed_at:
+        if stall.family == "stall" and stall.is_localized and stall.stop and stall.start <= observed.failed_at:
             halfway = (stall.start + stall.stop) // 2
             pending = [op for op in on_key if op.invoked <= stall.start and (op.completed or 0) > halfway]
             for operation in pending[-1:]:
@@ -174,18 +174,18 @@ def _last_faults(faults: list[InjectedFault]) -> Selected:
 
 def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
     faults = active(observed.faults, 0, until)
-    localized = [fault for fault in faults if fault.is_blamed]
+    localized = [fault for fault in faults if fault.is_localized]
     for fault in localized:
         yield fault.ref, KeyEventReason("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
-        if fault.family in KILLS and fault.place:
-            yield from _calls_around(observed, fault, fault.place.server)
+        if fault.family in KILLS and fault.location:
+            yield from _calls_around(observed, fault, fault.location.server)
     if observed.is_minimal or observed.is_scripted:
         key = (
             KeyEventReason("required fault", IMPORTANT)
             if observed.is_minimal
             else KeyEventReason("earlier fault", CONTEXT)
         )
-        yield from ((fault.ref, key) for fault in faults[-MOST_EARLIER_FAULTS:])
+        yield from ((fault.ref, key) for fault in faults[-MAX_EARLIER_FAULTS:])
 
 
 def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) -> Selected:

@@ -11,7 +11,7 @@ from splitbrain.support.units import SECOND
 from ...model.server_record import LogLine
 from .faults import InjectedFault
 
-STARTUP: Final = 10 * SECOND
+STARTUP_NS: Final = 10 * SECOND
 """For this long after a restart, a line may concern the recovery."""
 
 _DAMAGE: Final = r"corrupt|truncat|checksum|\bcrc|\btorn\b|pars(e|ing)|malformed|damaged|unexpected e|no such file"
@@ -29,7 +29,7 @@ def recovery_error(kill: InjectedFault, logs: Sequence[LogLine], until: int) -> 
         return None
     target_lines = [line for line in logs if line.server in kill.targets]
     familiar = {pattern_of(line) for line in target_lines if line.time <= kill.start}
-    new = [line for line in target_lines if kill.stop <= line.time <= min(until, kill.stop + STARTUP)]
+    new = [line for line in target_lines if kill.stop <= line.time <= min(until, kill.stop + STARTUP_NS)]
     new = [line for line in new if pattern_of(line) not in familiar and not _has(_NETWORK, line)]
     patterns = (_DAMAGE, _TROUBLE) if kill.harms_files else (_DAMAGE,)
     return min(

@@ -18,14 +18,14 @@ from ...formatting.text import duration, encodable, printable, truncate_text
 from ...traffic.exchanges import Exchange
 from ...traffic.formatting import reply_text, request_text
 from ...traffic.observations import FileCall, Traffic
-from ...traffic.payloads import as_integers, shown
+from ...traffic.payloads import as_integers, format_payload
 from ...traffic.reassembly import Messages
 from ...traffic.rpc.decoder import Decoded
-from ...traffic.transfer import LATE, Transfer
+from ...traffic.transfer import LATE_NS, Transfer
 from . import refs
 from .refs import Ref
 
-LONGEST: Final = 600
+MAX_PAYLOAD_CHARS: Final = 600
 """The maximum number of characters of a payload."""
 MAX_ELEMENTS: Final = 8
 MAX_FIELDS: Final = 40
@@ -69,7 +69,7 @@ class Network:
         in_flight = transfer.sent, transfer.arrived - 1
         file_times = self._file_times[transfer.src]
         is_overtaken = _any_between(self._fault_times, *in_flight) or _any_between(file_times, *in_flight)
-        if is_overtaken or transfer.arrived - transfer.sent >= LATE:
+        if is_overtaken or transfer.arrived - transfer.sent >= LATE_NS:
             return [refs.send(transfer), refs.delivery(transfer)]
         return [refs.delivery(transfer)]
 
@@ -104,7 +104,7 @@ class Network:
             sender=transfer.src,
             sent=transfer.sent,
             message=message,
-            text=f"(sent {duration(delay)} earlier)" if delay >= LATE else "",
+            text=f"(sent {duration(delay)} earlier)" if delay >= LATE_NS else "",
             sends=(Send(response.dst, self._message(response, 0, words)),) if response else (),
             details=details,
         )
@@ -126,7 +126,9 @@ class Network:
             elif exchange.reply:
                 texts.append(reply_text(exchange.reply, words))
         return Message(
-            data=truncate_text("; ".join(texts), LONGEST), connection=str(transfer.connection), is_decoded=True
+            data=truncate_text("; ".join(texts), MAX_PAYLOAD_CHARS),
+            connection=str(transfer.connection),
+            is_decoded=True,
         )
 
     def _details(self, transfer: Transfer) -> Iterator[tuple[str, str]]:
@@ -192,15 +194,22 @@ def _rpc_message(decoded: Sequence[Decoded], connection: str) -> Message:
     messages = []
     for name, fields in decoded[:MAX_ELEMENTS]:
         encoded = {printable(encodable(field)): encode(value) for field, value in _shortened(fields).items()}
-        messages.append(Message(printable(truncate_text(name, LONGEST)), encoded, connection=connection))
+        messages.append(Message(printable(truncate_text(name, MAX_PAYLOAD_CHARS)), encoded, connection=connection))
     first, *others = messages
     later = "; ".join(f"{other.type} {message_text(other)}".strip() for other in others)
-    return replace(first, data=truncate_text(f"and {len(decoded) - 1} more: {later}", LONGEST)) if others else first
+    return (
+        replace(first, data=truncate_text(f"and {len(decoded) - 1} more: {later}", MAX_PAYLOAD_CHARS))
+        if others
+        else first
+    )
 
 
 def _shortened(value: Any) -> Any:
     if isinstance(value, dict):
-        fields = {truncate_text(name, LONGEST): _shortened(field) for name, field in islice(value.items(), MAX_FIELDS)}
+        fields = {
+            truncate_text(name, MAX_PAYLOAD_CHARS): _shortened(field)
+            for name, field in islice(value.items(), MAX_FIELDS)
+        }
         return fields | {"…": f"{len(value) - MAX_FIELDS} more"} if len(value) > MAX_FIELDS else fields
     if isinstance(value, list):
         half = MAX_ELEMENTS // 2
@@ -208,12 +217,14 @@ def _shortened(value: Any) -> Any:
             value = [*value[:half], f"… {len(value) - MAX_ELEMENTS} more", *value[-half:]]
         return list(map(_shortened, value))
     if isinstance(value, bytes):
-        return shown(value, LONGEST)
-    return value[:LONGEST] + "…" if isinstance(value, str) and len(value) > LONGEST else value
+        return format_payload(value, MAX_PAYLOAD_CHARS)
+    return value[:MAX_PAYLOAD_CHARS] + "…" if isinstance(value, str) and len(value) > MAX_PAYLOAD_CHARS else value
 
 
 def _payload(carrier: Transfer | FileCall, offset: int) -> str:
-    text = as_integers(carrier.data, LONGEST, offset) or shown(carrier.data, LONGEST, offset)
+    text = as_integers(carrier.data, MAX_PAYLOAD_CHARS, offset) or format_payload(
+        carrier.data, MAX_PAYLOAD_CHARS, offset
+    )
     return f"{text} …" if len(carrier.data) < carrier.size else text
 
 

@@ -16,8 +16,8 @@ from .faults import BLOCKING, InjectedFault
 from .observed import ExternalTimeline
 from .refs import Selected
 
-MOST_SUSPECTS, FEWEST_FAULTS = 3, 2
-ELECTION: Final = SECOND
+MAX_SUSPECTS, MIN_SUSPECTS = 3, 2
+ELECTION_LAG_NS: Final = SECOND
 """A new leader may be noticed this long after the end of the fault that caused the election."""
 
 
@@ -67,7 +67,7 @@ def _deposing(observed: ExternalTimeline, leader: RoleSpan) -> list[InjectedFaul
     earlier = [span for span in peers if span.role in PRIMARY_ROLES and span.start < leader.start]
     if not earlier:
         return []
-    recent = active(observed.faults, min(earlier[-1].end, leader.start) - ELECTION, leader.start)
+    recent = active(observed.faults, min(earlier[-1].end, leader.start) - ELECTION_LAG_NS, leader.start)
     return _by_weight([fault for fault in recent if earlier[-1].server in fault.targets and fault.family in BLOCKING])[
         :1
     ]
@@ -98,16 +98,16 @@ def _suspects(
     losses[1:] = sorted(losses[1:], key=lambda fault: "(torn" not in fault.detail)[:1]
     stops = [fault for fault in recent if fault.family in STOPS and server in fault.targets]
     at_failover = [fault for leader in failovers[-1:] for fault in active(during, leader.start, leader.start)]
-    implicated = [fault for fault in earlier if fault.is_blamed or fault in involved]
+    implicated = [fault for fault in earlier if fault.is_localized or fault in involved]
     likely = list(dict.fromkeys((*implicated, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
-    if len(likely) >= FEWEST_FAULTS:
-        return likely[: max(MOST_SUSPECTS, len(implicated) + 1)]
+    if len(likely) >= MIN_SUSPECTS:
+        return likely[: max(MAX_SUSPECTS, len(implicated) + 1)]
 
     # Too few are likely, so fill up with other faults from that time.
     kills = [fault for fault in earlier if fault.family in KILLS and (server in fault.targets or not server)]
     last_kill = [] if others and during else kills[-1:]
     possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(during))
-    return list(dict.fromkeys(possible))[:FEWEST_FAULTS]
+    return list(dict.fromkeys(possible))[:MIN_SUSPECTS]
 
 
 def _extent(operations: Sequence[Operation]) -> tuple[int, int]:

@@ -13,16 +13,16 @@ from ...formatting.fault_spans import active
 from ...formatting.operation_values import denied, mentions, written
 from ...formatting.text import sanitize_text
 from ...model.trace_summary import ValueFlow
-from ...traffic.transfer import LATE
-from ...traffic.value_flow import Follower, Sighting
-from ...traffic.value_locations import Whereabouts
+from ...traffic.transfer import LATE_NS
+from ...traffic.value_flow import Sighting, ValueTracker
+from ...traffic.value_locations import ValueLocations
 from . import refs
 from .elections import last_election
 from .faults import BLOCKING, InjectedFault, loss_text
 from .observed import ExternalTimeline
 from .refs import Selected
 
-MOST_FOLLOWED: Final = 2
+MAX_FOLLOWED: Final = 2
 
 CutLinks = Mapping[int | None, Collection[tuple[str, str]]]
 """The directed links that each fault affects, by fault id."""
@@ -36,12 +36,12 @@ class WrittenValues:
         self._culprit = culprit
         self._links = links
         self._reader = observed.server_of(culprit)
-        self._responded = observed.contacts.answered_at(self._reader, culprit) or observed.failed_at
+        self._responded = observed.contacts.responded_at(self._reader, culprit) or observed.failed_at
         self._kills = [fault for fault in observed.faults if fault.family in KILLS]
         killed_at = {
             name: [kill.start for kill in self._kills if name in kill.targets] for name in observed.servers.names
         }
-        self._follower = Follower(
+        self._follower = ValueTracker(
             observed.traffic,
             killed_at,
             observed.failed_at,
@@ -62,7 +62,7 @@ class WrittenValues:
         others = (observed.operations.get(op.index) for op in reversed(counterexample))
         candidates = filter(None, (self._contradicted, *sources, *others))
         writes = {op.index: op for op in candidates if written(op) is not None and op != culprit}
-        trails = (self._follower.follow(op, op.node or "") for op in list(writes.values())[:MOST_FOLLOWED])
+        trails = (self._follower.follow(op, op.node or "") for op in list(writes.values())[:MAX_FOLLOWED])
         return list(filter(None, trails))
 
     def blocking_faults(self) -> Iterator[InjectedFault]:
@@ -83,7 +83,7 @@ class WrittenValues:
             if not missed.was_copied:
                 yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
             yield from self._acknowledgement(missed)
-        if self._responded - self._culprit.invoked >= LATE:
+        if self._responded - self._culprit.invoked >= LATE_NS:
             yield from self._last_peer_message(self._reader, self._culprit.invoked, self._responded)
 
     def fields(self) -> Iterator[Field]:
@@ -107,26 +107,26 @@ class WrittenValues:
             yield Field(f"Lost in {loss.server}/{sanitize_text(loss.path)}", loss_text(loss))
 
     @cached_property
-    def _missed(self) -> Whereabouts | None:
+    def _missed(self) -> ValueLocations | None:
         """The missed write's locations. None if no write was missed, or if the traffic lacks its acknowledgement."""
         observed, write = self._observed, self._contradicted
         if write is None or write.outcome != "ok" or denied(write) or not write.precedes(self._culprit):
             return None
         server = observed.server_of(write)
-        acknowledged = observed.contacts.answered_at(server, write)
+        acknowledged = observed.contacts.responded_at(server, write)
         if acknowledged is None or written(write) is None or mentions(self._culprit.output, written(write)):
             return None
-        matches = self._follower.way(write, write.node or "")
-        return Whereabouts(observed.traffic, matches, write, server, observed.servers.names, acknowledged)
+        matches = self._follower.find_matches(write, write.node or "")
+        return ValueLocations(observed.traffic, matches, write, server, observed.servers.names, acknowledged)
 
-    def _acknowledgement(self, missed: Whereabouts) -> Selected:
+    def _acknowledgement(self, missed: ValueLocations) -> Selected:
         """Select the sending of the write's acknowledgement, if that is a separate event."""
         for transfer in self._observed.traffic.transfers:
             if (transfer.sent, transfer.src, transfer.dst) == (missed.acknowledged, missed.server, missed.write.node):
                 *sends, _ = self._observed.network.refs_of(transfer)
                 yield from ((send, KeyEventReason("acknowledgement", IMPORTANT)) for send in sends)
 
-    def _copies(self, missed: Whereabouts) -> Selected:
+    def _copies(self, missed: ValueLocations) -> Selected:
         """Select the first transfer of the value to each server, and each server's first write and sync of it."""
         reason = f"contains the bytes of {missed.value}"
         for copy in missed.copies:

@@ -10,7 +10,7 @@ from .postgres import Postgres
 from .redis import Redis
 
 DECODERS: Final = (Http, Postgres, Mysql, Redis)
-LONGEST_OPENING: Final = 16
+MAX_OPENING_BYTES: Final = 16
 """Every supported protocol can be detected within this many bytes."""
 
 
@@ -52,6 +52,6 @@ def _decoder_of(opening: bytes, from_client: bool) -> Decoder | None:
     for decoder in DECODERS:
         if from_client == decoder.CLIENT_OPENS and decoder.OPENING.match(opening):
             return decoder()
-    if len(opening) >= LONGEST_OPENING:
+    if len(opening) >= MAX_OPENING_BYTES:
         raise UndecodableError("an unknown protocol")
     return None

@@ -11,7 +11,7 @@ import h11
 
 from .messages import Reply, Request, UndecodableError, text_of
 
-LONGEST_BODY: Final = 1 << 20
+MAX_BODY_BYTES: Final = 1 << 20
 """The maximum number of body bytes to keep."""
 
 _ROUTINE: Final = re.compile(
@@ -86,7 +86,7 @@ class _Direction:
                 if isinstance(event, h11.Request | h11.Response):
                     self._head = event
                 elif isinstance(event, h11.Data):
-                    self._body += event.data[: LONGEST_BODY - len(self._body)]
+                    self._body += event.data[: MAX_BODY_BYTES - len(self._body)]
                 elif isinstance(event, h11.EndOfMessage):
                     return True
         except h11.ProtocolError as error:
@@ -98,5 +98,5 @@ def _unpacked(head: h11.Request | h11.Response, body: bytes) -> bytes:
     if dict(head.headers).get(b"content-encoding") in (b"gzip", b"deflate"):
         with suppress(zlib.error):
             # 32 accepts a gzip or zlib header.
-            return zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(body, LONGEST_BODY)
+            return zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(body, MAX_BODY_BYTES)
     return body

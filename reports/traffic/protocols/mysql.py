@@ -28,7 +28,7 @@ _HANDSHAKES: Final = {0x02: "use", 0x0E: "ping", 0x1A: "reset", 0x1B: "set optio
 # The first bytes of responses, and the flags of their status
 _OK, _END, _ERROR, _PROGRESS = b"\0", b"\xfe", b"\xff", b"\xff\xff\xff"
 _IN_TRANSACTION, _MORE_RESULTS = 1, 8
-_LONGEST: Final = 0xFFFFFF
+_MAX_PACKET_BYTES: Final = 0xFFFFFF
 
 
 @dataclass
@@ -89,7 +89,7 @@ class Mysql:
         if self._capabilities & (_TLS | _COMPRESS | _ZSTD):
             raise UndecodableError("the connection is encrypted or compressed")
         self._has_logged_in = True
-        self._await(self._acceptance((_OK, _ERROR)))
+        self._expect_response(self._acceptance((_OK, _ERROR)))
         return handshake("sql", "log in")
 
     def _command(self, body: Cursor) -> Iterator[Request]:
@@ -99,12 +99,12 @@ class Mysql:
                 count, _sets = length(body), length(body)
                 self._parameters(body, _Statement(""), count)
             sql = text_of(body.rest())
-            self._await(self._results(_Statement(sql), is_binary=False))
+            self._expect_response(self._results(_Statement(sql), is_binary=False))
             yield statement(sql)
         elif command == _PREPARE:
             sql = text_of(body.rest())
             prepared = self._statements[-1] = _Statement(sql, sql.count("?"))  # MariaDB lets a client use -1 at once.
-            self._await(self._preparation(prepared))
+            self._expect_response(self._preparation(prepared))
             yield handshake("sql", f"prepare {sql}")
         elif command == _EXECUTE:
             prepared = self._prepared(body)
@@ -112,14 +112,14 @@ class Mysql:
             _iterations = body.take(4)
             has_count = self._capabilities & _ATTRIBUTES and (prepared.parameters or flags & 8)
             parameters = self._parameters(body, prepared, length(body) if has_count else prepared.parameters)
-            self._await(self._results(prepared, is_binary=True))
+            self._expect_response(self._results(prepared, is_binary=True))
             yield statement(prepared.sql, parameters)
         elif command == _LONG_DATA:
             parts = self._prepared(body).long_data
             index = body.number(2)
             parts[index] = parts.get(index, b"") + body.rest()
         elif command in _HANDSHAKES:
-            self._await(self._acceptance((_OK, _END, _ERROR)))
+            self._expect_response(self._acceptance((_OK, _END, _ERROR)))
             yield handshake("sql", _HANDSHAKES[command])
         elif command not in (_QUIT, _CLOSE):
             raise UndecodableError("an unknown command")
@@ -139,7 +139,7 @@ class Mysql:
             prepared.types = parameter_types(body, count, has_names=bool(self._capabilities & _ATTRIBUTES))
         return binary_row(body, prepared.types, known)
 
-    def _await(self, reader: _Reader[Reply]) -> None:
+    def _expect_response(self, reader: _Reader[Reply]) -> None:
         next(reader)
         self._readers.append(reader)
 
@@ -213,7 +213,7 @@ def _error(packet: bytes) -> Reply:
 def _packets(buffer: bytearray) -> Iterator[tuple[int, bytes]]:
     """Remove the complete packets from the buffer, and yield each with its sequence number."""
     while len(buffer) >= 4 + (size := int.from_bytes(buffer[:3], "little")):
-        if size == _LONGEST:
+        if size == _MAX_PACKET_BYTES:
             raise UndecodableError("a message of 16 MB or more")
         number = buffer[3]
         packet = bytes(buffer[4 : 4 + size])

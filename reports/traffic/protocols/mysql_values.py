@@ -52,9 +52,9 @@ def text_row(body: Cursor, count: int) -> Row:
     return tuple(None if size is None else text_of(body.take(size)) for size in sizes)
 
 
-def binary_row(body: Cursor, columns: Sequence[Column], given: Mapping[int, Cell]) -> Row:
+def binary_row(body: Cursor, columns: Sequence[Column], known: Mapping[int, Cell]) -> Row:
     """Read a prepared statement's parameters or row. `known` has the values that the body omits, by index."""
-    return tuple(given[index] if index in given else _binary(body, column) for index, column in enumerate(columns))
+    return tuple(known[index] if index in known else _binary(body, column) for index, column in enumerate(columns))
 
 
 def _binary(body: Cursor, column: Column) -> Cell:

@@ -74,7 +74,7 @@ class _Stream:
                 item = _item(cursor)
             except TooShortError:
                 return
-            del self._buffer[: cursor.place]
+            del self._buffer[: cursor.position]
             self._add(*item)
             if self._is_complete and self._kind != b"|":  # `|` has the attributes of the next value
                 yield self._kind, tuple(map(tuple, self._rows))

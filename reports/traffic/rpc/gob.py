@@ -95,7 +95,7 @@ class Gob:
                 self._open_chunk()
                 type_id = self._type_id(0)
                 value = self._top_level(type_id, 0)
-                if self._cursor.place != self._end:
+                if self._cursor.position != self._end:
                     raise UndecodableError("a value does not end with its chunk")
                 del self.unread[: self._end]
                 yield self._types[type_id].name, value
@@ -105,7 +105,7 @@ class Gob:
             size = self._uint()
         except TooShortError:
             raise _IncompleteError from None
-        self._end = self._cursor.place + size
+        self._end = self._cursor.position + size
         if self._end > MAX_MESSAGE_BYTES:
             raise UndecodableError("the message is too large")
         if self._end > len(self.unread):
@@ -117,7 +117,7 @@ class Gob:
         type_id = self._int()
         while type_id < 0:
             self._define(-type_id, self._value(_DEFINITION, depth))
-            if self._cursor.place == self._end:
+            if self._cursor.position == self._end:
                 self._open_chunk()
             else:
                 self._uint()  # The chunks of a nested interface lie within the current chunk.

@@ -7,13 +7,13 @@ from urllib.parse import urlsplit
 from ...database import Site, Unknown
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses
 from . import unwatched
-from .connection import CLIENTS, Gateway
+from .connection import CLIENT_PORT, Gateway
 
 
 class EtcdClient(ClusterClient):
     system = unwatched
     options = ("reads",)
-    port = CLIENTS
+    port = CLIENT_PORT
     tls_schemes = ("etcds",)
     settings = {"prefix": "prepended to the run's key prefix, for users restricted to certain keys"}
     variables = {

@@ -14,10 +14,10 @@ from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown, closed_on_error
 
-CLIENTS = 2379
+CLIENT_PORT = 2379
 ELEMENTS = "element/"
 """The key prefix of set elements."""
-NOT_DONE = ("etcdserver: too many requests", "etcdserver: no leader", "etcdserver: not capable")
+DEFINITE_ERRORS = ("etcdserver: too many requests", "etcdserver: no leader", "etcdserver: not capable")
 """The errors that mean etcd never proposed the operation. Any other error leaves the outcome unknown: a stopping
 server, for example, also returns its error for operations that it has proposed.
 """
@@ -32,9 +32,9 @@ class Gateway:
         self._headers: dict[str, str] = {}
         self._serializable = site.options.get("reads") == "serializable"
         self._guarded = site.options.get("adds") == "guarded"
-        self._http = http.client.HTTPConnection(site.address, CLIENTS)
+        self._http = http.client.HTTPConnection(site.address, CLIENT_PORT)
         self._http.auto_open = 0  # An automatic reconnect would ignore the site's port and TLS settings.
-        self._http.sock = self._end = site.connect(CLIENTS)
+        self._http.sock = self._end = site.connect(CLIENT_PORT)
         if log_in:
             with closed_on_error(self):
                 self.log_in()
@@ -55,19 +55,19 @@ class Gateway:
 
     def members(self) -> dict[str, str]:
         """Return the member ids, keyed by peer URL."""
-        self.ask("kv/range", {"key": encoded("members")})  # the list is up to date only after a linearizable read
+        self.ask("kv/range", {"key": to_base64("members")})  # the list is up to date only after a linearizable read
         return {url: each["ID"] for each in self.ask("cluster/member/list", {})["members"] for url in each["peerURLs"]}
 
     def hash(self, revision: int) -> int:
         """Hash the run's keys at a revision. Not every etcd version can compute this hash itself."""
-        everything = {**_under(self._prefix), "revision": revision, "serializable": True}
+        everything = {**_key_range(self._prefix), "revision": revision, "serializable": True}
         rows = self.ask("kv/range", everything).get("kvs", ())
         return zlib.crc32(json.dumps(rows, sort_keys=True).encode())
 
     def remove(self) -> None:
         """Delete the keys under the run's prefix."""
         if self._prefix:
-            self.ask("kv/deleterange", _under(self._prefix))
+            self.ask("kv/deleterange", _key_range(self._prefix))
 
     def invoke(self, op: Invocation) -> Value:
         key = f"{self._prefix}{op.key}"
@@ -77,13 +77,13 @@ class Gateway:
             case "read", _:
                 return self._read(key)
             case "write", value:
-                self.ask("kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
+                self.ask("kv/put", {"key": to_base64(key), "value": to_base64(json.dumps(value))})
                 return None
             case "cas", (old, new):
                 return self._compare_and_set(key, old, new)
             case "add", element:
                 key = f"{self._prefix}{ELEMENTS}{element:012}"
-                self._add({"key": encoded(key), "value": encoded(str(element))})
+                self._add({"key": to_base64(key), "value": to_base64(str(element))})
                 return None
             case _:
                 raise Refused(f"etcd does not know {op.f}")
@@ -102,41 +102,41 @@ class Gateway:
             raise Unknown(f"HTTP {response.status}: {data[:200].decode(errors='replace').strip()}") from None
         if response.status != 200:
             problem = str(result.get("message") or result.get("error") or response.status)
-            raise (Refused if problem.startswith(NOT_DONE) else Unknown)(problem)
+            raise (Refused if problem.startswith(DEFINITE_ERRORS) else Unknown)(problem)
         return result
 
     def _read(self, key: str) -> Value:
-        response = self.ask("kv/range", {"key": encoded(key), "serializable": self._serializable})
+        response = self.ask("kv/range", {"key": to_base64(key), "serializable": self._serializable})
         return next((json.loads(value) for value in _values(response)), None)
 
     def _add(self, put: dict[str, str]) -> None:
         """Add an element. A guarded put first compares every element, so it is slow to apply, as under heavy load."""
-        unleased = {**_under(self._prefix + ELEMENTS), "target": "LEASE", "result": "EQUAL", "lease": 0}
+        unleased = {**_key_range(self._prefix + ELEMENTS), "target": "LEASE", "result": "EQUAL", "lease": 0}
         if not self._guarded:
             self.ask("kv/put", put)
         elif not self.ask("kv/txn", {"compare": [unleased], "success": [{"requestPut": put}]}).get("succeeded"):
             raise Refused("an element has a lease")
 
     def _elements(self) -> Value:
-        key_range = _under(self._prefix + ELEMENTS)
+        key_range = _key_range(self._prefix + ELEMENTS)
         response = self.ask("kv/range", {**key_range, "serializable": self._serializable})
         return tuple(int(value) for value in _values(response))
 
     def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
         absent = {"target": "VERSION", "version": "0"}
-        equal = {"target": "VALUE", "value": encoded(json.dumps(old))}
-        compare = {"key": encoded(key), "result": "EQUAL", **(absent if old is None else equal)}
-        put = {"requestPut": {"key": encoded(key), "value": encoded(json.dumps(new))}}
+        equal = {"target": "VALUE", "value": to_base64(json.dumps(old))}
+        compare = {"key": to_base64(key), "result": "EQUAL", **(absent if old is None else equal)}
+        put = {"requestPut": {"key": to_base64(key), "value": to_base64(json.dumps(new))}}
         return bool(self.ask("kv/txn", {"compare": [compare], "success": [put]}).get("succeeded", False))
 
 
-def _under(prefix: str) -> dict[str, str]:
+def _key_range(prefix: str) -> dict[str, str]:
     """Return the key range for a prefix that ends in a slash, or for all keys if the prefix is empty."""
     first, after = (prefix, prefix[:-1] + "0") if prefix else ("\0", "\0")
-    return {"key": encoded(first), "range_end": encoded(after)}
+    return {"key": to_base64(first), "range_end": to_base64(after)}
 
 
-def encoded(text: str) -> str:
+def to_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 

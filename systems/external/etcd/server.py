@@ -6,16 +6,16 @@ from types import MappingProxyType
 from typing import Any
 
 from ...database import Adapter, Connection, Program, Site
-from ..kept_connections import ask_kept
-from .connection import CLIENTS, Gateway
+from ..kept_connections import query_on_cached_connection
+from .connection import CLIENT_PORT, Gateway
 
-PEERS = 2380
+PEER_PORT = 2380
 
 
 class Etcd(Adapter):
     """The adapter for an etcd cluster."""
 
-    ports = (CLIENTS, PEERS)
+    ports = (CLIENT_PORT, PEER_PORT)
     programs = MappingProxyType(
         {
             "etcd": Program(
@@ -26,8 +26,8 @@ class Etcd(Adapter):
     )
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        peers = {name: f"http://{address}:{PEERS}" for name, address in site.addresses.items()}
-        clients = f"http://{site.address}:{CLIENTS}"
+        peers = {name: f"http://{address}:{PEER_PORT}" for name, address in site.addresses.items()}
+        clients = f"http://{site.address}:{CLIENT_PORT}"
         return [
             [
                 site.binary("etcd"),
@@ -55,12 +55,12 @@ class Etcd(Adapter):
 
     def remove_member(self, site: Site, member: Site) -> None:
         with closing(Gateway(site)) as gateway:
-            if member_id := gateway.members().get(f"http://{member.address}:{PEERS}"):
+            if member_id := gateway.members().get(f"http://{member.address}:{PEER_PORT}"):
                 gateway.ask("cluster/member/remove", {"ID": member_id})
 
     def add_member(self, site: Site, member: Site) -> None:
         with closing(Gateway(site)) as gateway:
-            if (url := f"http://{member.address}:{PEERS}") not in gateway.members():
+            if (url := f"http://{member.address}:{PEER_PORT}") not in gateway.members():
                 gateway.ask("cluster/member/add", {"peerURLs": [url]})
 
     def differences(self, sites: Sequence[Site]) -> str:
@@ -75,4 +75,4 @@ class Etcd(Adapter):
 
 
 def _status(site: Site) -> dict[str, Any]:
-    return ask_kept(site, CLIENTS, lambda: Gateway(site), Gateway.status)
+    return query_on_cached_connection(site, CLIENT_PORT, lambda: Gateway(site), Gateway.status)

@@ -11,7 +11,7 @@ from splitbrain.histories.operation import Value
 
 from ...database import Connection, Refused, Site, Unknown
 from ..watches.watcher import Change, Watcher
-from .connection import Gateway, encoded
+from .connection import Gateway, to_base64
 from .server import Etcd
 
 
@@ -25,16 +25,16 @@ class Keys(Gateway):
 
     def change(self, key: str, value: Value) -> int | None:
         if value is None:
-            response = self.ask("kv/deleterange", {"key": encoded(key)})
+            response = self.ask("kv/deleterange", {"key": to_base64(key)})
             return int(response["header"]["revision"]) if response.get("deleted") else None
-        response = self.ask("kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
+        response = self.ask("kv/put", {"key": to_base64(key), "value": to_base64(json.dumps(value))})
         return int(response["header"]["revision"])
 
     def compact(self, revision: int) -> None:
         self.ask("kv/compaction", {"revision": revision})
 
     def changes(self, start: int) -> Iterator[Change | int]:
-        request = {"key": encoded("\0"), "range_end": encoded("\0"), "start_revision": start}
+        request = {"key": to_base64("\0"), "range_end": to_base64("\0"), "start_revision": start}
         try:
             self._http.request("POST", "/v3/watch", json.dumps({"create_request": request}))
             with self._http.getresponse() as response:

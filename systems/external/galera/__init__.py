@@ -4,8 +4,8 @@ from splitbrain.support.units import SECOND
 
 from ...system import TRANSACTIONAL, Tolerance, one_or_minority
 from ..declare import external
-from ..drivers import DRIVER
-from .server import FLUSH, Galera
+from ..drivers import DRIVER_OPTION
+from .server import FLUSH_OPTION, Galera
 from .session import ISOLATION
 
 LEVELS = {"repeatable_read": "read-committed", "snapshot": "snapshot-isolation", "read_committed": "read-committed"}
@@ -29,9 +29,9 @@ system = external(
     options={
         "wsrep_sync_wait": ("7", "0"),
         "transfer": ("locking", "plain"),
-        FLUSH: ("1", "0"),
+        FLUSH_OPTION: ("1", "0"),
         "isolation": tuple(ISOLATION),
-        **DRIVER,
+        **DRIVER_OPTION,
     },
     tempo=6.0,
     liveness=60 * SECOND,

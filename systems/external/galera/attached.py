@@ -10,24 +10,24 @@ from pymysql.constants import ER
 
 from ...database import Connection, Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses, primaries
-from ..declare import writable
+from ..declare import find_writable
 from ..drivers import os_errors
 from . import system
 from .connection import Client, tables_of
 from .session import PORT, Session, query
 
-QUESTIONS: Final = (
+STATUS_QUERIES: Final = (
     "show global variables where variable_name in ('wsrep_on', 'read_only', 'gtid_slave_pos')",
     "show global status where variable_name in ('wsrep_ready', 'wsrep_last_committed', 'slaves_running')",
 )
-LIMITS: Final = (
+GUARANTEE_NOTE: Final = (
     "with wsrep_sync_wait=0 reads may be stale, as Galera documents; a failover to an asynchronous replica may lose "
     "the last transactions"
 )
 
 
 class MariaDBClient(ClusterClient):
-    system = replace(system, fault_model=replace(system.fault_model, note=LIMITS))
+    system = replace(system, fault_model=replace(system.fault_model, note=GUARANTEE_NOTE))
     port = PORT
     data = "database or tables {prefix}*"
     options = ("isolation", "transfer", "wsrep_sync_wait", "driver")
@@ -53,10 +53,10 @@ class MariaDBClient(ClusterClient):
         return [address for address in addresses if ":" in address and not address.endswith(":0")]
 
     def set_up(self, site: Site) -> None:
-        self.database.set_up(writable(site, _takes_writes))
+        self.database.set_up(find_writable(site, _takes_writes))
 
     def connect(self, site: Site) -> Connection:
-        return Client(site if _takes_writes(site) else writable(site, _takes_writes))
+        return Client(site if _takes_writes(site) else find_writable(site, _takes_writes))
 
     def remove(self, site: Site) -> None:
         uses_existing_database = "database" in site.settings
@@ -73,7 +73,7 @@ def _takes_writes(site: Site) -> bool:
 def _status(session: Session) -> Status:
     """Return the server's status. Detect a replica even if it is writable, because a write would break replication."""
     with os_errors(pymysql.Error):
-        variables = {str(name).lower(): value for statement in QUESTIONS for name, value in session.ask(statement)}
+        variables = {str(name).lower(): value for statement in STATUS_QUERIES for name, value in session.ask(statement)}
         if variables.get("wsrep_on") == "ON":
             trouble = "" if variables.get("wsrep_ready") == "ON" else "was not in the primary component"
             return Status("member", variables.get("wsrep_last_committed"), trouble)

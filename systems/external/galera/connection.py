@@ -15,7 +15,7 @@ from ..sql import SqlClient, row_name, transaction
 from .session import Rows, Session
 
 DATABASE = "splitbrain"
-NOT_DONE = (1040, 1047, 1049, 1146, 1205, 1213)
+DEFINITE_ERRORS = (1040, 1047, 1049, 1146, 1205, 1213)
 """The errors that mean a transaction had no effect: too many connections, node not ready, unknown database, unknown
 table, lock wait timeout, and deadlock (or failed certification). A duplicate key is not among them: a node retries
 autocommit statements, so the first attempt may have inserted the key.
@@ -52,7 +52,9 @@ class Client(SqlClient):
         try:
             return self._carry_out(op)
         except pymysql.Error as error:
-            raise (Refused if error.args and error.args[0] in NOT_DONE else Unknown)(_words(error)) from None
+            raise (Refused if error.args and error.args[0] in DEFINITE_ERRORS else Unknown)(
+                _describe_error(error)
+            ) from None
 
     def _execute(self, statement: str, *arguments: object) -> Rows:
         return self._session.ask(statement, *arguments)
@@ -85,8 +87,8 @@ class Client(SqlClient):
             return self._session.affected == 1
 
     def _transaction(self) -> AbstractContextManager[None]:
-        return transaction(self._session.ask, pymysql.Error, _words)
+        return transaction(self._session.ask, pymysql.Error, _describe_error)
 
 
-def _words(error: pymysql.Error) -> str:
+def _describe_error(error: pymysql.Error) -> str:
     return " ".join(map(str, error.args))

@@ -4,13 +4,13 @@ import shutil
 from collections.abc import Sequence
 
 from ...database import Adapter, Connection, Program, Site
-from ..commands import run, unprivileged
-from ..declare import unequal
+from ..commands import run, unprivileged_prefix
+from ..declare import describe_divergence
 from .connection import DATABASE, Client, table_prefix, tables_of
-from .session import GROUP, PORT, query
+from .session import PORT, REPLICATION_PORT, query
 
 INSTALL = "install MariaDB and Galera (Debian: mariadb-server galera-4 rsync lsof)"
-FLUSH = "innodb_flush_log_at_trx_commit"
+FLUSH_OPTION = "innodb_flush_log_at_trx_commit"
 ACCOUNTS, BALANCE = 6, 10
 """The number of accounts and their initial balance, as the bank workload expects them."""
 TABLES = (
@@ -19,12 +19,14 @@ TABLES = (
     "create table if not exists {tables}accounts (number int primary key, balance int not null) engine = innodb",
     "insert ignore into {tables}accounts values " + ", ".join(f"({number}, {BALANCE})" for number in range(ACCOUNTS)),
 )
-TIMES = "evs.keepalive_period=PT0.5S;evs.suspect_timeout=PT2S;evs.inactive_timeout=PT4S;evs.install_timeout=PT4S"
+TIMEOUT_OPTIONS = (
+    "evs.keepalive_period=PT0.5S;evs.suspect_timeout=PT2S;evs.inactive_timeout=PT4S;evs.install_timeout=PT4S"
+)
 """Failure detection timeouts. The keepalive period must be less than a third of the suspect timeout."""
 
 
-RECOVERED = "s/.*WSREP: Recovered position:* *//p"
-START = f"""at=$("$0" "$@" --wsrep-recover 2>&1 | sed -n '{RECOVERED}' | tail -n 1)
+EXTRACT_POSITION = "s/.*WSREP: Recovered position:* *//p"
+RESTART_SCRIPT = f"""at=$("$0" "$@" --wsrep-recover 2>&1 | sed -n '{EXTRACT_POSITION}' | tail -n 1)
 exec "$0" "$@" ${{at:+--wsrep-start-position="$at"}}"""
 """The shell script that restarts a node. Like MariaDB's own scripts, it first recovers the replication position: a
 killed node does not know its position, and might assume that it is up to date.
@@ -34,7 +36,7 @@ killed node does not know its position, and might assume that it is up to date.
 class Galera(Adapter):
     """The adapter for a Galera cluster."""
 
-    ports = (PORT, GROUP)
+    ports = (PORT, REPLICATION_PORT)
     programs = {
         "mariadbd": Program(install=INSTALL, places=("/usr/sbin/mariadbd",)),
         "mariadb-install-db": Program(install=INSTALL, version=()),
@@ -49,7 +51,7 @@ class Galera(Adapter):
             flags = ("--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db")
             run(
                 [
-                    *unprivileged(),
+                    *unprivileged_prefix(),
                     site.binary("mariadb-install-db"),
                     *flags,
                     f"--datadir={data}",
@@ -63,19 +65,21 @@ class Galera(Adapter):
         data = site.directory / "data"
         is_restart = (data / "grastate.dat").exists()
         bootstraps = site.first and not is_restart
-        wrapper = ("sh", "-c", START) if is_restart else ()
-        provider_options = f"gmcast.listen_addr=tcp://{site.address}:{GROUP};pc.wait_prim_timeout=PT90S;gcache.size=16M"
+        wrapper = ("sh", "-c", RESTART_SCRIPT) if is_restart else ()
+        provider_options = (
+            f"gmcast.listen_addr=tcp://{site.address}:{REPLICATION_PORT};pc.wait_prim_timeout=PT90S;gcache.size=16M"
+        )
         return [
             [
-                *(*unprivileged(), *wrapper, site.binary("mariadbd"), "--no-defaults"),
+                *(*unprivileged_prefix(), *wrapper, site.binary("mariadbd"), "--no-defaults"),
                 *(f"--datadir={data}", "--skip-grant-tables"),
                 *(f"--socket={site.directory}/s", f"--pid-file={site.directory}/pid", f"--bind-address={site.address}"),
                 *("--binlog-format=ROW", "--innodb-autoinc-lock-mode=2", "--innodb-log-file-size=8M"),
                 *("--innodb-buffer-pool-size=32M", "--wsrep-on=ON", f"--wsrep-provider={site.binary('galera')}"),
-                f"--innodb-flush-log-at-trx-commit={site.options.get(FLUSH, '1')}",
+                f"--innodb-flush-log-at-trx-commit={site.options.get(FLUSH_OPTION, '1')}",
                 f"--wsrep-cluster-address=gcomm://{'' if bootstraps else ','.join(site.addresses.values())}",
                 *(f"--wsrep-node-address={site.address}", f"--wsrep-node-name={site.name}", "--wsrep-sst-method=rsync"),
-                f"--wsrep-provider-options={provider_options};{TIMES}",
+                f"--wsrep-provider-options={provider_options};{TIMEOUT_OPTIONS}",
             ]
         ]
 
@@ -96,4 +100,4 @@ class Galera(Adapter):
 
     def differences(self, sites: Sequence[Site]) -> str:
         """All nodes must have the same rows."""
-        return unequal(sites, lambda site: query(site, f"checksum table {tables_of(site)}"))
+        return describe_divergence(sites, lambda site: query(site, f"checksum table {tables_of(site)}"))

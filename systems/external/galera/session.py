@@ -11,7 +11,7 @@ from ...database import Site, closed_on_error
 from ..drivers import os_errors
 
 PORT = 3306
-GROUP = 4567
+REPLICATION_PORT = 4567
 ISOLATION: Final = {
     "repeatable_read": "repeatable read",
     "snapshot": "repeatable read",

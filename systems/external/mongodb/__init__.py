@@ -1,9 +1,9 @@
 """MongoDB: a replica set, accessed through pymongo, which discovers the primary."""
 
 from ..declare import external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
-from .server import ROLLBACK_LIMITS, MongoDB
+from .server import ROLLBACK_LIMIT_SECONDS, MongoDB
 from .watch import WatchedMongoDB
 
 unwatched = external(
@@ -16,8 +16,8 @@ unwatched = external(
     options={
         "w": ("majority", "1"),
         "reads": ("linearizable", "majority", "local", "secondary"),
-        "rollback": tuple(ROLLBACK_LIMITS),
-        **DRIVER,
+        "rollback": tuple(ROLLBACK_LIMIT_SECONDS),
+        **DRIVER_OPTION,
     },
     isolation="snapshot-isolation",
     defaults={"rate": 100},

@@ -5,10 +5,10 @@ from contextlib import suppress
 
 from ...database import Connection, Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses
-from ..declare import writable
+from ..declare import find_writable
 from . import unwatched
 from .connection import Client
-from .link import PORT, collection, hello, member
+from .link import PORT, collection, direct_driver, hello
 
 
 class MongoDBClient(ClusterClient):
@@ -29,7 +29,7 @@ class MongoDBClient(ClusterClient):
     image_ports = "--port MONGODB_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with member(site) as driver:
+        with direct_driver(site) as driver:
             while True:
                 state = driver.admin.command("hello")
                 if site.settings.get("replicaSet") not in (None, state.get("setName")):
@@ -47,7 +47,7 @@ class MongoDBClient(ClusterClient):
         return list(hello(site).get("hosts", ()))
 
     def set_up(self, site: Site) -> None:
-        with member(_primary(site)) as driver:
+        with direct_driver(_primary(site)) as driver:
             collection(driver, site).database.create_collection(site.prefix, check_exists=False)
 
     def connect(self, site: Site) -> Connection:
@@ -63,12 +63,12 @@ class MongoDBClient(ClusterClient):
         return Client(_primary(site), direct=True)
 
     def remove(self, site: Site) -> None:
-        with member(_primary(site)) as driver:
+        with direct_driver(_primary(site)) as driver:
             collection(driver, site).drop()
 
 
 def _primary(site: Site) -> Site:
-    return writable(site, lambda each: bool(hello(each)["isWritablePrimary"]))
+    return find_writable(site, lambda each: bool(hello(each)["isWritablePrimary"]))
 
 
 CLIENT = MongoDBClient()

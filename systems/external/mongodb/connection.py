@@ -16,12 +16,12 @@ from splitbrain.histories.value import to_value
 
 from ...database import NoPrimary, Refused, Site, Unknown
 from ..drivers import is_strict
-from ..sql import steps_of
-from .link import collection, link, reason
+from ..sql import run_steps
+from .link import collection, error_message, open_driver
 
 ELEMENTS = "elements"
 """The id of the document that holds the set. Reads are linearizable only for a single document."""
-FILLED = {"value": {"$exists": True}}
+HAS_VALUE = {"value": {"$exists": True}}
 """Matches documents with a value. A document without one, as `set_up` writes, represents an absent key."""
 
 
@@ -37,7 +37,7 @@ class Client:
         self._strict = is_strict(site)
         self._answers = _Answers()
         strict = {"retryWrites": False, "retryReads": False, "heartbeatFrequencyMS": 500} if self._strict else {}
-        self._link = link(
+        self._link = open_driver(
             [site] if direct else site.servers(),
             directConnection=direct,
             w=1 if site.options.get("w") == "1" else "majority",
@@ -84,7 +84,7 @@ class Client:
             yield
         except PyMongoError as error:
             unsent = self._strict and self.reconnects and isinstance(error, ServerSelectionTimeoutError)
-            raise (NoPrimary("no primary") if unsent else Unknown(reason(error))) from None
+            raise (NoPrimary("no primary") if unsent else Unknown(error_message(error))) from None
 
     def _read(self, key: Value, session: ClientSession | None = None) -> Value:
         documents = self._reads if session is None else self.documents
@@ -106,23 +106,25 @@ class Client:
         with self._link.start_session() as session:
             session.start_transaction(ReadConcern("snapshot"))
             try:
-                results = steps_of(steps, partial(self._step, session))
+                results = run_steps(steps, partial(self._step, session))
             except PyMongoError as error:
-                raise (Refused if self.reconnects else Unknown)(f"before commit: {reason(error)}") from None
+                raise (Refused if self.reconnects else Unknown)(f"before commit: {error_message(error)}") from None
             try:
                 session.commit_transaction()
             except PyMongoError as error:  # pymongo always retries a commit, so even "no primary" is ambiguous.
-                raise Unknown(reason(error)) from None
+                raise Unknown(error_message(error)) from None
             return results
 
     def _step(self, session: ClientSession, f: str, key: Value, value: Value) -> Value:
         if f == "r":
             return self._read(key, session)
         if f == "scan" and isinstance(key, tuple):
-            rows = self.documents.find({"_id": {"$gte": key[0], "$lt": key[1]}, **FILLED}, session=session).sort("_id")
+            rows = self.documents.find({"_id": {"$gte": key[0], "$lt": key[1]}, **HAS_VALUE}, session=session).sort(
+                "_id"
+            )
             return to_value([(each["_id"], each["value"]) for each in rows])
         if f == "delete":
-            return self.documents.delete_one({"_id": key, **FILLED}, session=session).deleted_count == 1
+            return self.documents.delete_one({"_id": key, **HAS_VALUE}, session=session).deleted_count == 1
         self._update(key, "$push" if f == "append" else "$set", value, session)
         return value
 

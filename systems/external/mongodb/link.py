@@ -11,7 +11,7 @@ from pymongo.collection import Collection
 from pymongo.errors import PyMongoError
 
 from ...database import Site
-from ..drivers import EARLIER
+from ..drivers import DRIVER_TIMEOUT_FRACTION
 
 Document: TypeAlias = dict[str, Any]
 Link: TypeAlias = MongoClient[Document]
@@ -20,38 +20,38 @@ NAME: Final = "splitbrain"
 """The name of the replica set, database and collection, except on an existing cluster with different names."""
 
 
-def link(sites: Sequence[Site], **options: Any) -> Link:
+def open_driver(sites: Sequence[Site], **options: Any) -> Link:
     """Return a driver for these servers. It connects lazily, and times out before the operation does."""
     site = sites[0]
-    timeout = int(site.timeout * EARLIER * 1000)
+    timeout = int(site.timeout * DRIVER_TIMEOUT_FRACTION * 1000)
     with ExitStack() as stack:
         options |= _login(site) | _tls(site, stack)
         return MongoClient([each.endpoint for each in sites], timeoutMS=timeout, **options)
 
 
 @contextmanager
-def member(site: Site) -> Iterator[Link]:
+def direct_driver(site: Site) -> Iterator[Link]:
     """Open a driver for this server only, and convert the driver's errors to OSError."""
     site.connect().close()  # Fail fast: the driver would wait for a server that is down, and hide the reason.
     try:
-        with link([site], directConnection=True, serverMonitoringMode="poll") as driver:
+        with open_driver([site], directConnection=True, serverMonitoringMode="poll") as driver:
             yield driver
     except PyMongoError as error:
-        raise ConnectionAbortedError(reason(error)) from None
+        raise ConnectionAbortedError(error_message(error)) from None
 
 
 def hello(site: Site) -> Document:
     """Return the server's `hello` response, which describes it and its replica set. Raises OSError."""
-    with member(site) as driver:
+    with direct_driver(site) as driver:
         return driver.admin.command("hello")
 
 
-def collection(opened: Link, site: Site) -> Collection[Document]:
+def collection(driver: Link, site: Site) -> Collection[Document]:
     """Return the collection that holds all of the run's data."""
-    return opened[site.settings.get("database", NAME)][site.prefix or NAME]
+    return driver[site.settings.get("database", NAME)][site.prefix or NAME]
 
 
-def reason(error: PyMongoError) -> str:
+def error_message(error: PyMongoError) -> str:
     """Return the error's message without the appended response, topology and timeouts."""
     message = str(error)
     for dump in (", full error:", ", Timeout:", " (configured timeouts:"):

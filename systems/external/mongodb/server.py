@@ -11,14 +11,14 @@ from pymongo.errors import PyMongoError
 from splitbrain.support.units import SECOND
 
 from ...database import Adapter, Connection, Program, Refused, Site
-from ..declare import unequal
-from ..drivers import EARLIER
+from ..declare import describe_divergence
+from ..drivers import DRIVER_TIMEOUT_FRACTION
 from .connection import Client
-from .link import NAME, PORT, Document, Link, collection, link, member
+from .link import NAME, PORT, Document, Link, collection, direct_driver, open_driver
 
-TIMES: Final = {"electionTimeoutMillis": 2000, "heartbeatIntervalMillis": 500, "catchUpTimeoutMillis": 1000}
+TIMEOUT_SETTINGS: Final = {"electionTimeoutMillis": 2000, "heartbeatIntervalMillis": 500, "catchUpTimeoutMillis": 1000}
 """Shorter than MongoDB's defaults, which begin an election only after ten seconds."""
-ROLLBACK_LIMITS: Final = {"any": 2**31 - 1, "day": 86_400}
+ROLLBACK_LIMIT_SECONDS: Final = {"any": 2**31 - 1, "day": 86_400}
 """How many seconds of writes a member may roll back. With MongoDB's default of a day, a time skip may abort it."""
 
 
@@ -31,7 +31,7 @@ class MongoDB(Adapter):
     programs = MappingProxyType({"mongod": Program(install="install MongoDB (conda-forge: mongodb)")})
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        rollback_limit = ROLLBACK_LIMITS[site.options.get("rollback", "any")]
+        rollback_limit = ROLLBACK_LIMIT_SECONDS[site.options.get("rollback", "any")]
         return [
             [
                 site.binary("mongod"),
@@ -52,8 +52,8 @@ class MongoDB(Adapter):
         servers = site.servers()
         if "setName" not in _state(site):
             members = [{"_id": each.number, "host": each.endpoint} for each in servers]
-            with link([site], directConnection=True) as driver:
-                driver.admin.command("replSetInitiate", {"_id": NAME, "members": members, "settings": TIMES})
+            with open_driver([site], directConnection=True) as driver:
+                driver.admin.command("replSetInitiate", {"_id": NAME, "members": members, "settings": TIMEOUT_SETTINGS})
         _catch_up(servers)
 
     def role(self, site: Site) -> str:
@@ -68,10 +68,10 @@ class MongoDB(Adapter):
     def differences(self, sites: Sequence[Site]) -> str:
         """Compare the members once all have acknowledged a new write. If one lags, the result is unknown."""
         _catch_up(sites)
-        return unequal(sites, _documents)
+        return describe_divergence(sites, _documents)
 
     def remove_member(self, site: Site, member: Site) -> None:
-        with link(site.servers()) as driver:
+        with open_driver(site.servers()) as driver:
             if driver.admin.command("hello")["me"] == member.endpoint:
                 driver.admin.command("replSetStepDown", 10, secondaryCatchUpPeriodSecs=2)
                 raise Refused("it was the primary, and has stepped down")
@@ -79,7 +79,7 @@ class MongoDB(Adapter):
             _reconfigure(driver, config, [each for each in config["members"] if each["host"] != member.endpoint])
 
     def add_member(self, site: Site, member: Site) -> None:
-        with link(site.servers()) as driver:
+        with open_driver(site.servers()) as driver:
             config = _config(driver)
             members = config["members"]
             if all(each["host"] != member.endpoint for each in members):
@@ -88,7 +88,7 @@ class MongoDB(Adapter):
 
 
 def _state(site: Site) -> Document:
-    return _observer(site.endpoint, site.timeout * EARLIER).admin.command("hello")
+    return _observer(site.endpoint, site.timeout * DRIVER_TIMEOUT_FRACTION).admin.command("hello")
 
 
 @cache
@@ -99,7 +99,7 @@ def _observer(endpoint: str, timeout: float) -> Link:
 
 def _catch_up(sites: Sequence[Site]) -> None:
     """Make a write that all these members acknowledge."""
-    with link(sites, w=len(sites), heartbeatFrequencyMS=500) as driver:
+    with open_driver(sites, w=len(sites), heartbeatFrequencyMS=500) as driver:
         collection(driver, sites[0]).update_one({"_id": 0}, {"$inc": {"version": 1}}, upsert=True)
 
 
@@ -118,5 +118,5 @@ def _reconfigure(driver: Link, config: Document, members: list[Document]) -> Non
 
 
 def _documents(site: Site) -> str:
-    with member(site) as driver:
+    with direct_driver(site) as driver:
         return repr([sorted(each.items()) for each in collection(driver, site).find().sort("_id")])

@@ -3,7 +3,7 @@
 from splitbrain.support.units import SECOND
 
 from ..declare import external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
 from .server import Nats
 from .watch import WatchedNats
@@ -17,7 +17,12 @@ unwatched = external(
         "without sync=always a power failure loses acknowledged writes"
     ),
     workloads=("register", "set"),
-    options={"reads": ("leader", "direct"), "sync": ("default", "always"), "values": ("small", "large"), **DRIVER},
+    options={
+        "reads": ("leader", "direct"),
+        "sync": ("default", "always"),
+        "values": ("small", "large"),
+        **DRIVER_OPTION,
+    },
     liveness=60 * SECOND,  # a former leader may need half a minute to catch up
     defaults={"rate": 200},
 )

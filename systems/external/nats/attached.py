@@ -11,17 +11,17 @@ from nats.aio.subscription import Subscription
 from ...database import Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses
 from . import unwatched
-from .connection import CLIENTS, Bucket
+from .connection import CLIENT_PORT, Bucket
 
 REPLICAS: Final = 3
-SILENCE: Final = 1.5
+MAX_SILENCE_SECONDS: Final = 1.5
 """A server counts as cut off from the bucket's leader after this many seconds without a bucket state."""
 
 
 class NatsClient(ClusterClient):
     system = unwatched
     options = ("reads", "driver")
-    port = CLIENTS
+    port = CLIENT_PORT
     data = "bucket {prefix}"
     variables = {
         "user": "NATS_USER",
@@ -45,7 +45,11 @@ class NatsClient(ClusterClient):
                     if "error" not in state and (leader := state.get("cluster", {"leader": name}).get("leader")):
                         role = LEADER if leader == name else "follower"
                         last_contact = monotonic()
-                yield Status(role) if monotonic() - last_contact < SILENCE else Status(trouble="had no leader")
+                yield (
+                    Status(role)
+                    if monotonic() - last_contact < MAX_SILENCE_SECONDS
+                    else Status(trouble="had no leader")
+                )
 
     def announced(self, site: Site) -> Sequence[str]:
         with closing(Bucket(site)) as bucket:

@@ -13,14 +13,14 @@ from splitbrain.histories.operation import Value
 from ...database import Refused, Site, Unknown
 from .session import Session
 
-CLIENTS = 4222
-MONITOR = 8222
-PEERS = 6222
+CLIENT_PORT = 4222
+MONITOR_PORT = 8222
+PEER_PORT = 6222
 BUCKET = "bench"
 STREAM = f"KV_{BUCKET}"
 NO_MESSAGE = 10037
 """The error code of JetStream for a message that does not exist (server/errors.json)."""
-LARGE = 100_000
+LARGE_VALUE_BYTES = 100_000
 """Bytes in a value with `values=large`. A server begins a new file after 4 MB, and takes a snapshot after 8 MB."""
 
 
@@ -84,7 +84,7 @@ class Bucket(Session):
     def _encode(self, value: Value) -> bytes:
         """Encode a value as JSON. With `values=large`, append a line of incompressible padding."""
         text = json.dumps(value).encode()
-        return text + b"\n" + shake_128(text).digest(LARGE) if self._large else text
+        return text + b"\n" + shake_128(text).digest(LARGE_VALUE_BYTES) if self._large else text
 
     async def _last(self, key: str) -> tuple[Value, int]:
         """Return a key's latest value and revision, or (None, 0) if the key is absent."""

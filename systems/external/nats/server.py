@@ -9,19 +9,19 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from ...database import Adapter, Connection, Program, Site, Unknown
-from ..declare import unequal
+from ..declare import describe_divergence
 from ..drivers import is_strict
-from ..kept_connections import ask_kept
-from .connection import CLIENTS, MONITOR, PEERS, STREAM, Bucket
+from ..kept_connections import query_on_cached_connection
+from .connection import CLIENT_PORT, MONITOR_PORT, PEER_PORT, STREAM, Bucket
 
-CREATION: Final = 5.0
+CREATE_TIMEOUT_SECONDS: Final = 5.0
 """Seconds to wait for stream creation. A new cluster may silently drop the request; `set_up` is then retried."""
 
 
 class Nats(Adapter):
     """The adapter for a NATS cluster with JetStream."""
 
-    ports = (CLIENTS, MONITOR, PEERS)
+    ports = (CLIENT_PORT, MONITOR_PORT, PEER_PORT)
     programs = MappingProxyType(
         {
             "nats-server": Program(
@@ -32,11 +32,11 @@ class Nats(Adapter):
     )
 
     def prepare(self, site: Site) -> None:
-        routes = ", ".join(f"nats://{address}:{PEERS}" for address in site.addresses.values())
+        routes = ", ".join(f"nats://{address}:{PEER_PORT}" for address in site.addresses.values())
         sync = ", sync_interval: always" if site.options.get("sync") == "always" else ""
-        cluster = f"cluster {{ name: bench, listen: {site.address}:{PEERS}, routes: [{routes}] }}\n"
+        cluster = f"cluster {{ name: bench, listen: {site.address}:{PEER_PORT}, routes: [{routes}] }}\n"
         (site.directory / "nats.conf").write_text(
-            f"server_name: {site.name}\nlisten: {site.address}:{CLIENTS}\nhttp: {site.address}:{MONITOR}\n"
+            f"server_name: {site.name}\nlisten: {site.address}:{CLIENT_PORT}\nhttp: {site.address}:{MONITOR_PORT}\n"
             f'jetstream {{ store_dir: "{site.directory}/data"{sync} }}\n{cluster if site.others else ""}'
         )
 
@@ -53,7 +53,7 @@ class Nats(Adapter):
         return bool(meta.get("leader")) and is_complete and all(map(_is_replicated, streams))
 
     def set_up(self, site: Site) -> None:
-        with closing(Bucket(replace(site, timeout=CREATION))) as bucket:
+        with closing(Bucket(replace(site, timeout=CREATE_TIMEOUT_SECONDS))) as bucket:
             bucket.create(len(site.addresses))
 
     def role(self, site: Site) -> str:
@@ -66,7 +66,7 @@ class Nats(Adapter):
         return Bucket(site, strict=is_strict(site))
 
     def differences(self, sites: Sequence[Site]) -> str:
-        return unequal(sites, _contents)
+        return describe_divergence(sites, _contents)
 
 
 def _is_replicated(stream: dict[str, Any]) -> bool:
@@ -83,12 +83,12 @@ def _monitor(site: Site) -> dict[str, Any]:
     """Return the server's JetStream status from its monitoring port."""
 
     def connect() -> http.client.HTTPConnection:
-        connection = http.client.HTTPConnection(site.address, MONITOR)
+        connection = http.client.HTTPConnection(site.address, MONITOR_PORT)
         connection.auto_open = 0  # An automatic reconnect would bypass `site.connect`.
-        connection.sock = site.connect(MONITOR)
+        connection.sock = site.connect(MONITOR_PORT)
         return connection
 
-    return ask_kept(site, MONITOR, connect, _jetstream)
+    return query_on_cached_connection(site, MONITOR_PORT, connect, _jetstream)
 
 
 def _jetstream(connection: http.client.HTTPConnection) -> dict[str, Any]:

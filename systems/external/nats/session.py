@@ -13,11 +13,11 @@ from nats.errors import Error, NoRespondersError
 from nats.js.errors import APIError, KeyWrongLastSequenceError, NoStreamResponseError
 
 from ...database import Refused, Site, Unknown, closed_on_error
-from ..drivers import EARLIER, os_errors, words
+from ..drivers import DRIVER_TIMEOUT_FRACTION, error_summary, os_errors
 
 T = TypeVar("T")
 
-NOT_DONE: Final = (KeyWrongLastSequenceError, NoStreamResponseError, NoRespondersError)
+DEFINITE_ERRORS: Final = (KeyWrongLastSequenceError, NoStreamResponseError, NoRespondersError)
 """The errors that mean a write had no effect. Either no server received it, or the leader did not propose it, because
 its condition failed or another write to the subject was in progress. JetStream gives no such guarantee for other
 errors. A deposed leader can reject a write that the new leader applies. That is a server bug, and runs report it.
@@ -33,7 +33,7 @@ class Session:
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
         self.reconnects = False
-        self.timeout = site.timeout if strict else EARLIER * site.timeout
+        self.timeout = site.timeout if strict else DRIVER_TIMEOUT_FRACTION * site.timeout
         self.driver = Driver()
         self.streams = self.driver.jetstream(timeout=self.timeout)
         self._closed: Future[None] = Future()
@@ -68,7 +68,9 @@ class Session:
             result: T = future.result()
         except Error as error:
             has_no_responders = isinstance(error.__context__, NoRespondersError)
-            raise (Refused if has_no_responders or isinstance(error, NOT_DONE) else Unknown)(words(error)) from None
+            raise (Refused if has_no_responders or isinstance(error, DEFINITE_ERRORS) else Unknown)(
+                error_summary(error)
+            ) from None
         return result
 
     async def api(self, method: str, body: dict[str, Any]) -> dict[str, Any]:

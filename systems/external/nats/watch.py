@@ -14,7 +14,7 @@ from ...database import Connection, Site, Unknown
 from ..drivers import is_strict
 from ..watches.watcher import Change, Watcher
 from .connection import STREAM
-from .server import CREATION, Nats
+from .server import CREATE_TIMEOUT_SECONDS, Nats
 from .session import Session
 
 SUBJECT = "changes"
@@ -22,7 +22,7 @@ SUBJECT = "changes"
 
 class WatchedNats(Nats):
     def set_up(self, site: Site) -> None:
-        with closing(Session(replace(site, timeout=CREATION))) as session:
+        with closing(Session(replace(site, timeout=CREATE_TIMEOUT_SECONDS))) as session:
             replicas = len(site.addresses)
             session.run(session.streams.add_stream(name=STREAM, subjects=[f"{SUBJECT}.*"], num_replicas=replicas))
 

@@ -2,7 +2,7 @@
 
 from ...system import TRANSACTIONAL
 from ..declare import external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
 from .connection import ISOLATION
 from .server import Postgres
@@ -20,7 +20,7 @@ unwatched = external(
     "isolation than serializable allows anomalies, as PostgreSQL documents",
     workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
-    options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION), **DRIVER},
+    options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION), **DRIVER_OPTION},
     tempo=1.0,
     servers=1,
 )

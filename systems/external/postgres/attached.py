@@ -11,14 +11,14 @@ from ..cluster_client import LEADER, ClusterClient, Status, Statuses, primaries
 from ..drivers import os_errors
 from . import unwatched
 from .server import TABLES
-from .session import PORT, follows, primary, query, session
+from .session import PORT, find_primary, is_in_recovery, query, session
 
-STATUS: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then pg_last_wal_receive_lsn() end"
-LIMITS: Final = "a failover to an asynchronous replica may lose the last transactions, as PostgreSQL documents"
+STATUS_QUERY: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then pg_last_wal_receive_lsn() end"
+GUARANTEE_NOTE: Final = "a failover to an asynchronous replica may lose the last transactions, as PostgreSQL documents"
 
 
 class PostgresClient(ClusterClient):
-    system = replace(unwatched, fault_model=replace(unwatched.fault_model, note=LIMITS))
+    system = replace(unwatched, fault_model=replace(unwatched.fault_model, note=GUARANTEE_NOTE))
     port = PORT
     data = "schema {prefix}"
     options = ("isolation", "driver")
@@ -44,16 +44,16 @@ class PostgresClient(ClusterClient):
     def watch(self, site: Site) -> Statuses:
         with os_errors(psycopg.Error), closing(session(site)) as connection:
             while True:
-                [(is_replica, position)] = connection.execute(STATUS)
+                [(is_replica, position)] = connection.execute(STATUS_QUERY)
                 yield Status("replica" if is_replica else LEADER, position)
 
     def set_up(self, site: Site) -> None:
         tables = TABLES.format(schema=site.prefix)
-        query(primary(site), f"create schema if not exists {site.prefix}; {tables}")
+        query(find_primary(site), f"create schema if not exists {site.prefix}; {tables}")
 
     def remove(self, site: Site) -> None:
         """Drop the schema on every primary, because a promoted replica may run alongside the old primary."""
-        for server in primaries(site, lambda server: not follows(server)):
+        for server in primaries(site, lambda server: not is_in_recovery(server)):
             query(server, f"drop schema if exists {site.prefix} cascade")
 
 

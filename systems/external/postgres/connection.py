@@ -10,16 +10,16 @@ from splitbrain.histories.operation import Value
 from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown, closed_on_error
-from ..drivers import is_strict, os_errors, words
+from ..drivers import error_summary, is_strict, os_errors
 from ..sql import SqlClient, row_name, transaction
-from .session import Row, default_session, primary, session
+from .session import Row, default_session, find_primary, session
 
 ISOLATION = {
     "serializable": "serializable",
     "repeatable_read": "repeatable read",
     "read_committed": "read committed",
 }
-NOT_DONE = ("40001", "40P01", "55P03", "57P03", "53300", "25006", "23")
+DEFINITE_ERRORS = ("40001", "40P01", "55P03", "57P03", "53300", "25006", "23")
 """The SQLSTATE prefixes that mean a transaction had no effect: serialization failure, deadlock, lock not available,
 server starting, too many connections, read-only server, and constraint violation. Exception classes are too coarse:
 `OperationalError` covers both a broken connection and a serialization failure.
@@ -38,7 +38,7 @@ class Client(SqlClient):
         self._select_two_accounts = f"select number, balance from {self._tables}accounts where number in (%s, %s)"
 
         if is_strict(site):
-            server = primary(site) if site.others else site
+            server = find_primary(site) if site.others else site
             connection = session(server)
         else:
             connection = default_session(site)
@@ -54,7 +54,9 @@ class Client(SqlClient):
         try:
             return self._carry_out(op)
         except psycopg.Error as error:
-            raise (Refused if (error.sqlstate or "").startswith(NOT_DONE) else Unknown)(_words(error)) from None
+            raise (Refused if (error.sqlstate or "").startswith(DEFINITE_ERRORS) else Unknown)(
+                _describe_error(error)
+            ) from None
 
     def _execute(self, statement: str, *arguments: object) -> "psycopg.Cursor[Row]":
         return self._ask(statement, arguments or None)
@@ -81,8 +83,8 @@ class Client(SqlClient):
         return value
 
     def _transaction(self) -> AbstractContextManager[None]:
-        return transaction(self._ask, psycopg.Error, _words, self._begin)
+        return transaction(self._ask, psycopg.Error, _describe_error, self._begin)
 
 
-def _words(error: psycopg.Error) -> str:
-    return f"{error.sqlstate or ''} {words(error)}".strip()
+def _describe_error(error: psycopg.Error) -> str:
+    return f"{error.sqlstate or ''} {error_summary(error)}".strip()

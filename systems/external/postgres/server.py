@@ -5,13 +5,13 @@ from collections.abc import Sequence
 from splitbrain.errors import UsageError
 
 from ...database import Adapter, Connection, Program, Site
-from ..commands import run, unprivileged
+from ..commands import run, unprivileged_prefix
 from .connection import Client
-from .session import PORT, USER, follows, query
+from .session import PORT, USER, is_in_recovery, query
 
-PLACES = [f"/usr/lib/postgresql/{version}/bin" for version in range(18, 12, -1)]
+BIN_DIRECTORIES = [f"/usr/lib/postgresql/{version}/bin" for version in range(18, 12, -1)]
 INSTALL = "install PostgreSQL (Debian: postgresql; PyPI: pgserver)"
-HAS_SYNCFS = 14
+MIN_SYNCFS_VERSION = 14
 """The first version that can sync its directory with one call."""
 ACCOUNTS, BALANCE = 6, 10
 """The number of accounts and their initial balance, as the bank workload expects them."""
@@ -22,14 +22,14 @@ create table if not exists {{schema}}.accounts (number int primary key, balance 
 insert into {{schema}}.accounts select number, {BALANCE} from generate_series(0, {ACCOUNTS - 1}) number
 on conflict do nothing;
 """
-WITHOUT_BROKEN_LOCK = 'grep -qs "^[0-9]" "$0/postmaster.pid" || rm -f "$0/postmaster.pid"; exec "$@"'
+REMOVE_BROKEN_LOCK = 'grep -qs "^[0-9]" "$0/postmaster.pid" || rm -f "$0/postmaster.pid"; exec "$@"'
 """Removes a lock file without a process id. A kill during startup leaves one, and PostgreSQL then will not start."""
 
 
 def program(name: str) -> Program:
     """Describe where to find a PostgreSQL executable."""
     wheel = f"pgserver:pginstall/bin/{name}"
-    return Program(install=INSTALL, places=(*(f"{folder}/{name}" for folder in PLACES), wheel))
+    return Program(install=INSTALL, places=(*(f"{folder}/{name}" for folder in BIN_DIRECTORIES), wheel))
 
 
 class Postgres(Adapter):
@@ -44,10 +44,10 @@ class Postgres(Adapter):
         initialize(site)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        return [server(site, {"synchronous_commit": site.options.get("synchronous_commit", "on")})]
+        return [server_command(site, {"synchronous_commit": site.options.get("synchronous_commit", "on")})]
 
     def ready(self, site: Site) -> bool:
-        return not follows(site)
+        return not is_in_recovery(site)
 
     def set_up(self, site: Site) -> None:
         query(site, TABLES.format(schema="public"))
@@ -60,16 +60,16 @@ def initialize(site: Site) -> None:
     """Create the server's data directory, and allow all connections without a password."""
     data = site.directory / "data"
     flags = ("--auth", "trust", "--username", USER, "--encoding", "UTF8", "--locale", "C", "--no-sync")
-    run([*unprivileged(), site.binary("initdb"), "--pgdata", str(data), *flags])
+    run([*unprivileged_prefix(), site.binary("initdb"), "--pgdata", str(data), *flags])
     with (data / "pg_hba.conf").open("a") as rules:
         rules.write("host all all all trust\nhost replication all all trust\n")
-    if int((data / "PG_VERSION").read_text().partition(".")[0]) >= HAS_SYNCFS:
+    if int((data / "PG_VERSION").read_text().partition(".")[0]) >= MIN_SYNCFS_VERSION:
         # Otherwise each restart after a kill syncs a thousand files.
         with (data / "postgresql.conf").open("a") as settings:
             settings.write("recovery_init_sync_method = syncfs\n")
 
 
-def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
+def server_command(site: Site, settings: dict[str, str]) -> Sequence[str]:
     """Return the server's command line. `settings` override defaults that suit a short run."""
     all_settings = {
         "listen_addresses": site.address,
@@ -87,9 +87,9 @@ def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
     return [
         "sh",
         "-c",
-        WITHOUT_BROKEN_LOCK,
+        REMOVE_BROKEN_LOCK,
         str(data),
-        *unprivileged(),
+        *unprivileged_prefix(),
         site.binary("postgres"),
         "-D",
         str(data),

@@ -10,8 +10,8 @@ from typing import Any, Final
 import psycopg
 
 from ...database import Site
-from ..declare import writable
-from ..drivers import os_errors, words
+from ..declare import find_writable
+from ..drivers import error_summary, os_errors
 
 PORT: Final = 5432
 USER: Final = "postgres"
@@ -28,7 +28,7 @@ class Session(psycopg.Connection[Row]):
     seconds = inf
 
     def wait(self, gen: Any, *args: Any, **kwargs: Any) -> Any:
-        return super().wait(_until(monotonic() + self.seconds, gen), *args, **kwargs)
+        return super().wait(_with_deadline(monotonic() + self.seconds, gen), *args, **kwargs)
 
 
 def session(site: Site, **options: Any) -> Session:
@@ -54,14 +54,14 @@ def query(site: Site, statements: str) -> list[Row]:
         return cursor.fetchall() if cursor.description else []
 
 
-def follows(site: Site) -> bool:
+def is_in_recovery(site: Site) -> bool:
     """Return whether the server is a replica."""
     return query(site, "select pg_is_in_recovery()") == [(True,)]
 
 
-def primary(site: Site) -> Site:
+def find_primary(site: Site) -> Site:
     """Return the first server that accepts writes, starting with `site`. Raise OSError if there is none."""
-    return writable(site, lambda each: not follows(each))
+    return find_writable(site, lambda each: not is_in_recovery(each))
 
 
 def _connect(site: Site, **parameters: Any) -> Session:
@@ -73,7 +73,7 @@ def _connect(site: Site, **parameters: Any) -> Session:
     except psycopg.errors.ConnectionTimeout:
         raise TimeoutError("timed out") from None
     except psycopg.Error as error:
-        reason = words(error).removeprefix("connection failed: ")
+        reason = error_summary(error).removeprefix("connection failed: ")
         reason = reason.partition(" failed: ")[2] if reason.startswith("connection to server") else reason
         if any(text in reason for text in UNTRUSTED):
             untrusted = ssl.SSLCertVerificationError(reason)
@@ -94,7 +94,7 @@ def _tls(site: Site) -> dict[str, Any]:
     }
 
 
-def _until(deadline: float, steps: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
+def _with_deadline(deadline: float, steps: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
     """Add a deadline to a statement's generator. psycopg resumes it ten times a second, even without new data."""
     try:
         awaited = next(steps)

@@ -72,7 +72,7 @@ class Table:
         return revision
 
     def compact(self, revision: int) -> None:
-        self._sql(f"select pg_replication_slot_advance('kept', '{_position(revision)}')")
+        self._sql(f"select pg_replication_slot_advance('kept', '{_format_lsn(revision)}')")
 
     def changes(self, start: int) -> Iterator[Change | int]:
         copy = "pg_copy_logical_replication_slot('kept', 'copy' || pg_backend_pid(), true)"
@@ -81,7 +81,7 @@ class Table:
             if advanced and first > start:
                 yield int(first)
                 return
-            for number, change in enumerate(self._replicate(f"SLOT {slot} LOGICAL {_position(start)}")):
+            for number, change in enumerate(self._replicate(f"SLOT {slot} LOGICAL {_format_lsn(start)}")):
                 if number or change[0] >= start:  # the commit of the revision before `start` may lie after `start`
                     yield change
 
@@ -126,5 +126,5 @@ class Table:
             return cursor.fetchall() if cursor.description else []
 
 
-def _position(revision: int) -> str:
+def _format_lsn(revision: int) -> str:
     return f"{revision >> 32:X}/{revision & 0xFFFFFFFF:X}"

@@ -10,11 +10,11 @@ from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown
 
-CLIENTS = 7000
-PEERS = 7001
+CLIENT_PORT = 7000
+PEER_PORT = 7001
 
 
-def ask_once(site: Site, f: str) -> Value:
+def query_local_state(site: Site, f: str) -> Value:
     """Query the server's local state on a new connection."""
     with closing(Client(site)) as client:
         return client.ask(f, None, None, local=True)
@@ -25,7 +25,7 @@ class Client:
 
     def __init__(self, site: Site) -> None:
         self._local = site.options.get("reads") == "local"
-        self._socket = site.connect(CLIENTS)
+        self._socket = site.connect(CLIENT_PORT)
         self._file = self._socket.makefile("rw")
 
     def close(self) -> None:
@@ -37,9 +37,9 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         return self.ask(op.f, op.key, op.input, local=self._local)
 
-    def ask(self, f: str, key: Value, given: Value, *, local: bool = False) -> Value:
+    def ask(self, f: str, key: Value, argument: Value, *, local: bool = False) -> Value:
         """Send a request and return its result. Raise Refused, Unknown or OSError if it fails."""
-        print(json.dumps([f, key, given, local]), file=self._file, flush=True)
+        print(json.dumps([f, key, argument, local]), file=self._file, flush=True)
         line = self._file.readline()
         if not line:
             raise Unknown("the connection has ended")

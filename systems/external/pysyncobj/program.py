@@ -21,9 +21,9 @@ from pysyncobj import (  # type: ignore[import-untyped]
     replicated,
 )
 
-PATIENCE = 1.8
+TIMEOUT_SECONDS = 1.8
 """The timeout of a replicated operation, in seconds."""
-NOT_DONE = (FAIL_REASON.QUEUE_FULL, FAIL_REASON.MISSING_LEADER, FAIL_REASON.REQUEST_DENIED)
+DEFINITE_ERRORS = (FAIL_REASON.QUEUE_FULL, FAIL_REASON.MISSING_LEADER, FAIL_REASON.REQUEST_DENIED)
 """The errors that mean an operation had no effect. After any other, it may have taken effect, or may do so later."""
 
 
@@ -74,10 +74,10 @@ class Handler(socketserver.StreamRequestHandler):
 
     def handle(self) -> None:
         for line in self.rfile:
-            self.wfile.write(json.dumps(answer(*json.loads(line))).encode() + b"\n")
+            self.wfile.write(json.dumps(handle_request(*json.loads(line))).encode() + b"\n")
 
 
-def answer(f: str, key: str | None, argument: Any, local: bool) -> list[Any]:
+def handle_request(f: str, key: str | None, argument: Any, local: bool) -> list[Any]:
     """Execute a request and return its response."""
     if f == "role":
         if cluster._getLeader() is None:
@@ -86,9 +86,9 @@ def answer(f: str, key: str | None, argument: Any, local: bool) -> list[Any]:
     if local and f == "read":
         return ["ok", store.look(key)]
     try:
-        return ["ok", getattr(store, f)(key, argument, sync=True, timeout=PATIENCE)]
+        return ["ok", getattr(store, f)(key, argument, sync=True, timeout=TIMEOUT_SECONDS)]
     except SyncObjException as error:
-        return ["fail" if error.errorCode in NOT_DONE else "info", f"PySyncObj: {error.errorCode}"]
+        return ["fail" if error.errorCode in DEFINITE_ERRORS else "info", f"PySyncObj: {error.errorCode}"]
 
 
 class Server(socketserver.ThreadingTCPServer):

@@ -10,8 +10,8 @@ from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command
 
 from ...database import Adapter, Connection, Program, Site
-from ..declare import unequal
-from .connection import CLIENTS, PEERS, Client, ask_once
+from ..declare import describe_divergence
+from .connection import CLIENT_PORT, PEER_PORT, Client, query_local_state
 
 
 class PySyncObj(Adapter):
@@ -19,17 +19,17 @@ class PySyncObj(Adapter):
 
     programs: Mapping[str, Program] = MappingProxyType({})
 
-    ports = (CLIENTS, PEERS)
+    ports = (CLIENT_PORT, PEER_PORT)
 
     def prepare(self, site: Site) -> None:
         if importlib.util.find_spec("pysyncobj") is None:
             raise UsageError(f"pysyncobj is not installed: {install_command('pysyncobj')}")
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        members = [f"{one.address}:{PEERS}" for one in (site, *site.others)]
+        members = [f"{one.address}:{PEER_PORT}" for one in (site, *site.others)]
         journal = str(site.directory / "journal") if site.options.get("journal") == "yes" else ""
         module = f"{__package__}.program"
-        return [[sys.executable, "-m", module, site.address, str(CLIENTS), journal, *members]]
+        return [[sys.executable, "-m", module, site.address, str(CLIENT_PORT), journal, *members]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
         return {"PYTHONPATH": os.pathsep.join(os.path.abspath(entry) for entry in sys.path)}
@@ -38,7 +38,7 @@ class PySyncObj(Adapter):
         return self.role(site) != ""
 
     def role(self, site: Site) -> str:
-        return str(ask_once(site, "role"))
+        return str(query_local_state(site, "role"))
 
     def reads_by_quorum(self, site: Site) -> bool:
         return site.options.get("reads") != "local"
@@ -47,4 +47,4 @@ class PySyncObj(Adapter):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
-        return unequal(sites, lambda site: ask_once(site, "read"))
+        return describe_divergence(sites, lambda site: query_local_state(site, "read"))

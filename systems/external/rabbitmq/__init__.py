@@ -3,7 +3,7 @@
 from splitbrain.support.units import SECOND
 
 from ..declare import external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from .server import RabbitMQ
 
 system = external(
@@ -15,7 +15,7 @@ system = external(
         "may be delivered more than once, as RabbitMQ documents"
     ),
     workloads=("queue",),
-    options={"confirms": ("on", "off"), **DRIVER},
+    options={"confirms": ("on", "off"), **DRIVER_OPTION},
     tempo=6.0,
     liveness=60 * SECOND,
     defaults={"rate": 100, "time": 60 * SECOND, "timeout": 5 * SECOND},

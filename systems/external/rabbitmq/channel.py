@@ -8,13 +8,13 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker
 from pika.spec import Basic
 
 from ...database import Site, Unknown, closed_on_error
-from ..drivers import EARLIER, os_errors, words
+from ..drivers import DRIVER_TIMEOUT_FRACTION, error_summary, os_errors
 
-BEAT: Final = 2
+HEARTBEAT_SECONDS: Final = 2
 """The heartbeat interval in seconds. After two silent intervals, the server drops the connection and requeues its
 unacknowledged messages. With the default of 60 s the final read could miss them, so `driver=defaults` uses this too.
 """
-PERSISTENT: Final = 2
+PERSISTENT_DELIVERY_MODE: Final = 2
 
 
 class Closed(ConnectionAbortedError):  # noqa: N818
@@ -31,7 +31,7 @@ class Channel:
     """
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
-        self._timeout = EARLIER * site.timeout if strict else None
+        self._timeout = DRIVER_TIMEOUT_FRACTION * site.timeout if strict else None
         self._news: deque[Any] = deque()
         """Responses and errors. pika's callbacks add them with `_tell`, and `_next` waits for one."""
         self._confirms = False
@@ -58,7 +58,7 @@ class Channel:
             if self._connection.is_open:
                 self._connection._terminate_stream(ConnectionAbortedError("closed"))
                 while not self._connection.is_closed:
-                    _turn(loop)
+                    _run_loop_once(loop)
             loop.close()
 
     def ask(self, request: str, *arguments: object, **named: object) -> Any:
@@ -74,7 +74,14 @@ class Channel:
 
     def publish(self, queue: str, body: bytes) -> None:
         """Send a persistent message. With confirms, raise Unknown unless the queue accepted it."""
-        self._send("basic_publish", "", queue, body, pika.BasicProperties(delivery_mode=PERSISTENT), mandatory=True)
+        self._send(
+            "basic_publish",
+            "",
+            queue,
+            body,
+            pika.BasicProperties(delivery_mode=PERSISTENT_DELIVERY_MODE),
+            mandatory=True,
+        )
         if self._confirms and not isinstance(self._next(self._timeout), Basic.Ack):
             raise Unknown("not confirmed")  # This includes a returned message, although an ack follows it.
 
@@ -94,7 +101,7 @@ class Channel:
         with os_errors(AMQPError):
             getattr(self._channel, request)(*arguments, **named)
         self._loop.call_later(0, lambda: None)  # Make the next poll write without blocking.
-        _turn(self._loop)
+        _run_loop_once(self._loop)
 
     def _tell(self, event: object) -> None:
         self._news.append(event)
@@ -105,7 +112,7 @@ class Channel:
     def _next(self, timeout: float | None) -> Any:
         timer = timeout and self._loop.call_later(timeout, lambda: self._tell(TimeoutError("timed out")))
         while not self._news:
-            _turn(self._loop)
+            _run_loop_once(self._loop)
         if timer:
             self._loop.remove_timeout(timer)
         if isinstance(self._news[0], OSError):
@@ -113,7 +120,7 @@ class Channel:
         return self._news.popleft()
 
 
-def _turn(loop: Any) -> None:
+def _run_loop_once(loop: Any) -> None:
     loop.poll()
     loop.process_timeouts()
 
@@ -127,7 +134,7 @@ def _os_error(error: Any) -> OSError:
     for inner in (getattr(error, "exception", None), *getattr(error, "exceptions", ()), *error.args):
         if isinstance(inner, Exception):
             return _os_error(inner)
-    return error if isinstance(error, OSError) else ConnectionAbortedError(words(error))
+    return error if isinstance(error, OSError) else ConnectionAbortedError(error_summary(error))
 
 
 def _parameters(site: Site, timeout: float | None) -> pika.ConnectionParameters:
@@ -139,6 +146,6 @@ def _parameters(site: Site, timeout: float | None) -> pika.ConnectionParameters:
         settings.get("database", "/"),
         pika.PlainCredentials(settings.get("user", "guest"), settings.get("password", "guest")),
         ssl_options=pika.SSLOptions(site.tls, site.address) if site.tls else None,
-        heartbeat=BEAT,
+        heartbeat=HEARTBEAT_SECONDS,
         **timeouts,
     )

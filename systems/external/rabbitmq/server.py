@@ -6,12 +6,12 @@ from contextlib import closing
 from splitbrain.errors import UsageError
 
 from ...database import Adapter, Connection, Program, Site
-from .channel import BEAT, Channel, Closed
+from .channel import HEARTBEAT_SECONDS, Channel, Closed
 from .connection import PORT, QUEUE, Client
 
-ARGUMENTS: Mapping[str, str | int] = {"x-queue-type": "quorum", "x-delivery-limit": (1 << 31) - 1}
+QUEUE_ARGUMENTS: Mapping[str, str | int] = {"x-queue-type": "quorum", "x-delivery-limit": (1 << 31) - 1}
 """The queue's arguments. By default, RabbitMQ 4 drops a message that was delivered more than 20 times."""
-MISSING = 404
+NOT_FOUND_CODE = 404
 
 
 class RabbitMQ(Adapter):
@@ -26,7 +26,7 @@ class RabbitMQ(Adapter):
         )
     }
 
-    longest_silence = BEAT  # pika sends heartbeats only while it is called
+    longest_silence = HEARTBEAT_SECONDS  # pika sends heartbeats only while it is called
 
     def prepare(self, site: Site) -> None:
         if site.address.startswith("127."):
@@ -68,12 +68,12 @@ class RabbitMQ(Adapter):
             with closing(Channel(site)) as channel:
                 channel.ask("queue_declare", QUEUE, passive=True)
         except Closed as error:
-            return error.code == MISSING
+            return error.code == NOT_FOUND_CODE
         return True
 
     def set_up(self, site: Site) -> None:
         with closing(Channel(site)) as channel:
-            channel.ask("queue_declare", site.prefix or QUEUE, durable=True, arguments=dict(ARGUMENTS))
+            channel.ask("queue_declare", site.prefix or QUEUE, durable=True, arguments=dict(QUEUE_ARGUMENTS))
 
     def connect(self, site: Site) -> Connection:
         return Client(site)

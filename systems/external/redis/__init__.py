@@ -6,7 +6,7 @@ Each server runs a redis-server and a sentinel. A client finds the primary throu
 from dataclasses import replace
 
 from ..declare import MINORITY, external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from ..watches.watcher import with_watches
 from .server import Redis
 from .watch import WatchedRedis
@@ -19,7 +19,7 @@ unwatched = external(
     # With zeros in its log, Redis exits and asks for `redis-check-aof --fix`.
     tolerance=replace(MINORITY, zeros=False),
     workloads=("register", "set"),
-    options={"guarantee": ("default", "wait", "min-replicas"), "appendfsync": ("everysec", "always"), **DRIVER},
+    options={"guarantee": ("default", "wait", "min-replicas"), "appendfsync": ("everysec", "always"), **DRIVER_OPTION},
 )
 """The system without the `watch` workload, which must not run on an existing cluster."""
 system = with_watches(unwatched, WatchedRedis())

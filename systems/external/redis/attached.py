@@ -10,18 +10,18 @@ from redis import RedisError
 from ...cluster import Risk
 from ...database import Connection, Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses
-from ..declare import writable
-from ..drivers import DRIVER, is_strict, os_errors
+from ..declare import find_writable
+from ..drivers import DRIVER_OPTION, is_strict, os_errors
 from . import unwatched
 from .connection import ELEMENTS, PORT, Client, key_of
-from .link import Link, following, link
+from .link import Link, open_driver, sentinel_driver
 from .persistence import kill_risk
 
 SENTINEL: Final = "sentinel"
 
 
 class RedisClient(ClusterClient):
-    system = replace(unwatched, options={"guarantee": ("default", "wait"), **DRIVER})
+    system = replace(unwatched, options={"guarantee": ("default", "wait"), **DRIVER_OPTION})
     options = ("guarantee", "driver")
     port = PORT
     scheme_ports = {SENTINEL: 26379}
@@ -48,7 +48,7 @@ class RedisClient(ClusterClient):
                 if _mode(info) == "cluster":
                     raise ConnectionRefusedError("it is in cluster mode, so use the client redis_cluster")
                 if _mode(info) == SENTINEL:
-                    down = "down" in _watched(site, driver)["flags"]
+                    down = "down" in _monitored_primary(site, driver)["flags"]
                     yield Status(SENTINEL, trouble="reported the primary as down" if down else "")
                 elif info["role"] == "master":
                     yield Status(LEADER)
@@ -66,7 +66,7 @@ class RedisClient(ClusterClient):
         with _opened(site) as (driver, _):
             if _mode(driver.info()) != SENTINEL:
                 return ()
-            primary = _watched(site, driver)
+            primary = _monitored_primary(site, driver)
             return [f"{each['ip']}:{each['port']}" for each in (primary, *driver.sentinel_slaves(primary["name"]))]
 
     def kill_risk(self, site: Site) -> Risk | None:
@@ -77,24 +77,26 @@ class RedisClient(ClusterClient):
         _delete(_primary(site), [ELEMENTS])  # the key is new, so this only checks the permission
 
     def connect(self, site: Site) -> Connection:
-        return Client(site, _for_operations, replicas=1)
+        return Client(site, _connect_for_operations, replicas=1)
 
     def remove(self, site: Site) -> None:
         """Delete the keys at every primary, because there are two for a while after a failover."""
         _delete(_primary(site), [ELEMENTS, *site.keys])
         for server in (site, *site.others):
             with suppress(OSError):
-                if _field(server, "role") == "master":
+                if _info_field(server, "role") == "master":
                     _delete(server, [ELEMENTS, *site.keys])
 
 
-def _for_operations(site: Site) -> Link:
+def _connect_for_operations(site: Site) -> Link:
     """Connect to the primary. With `driver=defaults` and a sentinel as `site`, redis-py follows failovers."""
     if not is_strict(site):
         with suppress(OSError), _opened(site) as (driver, login):
             if _mode(driver.info()) == SENTINEL:
-                return following([site, *site.others], _watched(site, driver)["name"], login, **_data_login(site))
-    return link(_primary(site), strict=is_strict(site), **_data_login(site))
+                return sentinel_driver(
+                    [site, *site.others], _monitored_primary(site, driver)["name"], login, **_data_login(site)
+                )
+    return open_driver(_primary(site), strict=is_strict(site), **_data_login(site))
 
 
 def _primary(site: Site) -> Site:
@@ -102,18 +104,22 @@ def _primary(site: Site) -> Site:
     watched = None
     with suppress(OSError), _opened(site) as (driver, _):
         if _mode(driver.info()) == SENTINEL:
-            watched = _watched(site, driver)
-    return _announced(site, watched) if watched else writable(site, lambda each: _field(each, "role") == "master")
+            watched = _monitored_primary(site, driver)
+    return (
+        _announced_server(site, watched)
+        if watched
+        else find_writable(site, lambda each: _info_field(each, "role") == "master")
+    )
 
 
-def _announced(site: Site, primary: Mapping[str, Any]) -> Site:
+def _announced_server(site: Site, primary: Mapping[str, Any]) -> Site:
     """Find the server that a sentinel reports. Its address differs in a container network, so also try its run id."""
     host, port = primary["ip"], primary["port"]
     for server in site.others:
         if server.name == host or (server.address, server.port) == (host, port):
             return server
     with suppress(OSError):
-        return writable(site, lambda server: _field(server, "run_id") == primary["runid"])
+        return find_writable(site, lambda server: _info_field(server, "run_id") == primary["runid"])
     name = f"{host}:{port}"
     return replace(site, name=name, addresses={name: host}, ports={name: port})
 
@@ -123,19 +129,21 @@ def _opened(site: Site) -> Iterator[tuple[Link, dict[str, Any]]]:
     """Yield a driver and the credentials that worked. A sentinel may have the servers' password, another, or none."""
     login = _login(site)
     try:
-        driver = link(site, **login)
+        driver = open_driver(site, **login)
     except ConnectionAbortedError as refusal:
         sentinel_password = site.settings.get("sentinel_password")
-        login, driver = _sentinel(site, [{"password": sentinel_password}, {}] if sentinel_password else [{}], refusal)
+        login, driver = _log_in_to_sentinel(
+            site, [{"password": sentinel_password}, {}] if sentinel_password else [{}], refusal
+        )
     with closing(driver), os_errors(RedisError):
         yield driver, login
 
 
-def _sentinel(site: Site, logins: Sequence[dict[str, Any]], refusal: OSError) -> tuple[dict[str, Any], Link]:
+def _log_in_to_sentinel(site: Site, logins: Sequence[dict[str, Any]], refusal: OSError) -> tuple[dict[str, Any], Link]:
     for login in logins:
-        with suppress(OSError, RedisError), closing(link(site, **login)) as driver:
+        with suppress(OSError, RedisError), closing(open_driver(site, **login)) as driver:
             if _mode(driver.info()) == SENTINEL:
-                return login, link(site, **login)
+                return login, open_driver(site, **login)
     raise refusal
 
 
@@ -149,11 +157,11 @@ def _data_login(site: Site) -> dict[str, Any]:
 
 
 def _delete(site: Site, names: Sequence[str]) -> None:
-    with closing(link(site, **_data_login(site))) as driver, os_errors(RedisError):
+    with closing(open_driver(site, **_data_login(site))) as driver, os_errors(RedisError):
         driver.delete(*(key_of(site, name) for name in names))
 
 
-def _watched(site: Site, sentinel: Link) -> Mapping[str, Any]:
+def _monitored_primary(site: Site, sentinel: Link) -> Mapping[str, Any]:
     """Return the sentinel's record of the primary."""
     primaries: dict[str, Mapping[str, Any]] = sentinel.sentinel_masters()
     name = site.settings.get("master", next(iter(primaries)) if len(primaries) == 1 else "")
@@ -162,7 +170,7 @@ def _watched(site: Site, sentinel: Link) -> Mapping[str, Any]:
     return primaries[name]
 
 
-def _field(site: Site, name: str) -> object:
+def _info_field(site: Site, name: str) -> object:
     with _opened(site) as (driver, _):
         return driver.info().get(name)
 

@@ -11,11 +11,11 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown
-from ..drivers import is_strict, os_errors, server_at, words
-from .link import Link, following, link
+from ..drivers import error_summary, is_strict, os_errors, server_at
+from .link import Link, open_driver, sentinel_driver
 
 PORT = 6379
-SENTINEL = 26379
+SENTINEL_PORT = 26379
 NAME = "splitbrain"
 """The name under which the sentinels monitor the primary."""
 ELEMENTS = "elements"
@@ -83,7 +83,7 @@ class Client:
                 half_timeout_ms = int(self._site.timeout * 500)
                 acknowledged = self._link.wait(self._replicas, half_timeout_ms)
             except RedisError as error:
-                raise Unknown(words(error)) from None
+                raise Unknown(error_summary(error)) from None
             if acknowledged < self._replicas:
                 raise Unknown(f"{acknowledged} of {self._replicas} replicas acknowledged the write")
         return response
@@ -110,10 +110,10 @@ class Client:
                 self._link.close()
                 self._deposed = True
             if pool.commands_sent > 1:
-                raise Unknown(f"{words(error)} (after a retry)") from None
-            raise Refused(words(error)) from None
+                raise Unknown(f"{error_summary(error)} (after a retry)") from None
+            raise Refused(error_summary(error)) from None
         except RedisError as error:
-            raise Unknown(words(error)) from None
+            raise Unknown(error_summary(error)) from None
 
 
 def key_of(site: Site, name: str) -> str:
@@ -121,9 +121,9 @@ def key_of(site: Site, name: str) -> str:
     return f"{site.prefix}:{name}" if site.prefix else name
 
 
-def ask_once(site: Site, port: int, command: str, *arguments: object) -> Any:
+def call_on_new_connection(site: Site, port: int, command: str, *arguments: object) -> Any:
     """Call the redis-py method named `command` on a new connection. Raise OSError on failure."""
-    with closing(link(site, port)) as driver, os_errors(RedisError):
+    with closing(open_driver(site, port)) as driver, os_errors(RedisError):
         return getattr(driver, command)(*arguments)
 
 
@@ -133,8 +133,10 @@ def majority(site: Site) -> int:
 
 def _primary(site: Site) -> Link:
     if is_strict(site):
-        primary = ask_once(site, SENTINEL, "sentinel_master", NAME)
-        return link(server_at(site, primary["ip"], primary["port"]))
+        primary = call_on_new_connection(site, SENTINEL_PORT, "sentinel_master", NAME)
+        return open_driver(server_at(site, primary["ip"], primary["port"]))
     if site.others:
-        return following([server_at(each, each.address, SENTINEL) for each in (site, *site.others)], NAME, {})
-    return link(site, PORT, strict=False)
+        return sentinel_driver(
+            [server_at(each, each.address, SENTINEL_PORT) for each in (site, *site.others)], NAME, {}
+        )
+    return open_driver(site, PORT, strict=False)

@@ -15,7 +15,7 @@ Link: TypeAlias = Any
 """A `redis.Redis`. Its own annotations are unusable here, because they declare every result as possibly awaitable."""
 
 
-def link(site: Site, port: int = 0, *, strict: bool = True, **login: Any) -> Link:
+def open_driver(site: Site, port: int = 0, *, strict: bool = True, **login: Any) -> Link:
     """Return a driver with a single open connection. Raise OSError on failure.
 
     Connecting eagerly detects a server that is down, and a single connection makes WAIT apply to the preceding write.
@@ -23,24 +23,26 @@ def link(site: Site, port: int = 0, *, strict: bool = True, **login: Any) -> Lin
     """
     timeouts = {"socket_timeout": site.timeout, "socket_connect_timeout": site.timeout}
     options: Any = {"retry": Retry(NoBackoff(), 0), "protocol": 2, "driver_info": None, **timeouts} if strict else {}
-    driver = _through(site, Redis(site.address, port or site.port, decode_responses=True, **options, **login))
+    driver = _route_through_site(
+        site, Redis(site.address, port or site.port, decode_responses=True, **options, **login)
+    )
     with closed_on_error(driver), os_errors(RedisError):
         driver.connection = driver.connection_pool.get_connection()
     return driver
 
 
-def following(sentinels: list[Site], name: str, sentinel_login: dict[str, Any], **login: Any) -> Link:
+def sentinel_driver(sentinels: list[Site], name: str, sentinel_login: dict[str, Any], **login: Any) -> Link:
     """Return redis-py's default Sentinel client for the primary `name`. It queries the sentinels when it connects."""
     site = sentinels[0]
     manager: Any = Sentinel(
         [(sentinel.address, sentinel.port) for sentinel in sentinels], sentinel_kwargs=sentinel_login
     )
     for sentinel in manager.sentinels:
-        _through(site, sentinel)
-    return _through(site, manager.master_for(name, decode_responses=True, **login))
+        _route_through_site(site, sentinel)
+    return _route_through_site(site, manager.master_for(name, decode_responses=True, **login))
 
 
-def _through(site: Site, driver: Link) -> Link:
+def _route_through_site(site: Site, driver: Link) -> Link:
     """Make the driver connect through the site, which handles TLS and the route to remote hosts.
 
     The driver's pool also gets a `commands_sent` counter, which reveals retries.

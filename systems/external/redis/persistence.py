@@ -8,7 +8,7 @@ from redis import ResponseError
 from ...cluster import Risk
 from .link import Link
 
-AT_RUN_TIME: Final = (
+VOLATILE_COMMANDS: Final = (
     ("replicaof", "", "its role"),
     ("slaveof", "", "its role"),
     ("acl|setuser", "acl|save", "users"),
@@ -35,7 +35,7 @@ def kill_risk(server: Link) -> Risk | None:
         counts = info.get(f"cmdstat_{command}", {})
         return bool(counts.get("calls", 0) > counts.get("failed_calls", 0))
 
-    for command, save_command, change in AT_RUN_TIME:
+    for command, save_command, change in VOLATILE_COMMANDS:
         if was_run(command) and not was_run(save_command):
             return Risk(f"got {change} at run time by {command.replace('|', ' ').upper()}, which a kill may undo")
     return None

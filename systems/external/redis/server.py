@@ -10,11 +10,11 @@ from redis import RedisError
 
 from ...database import Adapter, Connection, Program, Site
 from ..drivers import os_errors
-from ..kept_connections import ask_kept
-from .connection import ELEMENTS, NAME, PORT, SENTINEL, Client, majority
-from .link import Link, link
+from ..kept_connections import query_on_cached_connection
+from .connection import ELEMENTS, NAME, PORT, SENTINEL_PORT, Client, majority
+from .link import Link, open_driver
 
-LAST = "last"
+FINAL_WRITE_KEY = "last"
 """A key that is written after the workload, to confirm that the replicas have caught up."""
 SERVER_FILE = """
 bind {address}
@@ -46,7 +46,7 @@ sentinel parallel-syncs {name} 1
 class Redis(Adapter):
     """The adapter for Redis with Sentinel. The first server is the initial primary."""
 
-    ports = (PORT, SENTINEL)
+    ports = (PORT, SENTINEL_PORT)
     unknown = (RedisError,)
     programs = MappingProxyType(
         {
@@ -63,10 +63,10 @@ class Redis(Adapter):
             "address": site.address,
             "directory": site.directory,
             "first": first,
-            "id": _id(site),
+            "id": _sentinel_id(site),
             "name": NAME,
             "port": PORT,
-            "sentinel": SENTINEL,
+            "sentinel": SENTINEL_PORT,
             "quorum": majority(site),
         }
         server = SERVER_FILE.format(**values)
@@ -78,7 +78,7 @@ class Redis(Adapter):
             server += "appendfsync always\n"
         sentinel = SENTINEL_FILE.format(**values)
         for other in site.others:
-            sentinel += f"sentinel known-sentinel {NAME} {other.address} {SENTINEL} {_id(other)}\n"
+            sentinel += f"sentinel known-sentinel {NAME} {other.address} {SENTINEL_PORT} {_sentinel_id(other)}\n"
             if other.address != first:
                 sentinel += f"sentinel known-replica {NAME} {other.address} {PORT}\n"
         if not site.first:
@@ -92,10 +92,10 @@ class Redis(Adapter):
 
     def ready(self, site: Site) -> bool:
         """Return whether the sentinel sees a live primary, and this server follows it or is it with all replicas."""
-        state = _look(site, SENTINEL, "sentinel_master", NAME)
+        state = _call(site, SENTINEL_PORT, "sentinel_master", NAME)
         if state.get("flags") != "master":
             return False
-        match _look(site, PORT, "role"):
+        match _call(site, PORT, "role"):
             case ["master", _, list() as followers]:
                 return bool(state["ip"] == site.address) and len(followers) == len(site.addresses) - 1
             case ["slave", primary, _, "connected", _]:
@@ -103,7 +103,7 @@ class Redis(Adapter):
         return False
 
     def role(self, site: Site) -> str:
-        match _look(site, PORT, "role"):
+        match _call(site, PORT, "role"):
             case ["master", *_]:
                 return "leader"
         return "replica"
@@ -116,13 +116,13 @@ class Redis(Adapter):
         primary = next((site for site in sites if self.role(site) == "leader"), None)
         if primary is None:
             raise ConnectionError("no server is the primary")
-        with closing(link(primary, PORT)) as driver:
-            driver.set(LAST, "0")
+        with closing(open_driver(primary, PORT)) as driver:
+            driver.set(FINAL_WRITE_KEY, "0")
             if driver.wait(len(sites) - 1, int(primary.timeout * 900)) != len(sites) - 1:
                 raise ConnectionError(f"not all replicas have acknowledged the last write of {primary.name}")
-        expected = _everything(primary)
+        expected = _dump(primary)
         for site in sites:
-            actual = _everything(site)
+            actual = _dump(site)
             for key in sorted(expected.keys() | actual.keys()):
                 if actual.get(key) != expected.get(key):
                     return (
@@ -131,24 +131,24 @@ class Redis(Adapter):
         return ""
 
 
-def _look(site: Site, port: int, command: str, *arguments: object) -> Any:
+def _call(site: Site, port: int, command: str, *arguments: object) -> Any:
     """Call the redis-py method named `command` on a cached connection. Raise OSError on failure."""
 
     def ask(driver: Link) -> Any:
         with os_errors(RedisError):
             return getattr(driver, command)(*arguments)
 
-    return ask_kept(site, port, lambda: link(site, port), ask)
+    return query_on_cached_connection(site, port, lambda: open_driver(site, port), ask)
 
 
-def _everything(site: Site) -> Mapping[str, str]:
+def _dump(site: Site) -> Mapping[str, str]:
     """Return a server's data, with one entry per register and per set element."""
-    with closing(link(site, PORT)) as driver:
+    with closing(open_driver(site, PORT)) as driver:
         elements = driver.smembers(ELEMENTS)
         registers = {key: str(driver.get(key)) for key in site.keys}
     return {**registers, **{f"element {each}": "it" for each in elements}}
 
 
-def _id(site: Site) -> str:
+def _sentinel_id(site: Site) -> str:
     """Return a sentinel id, which must have 40 hexadecimal digits."""
     return hashlib.sha1(site.name.encode()).hexdigest()

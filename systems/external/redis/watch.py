@@ -13,7 +13,7 @@ from .server import Redis
 STREAM, FIRST = "changes", "first"
 PER_MILLISECOND = 1000
 """An entry id is encoded as the revision `milliseconds * PER_MILLISECOND + sequence number`."""
-TRIM = """
+TRIM_SCRIPT = """
 if tonumber(redis.call('GET', KEYS[2]) or 0) < tonumber(ARGV[2]) then redis.call('SET', KEYS[2], ARGV[2]) end
 return redis.call('XTRIM', KEYS[1], 'MINID', ARGV[1])
 """
@@ -32,11 +32,11 @@ class Stream(Client):
         return _revision(self._change("xadd", STREAM, {key: json.dumps(value)}))
 
     def compact(self, revision: int) -> None:
-        self._change("eval", TRIM, 2, STREAM, FIRST, _identity(revision), revision)
+        self._change("eval", TRIM_SCRIPT, 2, STREAM, FIRST, _entry_id(revision), revision)
 
     def changes(self, start: int) -> Iterator[Change | int]:
         while True:
-            [(_, entries)] = self._ask("xread", {STREAM: _identity(start - 1)}, block=0)
+            [(_, entries)] = self._ask("xread", {STREAM: _entry_id(start - 1)}, block=0)
             first = int(self._ask("get", FIRST) or 0)
             if first > start:
                 yield first
@@ -52,5 +52,5 @@ def _revision(entry_id: str) -> int:
     return milliseconds * PER_MILLISECOND + sequence
 
 
-def _identity(revision: int) -> str:
+def _entry_id(revision: int) -> str:
     return "-".join(map(str, divmod(revision, PER_MILLISECOND)))

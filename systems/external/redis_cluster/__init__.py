@@ -2,7 +2,7 @@
 
 from ...system import Tolerance
 from ..declare import external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from .server import RedisCluster
 
 system = external(
@@ -11,7 +11,7 @@ system = external(
     RedisCluster(),
     note="a failover loses unreplicated writes, as Redis documents",
     workloads=("register", "set"),
-    options=DRIVER,
+    options=DRIVER_OPTION,
     tolerance=Tolerance(kill=1, pause=1, cut=True),
     servers=6,
     defaults={"rate": 100},

@@ -10,7 +10,7 @@ from ...database import Site
 from ..cluster_client import ClusterClient, Status, Statuses
 from ..drivers import os_errors
 from ..redis.connection import PORT
-from ..redis.link import link
+from ..redis.link import open_driver
 from ..redis.persistence import kill_risk
 from . import system
 from .connection import Client, login
@@ -29,18 +29,18 @@ class RedisClusterClient(ClusterClient):
 
     def watch(self, site: Site) -> Statuses:
         """Each shard has a primary, so no server is the leader."""
-        with closing(link(site, **login(site))) as driver, os_errors(RedisError):
+        with closing(open_driver(site, **login(site))) as driver, os_errors(RedisError):
             while True:
                 is_up = driver.cluster("info")["cluster_state"] == "ok"
                 role = "primary" if driver.info("replication")["role"] == "master" else "replica"
                 yield Status(role, trouble="" if is_up else "reported the cluster as down")
 
     def announced(self, site: Site) -> Sequence[str]:
-        with closing(link(site, **login(site))) as driver, os_errors(RedisError):
+        with closing(open_driver(site, **login(site))) as driver, os_errors(RedisError):
             return [address for address in driver.cluster("nodes") if not address.startswith(":")]
 
     def kill_risk(self, site: Site) -> Risk | None:
-        with closing(link(site, **login(site))) as driver, os_errors(RedisError):
+        with closing(open_driver(site, **login(site))) as driver, os_errors(RedisError):
             return kill_risk(driver)
 
     def set_up(self, site: Site) -> None:

@@ -16,7 +16,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown
-from ..drivers import is_strict, os_errors, server_at, words
+from ..drivers import error_summary, is_strict, os_errors, server_at
 from ..redis.connection import COMPARE_AND_SET, ELEMENTS, key_of
 
 ERRORS: Final = (RedisError, RedisClusterException)
@@ -35,7 +35,7 @@ class Client:
         """The (host, port) of each server to which the current operation was sent."""
         timeouts = {"socket_timeout": site.timeout / 2, "socket_connect_timeout": site.timeout / 8}
         strict = {"retry": Retry(NoBackoff(), 0), "protocol": 2, **timeouts} if is_strict(site) else {}
-        options: Any = {**strict, **login(site), "connection_class": _connections(site, self._asked.append)}
+        options: Any = {**strict, **login(site), "connection_class": _connection_class(site, self._asked.append)}
         nodes = [ClusterNode(each.address, each.port) for each in site.servers()]  # type: ignore[no-untyped-call]
         with os_errors(*ERRORS):
             self._link: Any = RedisCluster(startup_nodes=nodes, decode_responses=True, **options)
@@ -53,7 +53,7 @@ class Client:
             return self._carry_out(op, key_of(self._site, ELEMENTS if op.key is None else str(op.key)))
         except ERRORS as error:
             rejected = isinstance(error, ResponseError) and (is_strict(self._site) or len(self._asked) == 1)
-            raise (Refused if rejected or not self._asked else Unknown)(words(error)) from None
+            raise (Refused if rejected or not self._asked else Unknown)(error_summary(error)) from None
 
     def remove(self) -> None:
         """Delete the run's keys. Raises OSError."""
@@ -85,7 +85,7 @@ def login(site: Site) -> dict[str, Any]:
     return {"username": settings.get("user"), "password": settings["password"]} if "password" in settings else {}
 
 
-def _connections(site: Site, on_send: Callable[[tuple[str, int]], None]) -> type[Connection]:
+def _connection_class(site: Site, on_send: Callable[[tuple[str, int]], None]) -> type[Connection]:
     """Return a connection class that connects through the site, and reports each operation's destination."""
 
     class Noting(Connection):

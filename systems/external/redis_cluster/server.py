@@ -9,11 +9,11 @@ from splitbrain.support.units import SECOND
 
 from ...database import Adapter, Connection, Site
 from ..redis.connection import PORT
-from ..redis.link import link
+from ..redis.link import open_driver
 from ..redis.server import Redis
 from .connection import ERRORS, Client
 
-BUS: Final = PORT + 10_000
+CLUSTER_BUS_PORT: Final = PORT + 10_000
 SHARDS: Final = 3
 SLOTS: Final = 16_384
 SERVER_FILE: Final = """
@@ -36,7 +36,7 @@ cluster-allow-replica-migration no
 class RedisCluster(Adapter):
     """The first three servers start as primaries. The others become their replicas, in round-robin order."""
 
-    ports = (PORT, BUS)
+    ports = (PORT, CLUSTER_BUS_PORT)
     failover = 8 * SECOND
     unknown = ERRORS
     programs = Redis.programs
@@ -49,9 +49,11 @@ class RedisCluster(Adapter):
         for index, server in enumerate(servers):
             shard = index % shards
             slots = f"{SLOTS * shard // shards}-{SLOTS * (shard + 1) // shards - 1}"
-            role, owns = ("master -", f" {slots}") if index < shards else (f"slave {_id(servers[shard])}", "")
+            role, owns = ("master -", f" {slots}") if index < shards else (f"slave {_node_id(servers[shard])}", "")
             myself = "myself," if server.name == site.name else ""
-            lines.append(f"{_id(server)} {server.endpoint}@{BUS} {myself}{role} 0 0 {shard + 1} connected{owns}\n")
+            lines.append(
+                f"{_node_id(server)} {server.endpoint}@{CLUSTER_BUS_PORT} {myself}{role} 0 0 {shard + 1} connected{owns}\n"
+            )
         (site.directory / "nodes.conf").write_text("".join(lines) + f"vars currentEpoch {shards} lastVoteEpoch 0\n")
         settings = SERVER_FILE.format(address=site.address, port=PORT, directory=site.directory)
         (site.directory / "redis.conf").write_text(settings)
@@ -61,18 +63,18 @@ class RedisCluster(Adapter):
 
     def ready(self, site: Site) -> bool:
         """Return whether the server sees a healthy cluster and, if it is a replica, is connected to its primary."""
-        with closing(link(site)) as driver:
+        with closing(open_driver(site)) as driver:
             link_status = driver.info("replication").get("master_link_status", "up")
             return bool(link_status == "up" and driver.cluster("info")["cluster_state"] == "ok")
 
     def role(self, site: Site) -> str:
-        with closing(link(site)) as driver:
+        with closing(open_driver(site)) as driver:
             return "leader" if driver.role()[0] == "master" else "replica"
 
     def connect(self, site: Site) -> Connection:
         return Client(site)
 
 
-def _id(site: Site) -> str:
+def _node_id(site: Site) -> str:
     """Return a node id, which must have 40 hexadecimal digits."""
     return hashlib.sha1(site.name.encode()).hexdigest()

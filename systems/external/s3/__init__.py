@@ -6,7 +6,7 @@ from splitbrain.support.units import SECOND
 
 from ...system import Tolerance
 from ..declare import external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from .server import SeaweedFS
 
 _declared = external(
@@ -18,7 +18,7 @@ _declared = external(
         "eventually consistent, as SeaweedFS documents"
     ),
     workloads=("objects", "register", "set"),
-    options={"filers": ("shared", "own"), **DRIVER},
+    options={"filers": ("shared", "own"), **DRIVER_OPTION},
     tolerance=Tolerance(kill=1, pause=1, cut=True),
     liveness=60 * SECOND,
     tempo=2.0,

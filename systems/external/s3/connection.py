@@ -14,17 +14,17 @@ from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
-from .link import bucket, code, link, reason
+from .link import bucket, create_client, error_code, error_message
 
-Answer: TypeAlias = Mapping[str, Any]
+S3Response: TypeAlias = Mapping[str, Any]
 
 ELEMENTS: Final = "elements/"
 """The folder of the set. Reading the set lists it."""
 MISSING: Final = "never-written"
 """The name of an object that does not exist."""
-UNMET: Final = ("PreconditionFailed", "NoSuchKey")
+CONDITION_ERRORS: Final = ("PreconditionFailed", "NoSuchKey")
 """The error codes of a conditional write whose condition failed."""
-NOT_DONE: Final = ("ConditionalRequestConflict", "AccessDenied", "NoSuchBucket", "NotImplemented")
+DEFINITE_ERRORS: Final = ("ConditionalRequestConflict", "AccessDenied", "NoSuchBucket", "NotImplemented")
 
 
 class Client:
@@ -34,7 +34,7 @@ class Client:
 
     def __init__(self, site: Site) -> None:
         self.answered_by = site.name
-        self._link = link(site)
+        self._link = create_client(site)
         self._bucket = bucket(site)
         self._prefix = site.prefix and f"{site.prefix}/"
         self._strict = is_strict(site)
@@ -93,7 +93,7 @@ class Client:
         try:
             names = [each["Key"].removeprefix(folder) for page in pages for each in page.get("Contents", ())]
         except (BotoCoreError, ClientError) as error:
-            raise Refused(reason(error)) from None
+            raise Refused(error_message(error)) from None
         return tuple(sorted(map(int, filter(None, names))))
 
     def _get(self, key: str) -> tuple[Any, str | None]:
@@ -102,19 +102,19 @@ class Client:
             response = self._link.get_object(Bucket=self._bucket, Key=key)
             body = response["Body"].read()
         except (BotoCoreError, ClientError) as error:
-            if code(error) == "NoSuchKey":
+            if error_code(error) == "NoSuchKey":
                 return None, None
-            raise Refused(reason(error)) from None
+            raise Refused(error_message(error)) from None
         try:
-            return json.loads(body), _tag(response)
+            return json.loads(body), _etag(response)
         except ValueError:
             # No client wrote this, and the checker will report it.
-            return body.decode(errors="replace"), _tag(response)
+            return body.decode(errors="replace"), _etag(response)
 
     def _put(self, key: str, value: object, **condition: str) -> Value:
         """Write the object. Return its ETag (None if the server sends none), or False if the condition failed."""
         response = self._change(partial(self._link.put_object, Body=_body(value)), key, condition)
-        return False if response is None else _tag(response) or None
+        return False if response is None else _etag(response) or None
 
     def _delete(self, key: str, **condition: str) -> Value:
         if self._change(self._link.delete_object, key, condition) is None:
@@ -133,22 +133,24 @@ class Client:
             raise Unknown(str(error)) from None
         return response is not None
 
-    def _change(self, send: Callable[..., Answer], key: str, condition: Mapping[str, str]) -> Answer | None:
+    def _change(self, send: Callable[..., S3Response], key: str, condition: Mapping[str, str]) -> S3Response | None:
         """Send a write or delete request. Return the response, or None if the condition failed."""
         try:
             return send(Bucket=self._bucket, Key=key, **condition)
         except (BotoCoreError, ClientError) as error:
             if isinstance(error, ClientError) and error.response["ResponseMetadata"].get("RetryAttempts"):
-                raise Unknown(f"{reason(error)} (after a retry)") from None  # an earlier attempt may have been applied
-            if condition and code(error) in UNMET:
+                raise Unknown(
+                    f"{error_message(error)} (after a retry)"
+                ) from None  # an earlier attempt may have been applied
+            if condition and error_code(error) in CONDITION_ERRORS:
                 return None
             unsent = isinstance(error, EndpointConnectionError | ConnectTimeoutError)
             # With retries, an earlier attempt may have arrived.
-            certain = code(error) in NOT_DONE or (unsent and self._strict)
-            raise (Refused if certain else Unknown)(reason(error)) from None
+            certain = error_code(error) in DEFINITE_ERRORS or (unsent and self._strict)
+            raise (Refused if certain else Unknown)(error_message(error)) from None
 
 
-def _tag(response: Answer) -> str:
+def _etag(response: S3Response) -> str:
     return str(response.get("ETag", "")).strip('"')
 
 

@@ -19,18 +19,18 @@ from botocore.session import Session
 from botocore.tokens import TokenProviderChain
 
 from ...database import Site
-from ..drivers import EARLIER, is_strict, words
+from ..drivers import DRIVER_TIMEOUT_FRACTION, error_summary, is_strict
 
 Link: TypeAlias = Any
 """An S3 client. botocore generates its methods at run time."""
 PORT: Final = 8333
-LOCAL: Final = {"user": "splitbrain", "password": "splitbrain", "database": "splitbrain"}
+LOCAL_SETTINGS: Final = {"user": "splitbrain", "password": "splitbrain", "database": "splitbrain"}
 """The credentials and bucket of the servers that Splitbrain starts."""
 
 
-def link(site: Site) -> Link:
+def create_client(site: Site) -> Link:
     """Create a client for this server. Without a user, its requests are unsigned."""
-    settings = site.settings or LOCAL
+    settings = site.settings or LOCAL_SETTINGS
     mode = settings.get("tls", "off")
     strict = {"retries": {"total_max_attempts": 1}} if is_strict(site) else {}
     config = Config(
@@ -38,8 +38,8 @@ def link(site: Site) -> Link:
         s3={"addressing_style": "path"},
         proxies={},
         ignore_configured_endpoint_urls=True,
-        connect_timeout=site.timeout * EARLIER,
-        read_timeout=site.timeout * EARLIER,
+        connect_timeout=site.timeout * DRIVER_TIMEOUT_FRACTION,
+        read_timeout=site.timeout * DRIVER_TIMEOUT_FRACTION,
         client_cert=(settings["cert"], settings.get("key")) if "cert" in settings else None,
         request_checksum_calculation="when_required",  # many other stores do not know Amazon's newer checksums
         **strict,
@@ -60,31 +60,31 @@ def link(site: Site) -> Link:
 
 
 @contextmanager
-def opened(site: Site) -> Iterator[Link]:
+def open_client(site: Site) -> Iterator[Link]:
     """Open a client for a `with` block, and convert the driver's errors to OSError."""
     site.connect().close()  # A plain connection attempt gives clearer errors than the driver.
     try:
-        with closing(link(site)) as client:
+        with closing(create_client(site)) as client:
             yield client
     except (BotoCoreError, ClientError) as error:
-        raise ConnectionAbortedError(reason(error)) from None
+        raise ConnectionAbortedError(error_message(error)) from None
 
 
 def bucket(site: Site) -> str:
-    return (site.settings or LOCAL)["database"]
+    return (site.settings or LOCAL_SETTINGS)["database"]
 
 
-def code(error: Exception) -> str:
+def error_code(error: Exception) -> str:
     """Return the server's error code, such as NoSuchKey, or "" if there was no response."""
     return str(error.response.get("Error", {}).get("Code", "")) if isinstance(error, ClientError) else ""
 
 
-def reason(error: Exception) -> str:
-    if code(error) == "SignatureDoesNotMatch":
+def error_message(error: Exception) -> str:
+    if error_code(error) == "SignatureDoesNotMatch":
         return "SignatureDoesNotMatch: the password, which is the secret key, or the region is wrong"
     if isinstance(error, ClientError):
-        return f"{code(error)}: {error.response.get('Error', {}).get('Message', '')}"
-    return words(error).partition(': "http')[0]
+        return f"{error_code(error)}: {error.response.get('Error', {}).get('Message', '')}"
+    return error_summary(error).partition(': "http')[0]
 
 
 @cache

@@ -9,11 +9,11 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from ...database import Adapter, Connection, Group, Program, Site
 from .connection import Client
-from .link import LOCAL, PORT, bucket, link
+from .link import LOCAL_SETTINGS, PORT, bucket, create_client
 
-MASTER: Final = 9333
-VOLUME: Final = 8080
-FILER: Final = 8888
+MASTER_PORT: Final = 9333
+VOLUME_PORT: Final = 8080
+FILER_PORT: Final = 8888
 
 
 class SeaweedFS(Adapter):
@@ -24,8 +24,8 @@ class SeaweedFS(Adapter):
 
     groups = MappingProxyType(
         {
-            "master": Group(1, port=MASTER, clients=False),
-            "volume": Group(2, port=VOLUME, clients=False),
+            "master": Group(1, port=MASTER_PORT, clients=False),
+            "volume": Group(2, port=VOLUME_PORT, clients=False),
             "gateway": Group(port=PORT, one_by_one=True),  # A filer exits if it finds another one still starting.
         }
     )
@@ -49,12 +49,12 @@ class SeaweedFS(Adapter):
             arguments = ["filer", f"-ip={site.address}", f"-defaultStoreDir={here}", master]
             arguments += [f"-localSocket={here}/filer.sock", "-s3", *(f"-s3.{flag}" for flag in gateway)]
         else:
-            arguments = ["s3", f"-filer={first.address}:{FILER}", *(f"-{flag}" for flag in gateway)]
+            arguments = ["s3", f"-filer={first.address}:{FILER_PORT}", *(f"-{flag}" for flag in gateway)]
         return [[site.binary("weed"), "-logtostderr=true", *arguments]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
         """Set the gateways' only credentials, and keep the user's credentials and ~/.seaweedfs unused."""
-        login = {"AWS_ACCESS_KEY_ID": LOCAL["user"], "AWS_SECRET_ACCESS_KEY": LOCAL["password"]}
+        login = {"AWS_ACCESS_KEY_ID": LOCAL_SETTINGS["user"], "AWS_SECRET_ACCESS_KEY": LOCAL_SETTINGS["password"]}
         return {**login, "AWS_EC2_METADATA_DISABLED": "true", "HOME": str(site.directory)}
 
     def ready(self, site: Site) -> bool:
@@ -62,7 +62,7 @@ class SeaweedFS(Adapter):
         return True
 
     def set_up(self, site: Site) -> None:
-        with closing(link(site)) as client:
+        with closing(create_client(site)) as client:
             if not client.list_buckets().get("Buckets"):
                 client.create_bucket(Bucket=bucket(site))
 

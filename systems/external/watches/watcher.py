@@ -13,7 +13,7 @@ from splitbrain.histories.operation import Value
 from ...database import Adapter, Refused, Unknown
 from ...system import System
 
-WAIT: Final = 0.2
+FIRST_CHANGE_TIMEOUT_SECONDS: Final = 0.2
 """Seconds for which an operation waits for the first change."""
 
 Change: TypeAlias = tuple[int, str, Value]
@@ -102,7 +102,7 @@ class _Stream:
         changes: list[Change] = []
         with suppress(Empty):
             while self._end is None:
-                item = self._received.get(block=not changes, timeout=WAIT)
+                item = self._received.get(block=not changes, timeout=FIRST_CHANGE_TIMEOUT_SECONDS)
                 if isinstance(item, tuple):
                     changes.append(item)
                     self.position = item[0] + 1

@@ -1,7 +1,7 @@
 """ZooKeeper: a tree of znodes, replicated by atomic broadcast. Each server serves reads from its local state."""
 
 from ..declare import external
-from ..drivers import DRIVER
+from ..drivers import DRIVER_OPTION
 from .server import ZooKeeper
 
 system = external(
@@ -10,5 +10,5 @@ system = external(
     ZooKeeper(),
     note="a majority of servers must be up and connected; plain reads may be stale, as ZooKeeper documents",
     workloads=("register", "readers", "set"),
-    options={"reads": ("plain", "sync"), **DRIVER},
+    options={"reads": ("plain", "sync"), **DRIVER_OPTION},
 )

@@ -8,7 +8,7 @@ from kazoo.exceptions import KazooException, NoNodeError
 
 from ...database import Site
 from ..cluster_client import ClusterClient, Status, Statuses
-from ..drivers import DRIVER, os_errors
+from ..drivers import DRIVER_OPTION, os_errors
 from . import system
 from .connection import PORT, root_of
 from .server import statistics
@@ -17,7 +17,7 @@ from .session import Session
 
 class ZooKeeperClient(ClusterClient):
     # Plain reads may be stale without any fault, so by default they would make a healthy ensemble invalid.
-    system = replace(system, options={"reads": ("sync", "plain"), **DRIVER})
+    system = replace(system, options={"reads": ("sync", "plain"), **DRIVER_OPTION})
     options = ("reads", "driver")
     port = PORT
     data = "node {prefix}"

@@ -12,8 +12,8 @@ from ..drivers import is_strict
 from .session import Session
 
 PORT = 2181
-PEERS = 2888
-ELECTION = 3888
+PEER_PORT = 2888
+ELECTION_PORT = 3888
 REGISTERS, ELEMENTS = "/registers", "/elements"
 
 

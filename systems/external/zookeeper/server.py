@@ -8,7 +8,7 @@ from types import MappingProxyType
 from kazoo.exceptions import KazooException, NodeExistsError
 
 from ...database import Adapter, Connection, Program, Site
-from .connection import ELECTION, ELEMENTS, PEERS, PORT, REGISTERS, Client, root_of
+from .connection import ELECTION_PORT, ELEMENTS, PEER_PORT, PORT, REGISTERS, Client, root_of
 from .session import Session
 
 JARS = "/usr/share/java"
@@ -28,7 +28,7 @@ admin.enableServer=false
 class ZooKeeper(Adapter):
     """The adapter for a ZooKeeper ensemble."""
 
-    ports = (PORT, PEERS, ELECTION)
+    ports = (PORT, PEER_PORT, ELECTION_PORT)
     programs = MappingProxyType(
         {
             "java": Program(install="install a Java runtime (Debian: default-jre-headless)", version=("-version",)),
@@ -46,7 +46,7 @@ class ZooKeeper(Adapter):
         (data / "myid").write_text(f"{site.number}\n")
         settings = SETTINGS.format(directory=site.directory, port=PORT, address=site.address)
         for number, address in enumerate(site.addresses.values(), 1):
-            settings += f"server.{number}={address}:{PEERS}:{ELECTION}\n"
+            settings += f"server.{number}={address}:{PEER_PORT}:{ELECTION_PORT}\n"
         (site.directory / "zoo.cfg").write_text(settings)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
@@ -82,7 +82,7 @@ class ZooKeeper(Adapter):
 
     def differences(self, sites: Sequence[Site]) -> str:
         """Compare the servers' znodes and transaction ids, once they have caught up with the leader."""
-        contents = {site.name: _everything(site) for site in sites}
+        contents = {site.name: _dump(site) for site in sites}
         first, expected = next(iter(contents.items()))
         for name, actual in contents.items():
             for path in sorted(expected.keys() | actual.keys()):
@@ -102,7 +102,7 @@ def statistics(site: Site) -> dict[str, str]:
     return dict(line.split(": ", 1) for line in lines if ": " in line)
 
 
-def _everything(site: Site) -> Mapping[str, object]:
+def _dump(site: Site) -> Mapping[str, object]:
     """Return each client-created znode's data, creating and last modifying transaction ids, and version."""
     with closing(Session(site)) as session:
         session.ask("sync", "/")

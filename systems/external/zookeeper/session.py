@@ -10,9 +10,9 @@ from kazoo.client import KazooClient
 from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
 
 from ...database import Site, closed_on_error
-from ..drivers import EARLIER, server_at
+from ..drivers import DRIVER_TIMEOUT_FRACTION, server_at
 
-LOOK: Final = 0.02
+POLL_INTERVAL_SECONDS: Final = 0.02
 """The polling interval in seconds while a session starts. kazoo does not report that the server disconnected."""
 
 
@@ -24,7 +24,7 @@ class Session:
     """
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
-        self._timeout = site.timeout if strict else EARLIER * site.timeout
+        self._timeout = site.timeout if strict else DRIVER_TIMEOUT_FRACTION * site.timeout
         self._sockets = _Sockets(site, site.connect() if strict else None)
         login = f"{site.settings.get('user')}:{site.settings.get('password', '')}"
         self._driver = KazooClient(
@@ -37,7 +37,7 @@ class Session:
         with closed_on_error(self):
             granted = self._driver.start_async()
             deadline = monotonic() + self._timeout
-            while not granted.wait(LOOK):
+            while not granted.wait(POLL_INTERVAL_SECONDS):
                 if strict and self._sockets.last and self._sockets.last.fileno() < 0:
                     raise ConnectionRefusedError("the server grants no session")
                 if monotonic() > deadline:

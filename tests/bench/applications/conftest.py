@@ -10,5 +10,5 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     folder.mkdir()
     monkeypatch.chdir(folder)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr("splitbrain.bench.applications.image_store._in_engine", lambda *arguments: None)
+    monkeypatch.setattr("splitbrain.bench.applications.image_store._find_in_engine", lambda *arguments: None)
     return folder

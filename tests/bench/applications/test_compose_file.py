@@ -15,7 +15,7 @@ from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.nemesis.schedule_validation import require_sense
+from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.systems.running.compose import split_extension
 
 EVERYTHING = {
@@ -91,7 +91,7 @@ DRIVER = {"tests/parallel_driver_ask": "true"}
 
 @pytest.fixture
 def without_compose(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(compose_file, "_compose", lambda search_path: ())
+    monkeypatch.setattr(compose_file, "_find_compose_command", lambda search_path: ())
 
 
 @pytest.mark.usefixtures("without_compose")
@@ -129,11 +129,11 @@ def test_the_forms_of_real_files_are_read(project: Path) -> None:
     assert (cache.environment, cache.health) == ({"ON": "yes", "VERSION": "1.10"}, ("/bin/sh", "-c", "redis-cli ping"))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.containers
 @pytest.mark.parametrize("files", [EVERYTHING, SEVERAL])
 def test_compose_reads_the_same(project: Path, files: dict[str, str], request: pytest.FixtureRequest) -> None:
-    if not compose_file._compose(os.environ.get("PATH")):
+    if not compose_file._find_compose_command(os.environ.get("PATH")):
         pytest.skip("Docker Compose is not installed")
     write(project, files)
     by_compose = compose_file.read(Path("compose.yaml"), {})
@@ -241,7 +241,7 @@ def test_a_search_can_aim_at_the_services(project: Path) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
     job = Job(test=Test("compose.yaml", world="simulated", seed=1))
     jobs = SearchJobs([job], project / "runs")
-    assert [number for number in range(8) if jobs.planned(replace(job, number=number)).blames] == [6]
+    assert [number for number in range(8) if jobs.planned(replace(job, number=number)).localizes] == [6]
 
 
 @pytest.mark.usefixtures("without_compose")
@@ -292,9 +292,9 @@ def test_one_file_serves_the_simulator_and_a_running_cluster(project: Path) -> N
 @pytest.mark.parametrize(("checks", "ends"), [("finally_f", {False}), ("eventually_e", {False, True})])
 def test_most_default_plans_have_faults_of_requests(project: Path, checks: str, ends: set[bool]) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", f"tests/{checks}": ":", **DRIVER})
-    with catalogue.reading_once():
+    with catalogue.caching_compose_files():
         plans = [plan_of(Test("compose.yaml", world="simulated", seed=seed)) for seed in range(20)]
     for plan in plans:
-        require_sense(plan.faults, None, "plan")
+        validate_schedule(plan.faults, None, "plan")
     assert sum(any(each.family == "requests.delay" for each in plan.faults) for plan in plans) == 16
     assert {plan.outline.ends_with_checks for plan in plans} == ends

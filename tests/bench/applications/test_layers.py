@@ -11,7 +11,7 @@ import pytest
 from compose_files import layer, save
 
 from splitbrain import UsageError
-from splitbrain.bench.applications.image_store import stored
+from splitbrain.bench.applications.image_store import find_image
 from splitbrain.bench.applications.layers import unpack
 
 
@@ -62,24 +62,24 @@ def test_a_name_outside_the_image_is_refused(tmp_path: Path, entry: dict[str, st
 def test_an_archive_gives_files_and_settings(project: Path) -> None:
     config = {"Cmd": ["run"], "Env": ["A=b=c"], "ExposedPorts": {"80/tcp": {}, "53/udp": {}}, "Volumes": {"/d/": {}}}
     save(project / "images.tar", "app:latest", config, layer({"etc/name": "app"}))
-    image = stored("docker.io/library/app", [project / "images.tar"])
+    image = find_image("docker.io/library/app", [project / "images.tar"])
     assert image is not None
     assert (image.command, image.environment, image.ports, image.volumes) == (("run",), {"A": "b=c"}, (80,), ("/d",))
     assert Path(image.root, "etc/name").read_text() == "app"
-    assert stored("app:2", [project / "images.tar"]) is None
+    assert find_image("app:2", [project / "images.tar"]) is None
 
 
 def test_a_damaged_archive_leaves_nothing_in_the_cache(project: Path, tmp_path: Path) -> None:
     save(project / "images.tar", "app:1", {}, layer({"a": "1"}), b"no layer" * 100)
     with pytest.raises(UsageError, match=r"^the archive images\.tar cannot be unpacked: [^\n]*$"):
-        stored("app:1", [project / "images.tar"])
+        find_image("app:1", [project / "images.tar"])
     assert not list((tmp_path / "cache/splitbrain/images").iterdir())
 
 
 def test_an_image_for_another_processor_is_refused(project: Path) -> None:
     save(project / "images.tar", "app:1", {}, architecture="arm64")
     with pytest.raises(UsageError, match="built for arm64"):
-        stored("app:1", [project / "images.tar"])
+        find_image("app:1", [project / "images.tar"])
 
 
 def test_an_archive_with_only_an_index_and_zstd_is_found_by_tag_and_digest(project: Path) -> None:
@@ -100,5 +100,5 @@ def test_an_archive_with_only_an_index_and_zstd_is_found_by_tag_and_digest(proje
     archive = project / "images.tar"
     archive.write_bytes(layer(files | {"index.json": json.dumps({"manifests": [top]})}))
     for name in ("app:1", f"app@{top['digest']}", f"app:2@{top['digest']}"):
-        assert Path(stored(name, [archive]).root, "name").read_text() == "amd64"
-    assert stored("app@sha256:other", [archive]) is None
+        assert Path(find_image(name, [archive]).root, "name").read_text() == "amd64"
+    assert find_image("app@sha256:other", [archive]) is None

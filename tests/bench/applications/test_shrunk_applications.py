@@ -9,11 +9,11 @@ from compose_files import write
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, run
-from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.model.failure import cause
 
-pytestmark = [needs_tracer, pytest.mark.slow]
+pytestmark = [needs_tracer, pytest.mark.throttle]
 
 QUEUE = {
     "compose.yaml": """
@@ -49,6 +49,6 @@ def test_a_job_that_waited_behind_others_is_lost_without_them(project: Path) -> 
 def test_an_emitted_test_has_the_defaults_of_its_application_in_any_folder(project: Path) -> None:
     write(project, QUEUE | {"tests/eventually_finished": "exit 1"})
     failed = run("compose.yaml", world="simulated", seed=1, time="1s", faults="none")
-    (file := project / "test_emitted.py").write_text(emitted(failed))
+    (file := project / "test_emitted.py").write_text(regression_test_source(failed))
     with chdir(project.parent):
         assert run_path(str(file))["TEST"] == failed.test

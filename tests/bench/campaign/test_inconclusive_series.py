@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.cli.series import Series
 
 
@@ -16,7 +16,7 @@ def test_the_hint_appears_only_if_a_campaign_would_pass(others, exit_code, has_h
     grades = ["valid"] * 9 + others
     series = Series("paxos", tmp_path, len(grades), until_failure=False)
     for number, grade in enumerate(grades):
-        series.tell(without_result(Job(number=number, test=Test("paxos", seed=number)), grade, "a reason"))
+        series.on_result(row_without_result(Job(number=number, test=Test("paxos", seed=number)), grade, "a reason"))
     series.close()
     assert series.exit_code == exit_code
     assert ("`splitbrain campaign` allows up to 20%" in capsys.readouterr().out) == has_hint
@@ -25,8 +25,8 @@ def test_the_hint_appears_only_if_a_campaign_would_pass(others, exit_code, has_h
 def test_a_listed_run_is_not_counted_as_omitted(tmp_path, capsys):
     series = Series("paxos", tmp_path, 5, until_failure=False)
     for number in range(5):
-        row = without_result(Job(number=number, test=Test("paxos", seed=number)), "unknown", "a reason")
-        series.tell(replace(row, doubts=("unclear-response",)))
+        row = row_without_result(Job(number=number, test=Test("paxos", seed=number)), "unknown", "a reason")
+        series.on_result(replace(row, doubts=("unclear-response",)))
     series.close()
     output = capsys.readouterr().out
     assert output.count("INCONCLUSIVE") == 5

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.campaign import seed_series
-from splitbrain.bench.campaign.execution.job import carry_out
+from splitbrain.bench.campaign.execution.job import run_job
 from splitbrain.bench.cli import main
-from splitbrain.bench.runtimes.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.throttling import process_tree
 
 OWN_SYSTEM = """
 from dataclasses import replace
@@ -67,7 +67,7 @@ def without_times(fields: dict[str, object]) -> dict[str, object]:
     return {name: value for name, value in fields.items() if "seconds" not in name}
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -81,16 +81,16 @@ def test_three_jobs_report_what_one_job_reports(tmp_path, arguments):
     assert outcome(tmp_path / "three", 3, arguments) == outcome(tmp_path / "one", 1, arguments)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.skipif(sys.platform != "linux", reason="looks for processes in /proc")
 def test_a_worker_that_dies_and_ctrl_c_lose_no_seed_and_leave_no_process():
     command = [sys.executable, "-c", WITH_WORKERS, "run", *FAILING, "--seeds", "100000", "-j", "2", "-v"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         verdicts = (line for line in process.stdout if line.startswith("INVALID  seed"))
         seen = [*islice(verdicts, 4)]
-        os.kill(tree(process.pid)[1].pid, signal.SIGKILL)
+        os.kill(process_tree(process.pid)[1].pid, signal.SIGKILL)
         seen += islice(verdicts, 8)
-        workers = tree(process.pid)[1:]
+        workers = process_tree(process.pid)[1:]
         process.send_signal(signal.SIGINT)
         rest = process.stdout.read()
     assert process.returncode == 1
@@ -117,14 +117,14 @@ class Backwards:
     def busy(self):
         return bool(self._jobs)
 
-    def takes(self, job):
+    def can_start(self, job):
         return len(self._jobs) < self._processes
 
     def begin(self, job):
         self._jobs.append(job)
 
     def wait(self, seconds):
-        return [carry_out(self._jobs.pop())]
+        return [run_job(self._jobs.pop())]
 
     def interrupt(self):
         pass
@@ -136,7 +136,7 @@ def test_later_seeds_that_fail_sooner_leave_no_runs_and_remove_none(monkeypatch,
 
     assert main.run(["run", *FAILING, "--seed", "3", "--until-failure"]) == 1
     monkeypatch.setattr(seed_series, "Pool", Backwards)
-    monkeypatch.setattr(seed_series.Search, "run", lambda self: self._in_workers(self._jobs()))
+    monkeypatch.setattr(seed_series.SeriesRunner, "run", lambda self: self._run_in_workers(self._jobs()))
     capsys.readouterr()
     assert main.run(["run", *FAILING, "--until-failure", "-j", "3", "--json"]) == 1
     assert json.loads(capsys.readouterr().out)["tests"] == 1

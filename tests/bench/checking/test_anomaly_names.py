@@ -10,7 +10,7 @@ from samples.handmade import MS, Step, build, record
 
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
-from splitbrain.bench.checking.lost_writes import of_single_server, with_final_reads
+from splitbrain.bench.checking.lost_writes import reclassify_by_final_reads, reclassify_for_single_server
 from splitbrain.bench.checking.stages import Verdicts
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.checker import linearizable
@@ -68,7 +68,7 @@ def with_refusals(draw: Random) -> tuple[list[Step], str]:
     return steps, flaw
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_answer() -> None:
     draw, seen = Random(1), Counter[str]()
     for _ in range(600):
@@ -109,7 +109,7 @@ def test_a_later_read_of_another_value_clears_the_refused_write() -> None:
     assert (evidence.anomaly, evidence.context) == ("not linearizable", frozenset())
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_value_belongs_to_another_key_only_if_it_was_written_there_alone() -> None:
     draw, seen = Random(2), Counter[str]()
     for _ in range(400):
@@ -144,7 +144,7 @@ def restarted(steps: Sequence[Step], family: str = "power") -> History:
     return build(steps, nemesis=fault)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_write_is_lost_at_a_single_server_if_and_only_if_the_restart_explains_all_answers() -> None:
     draw, seen = Random(3), Counter[tuple[str, str]]()
     for _ in range(400):
@@ -162,7 +162,7 @@ def test_a_write_is_lost_at_a_single_server_if_and_only_if_the_restart_explains_
                 steps.append((0, "read", None, values[-1], "ok", 10 * number, 10 * number + 5))
         history = restarted(steps)
         verdict = judged(history)
-        (named,) = of_single_server(Verdicts((verdict,)), history).verdicts
+        (named,) = reclassify_for_single_server(Verdicts((verdict,)), history).verdicts
         for before, evidence in zip(verdict.evidence, named.evidence, strict=True):
             operations = history.operations
             can_be_lost = any(has_order([*operations[:kept], *operations[4:]]) for kept in range(4))
@@ -194,7 +194,7 @@ OVERWRITTEN: Sequence[Step] = [
 def test_only_a_fault_that_can_take_a_write_makes_it_lost(family: str, is_stopped: bool, name: str) -> None:
     history = restarted(OVERWRITTEN[:3] if is_stopped else OVERWRITTEN, family)
     verdicts = Verdicts((judged(history),))
-    (verdict,) = of_single_server(verdicts, history, is_stopped=is_stopped).verdicts
+    (verdict,) = reclassify_for_single_server(verdicts, history, is_stopped=is_stopped).verdicts
     assert verdict.evidence[0].anomaly == name
 
 
@@ -206,13 +206,17 @@ def test_final_reads_witness_a_loss_only_at_every_server(asked: dict[int, str], 
     steps: list[Step] = [(0, *call, "ok", 10 * index, 10 * index + 5) for index, call in enumerate(calls)]
     history = build(steps, nemesis=[NemesisEvent(what="heal", time=38 * MS)])
     checkers = [linearizable("cas-register")]
-    (verdict,) = with_final_reads(Verdicts((judged(history),)), history, checkers, ("n1", "n2"), asked).verdicts
+    (verdict,) = reclassify_by_final_reads(
+        Verdicts((judged(history),)), history, checkers, ("n1", "n2"), asked
+    ).verdicts
     assert verdict.evidence[0].anomaly == name
     assert verdict.reason.endswith(f'{name} on key "x"')
 
 
 def row_of(history: History) -> ResultRow:
-    run = CheckedRun(record(findings=()), history, of_single_server(Verdicts((judged(history),)), history).verdicts)
+    run = CheckedRun(
+        record(findings=()), history, reclassify_for_single_server(Verdicts((judged(history),)), history).verdicts
+    )
     failure = failure_of(run)
     assert failure is not None
     row = ResultRow(number=0, system="store", workload="register", faults="power", seed=1, grade="invalid")
@@ -231,11 +235,11 @@ def test_a_known_stale_read_never_hides_a_witnessed_loss(known: str) -> None:
     tally = Tally(known=[known])
     tally.add(row_of(build(OVERWRITTEN)))
     tally.add(row_of(build([*OVERWRITTEN[:3], (0, "read", None, 2, "ok", 50, 55)])))
-    assert (len(tally.groups), tally.failures) == (1, 0)
+    assert (len(tally.buckets), tally.failures) == (1, 0)
     lost = row_of(restarted(OVERWRITTEN))
     tally.add(lost)
     tally.add(replace(lost, formerly="linearizable: stale read, of read"))  # as release 0.8 stored it
-    assert (len(tally.groups), tally.failures) == (2, 2)
+    assert (len(tally.buckets), tally.failures) == (2, 2)
 
 
 @pytest.mark.parametrize("known", ["lost write", "linearizable: lost write, of read"])
@@ -259,5 +263,5 @@ def test_final_reads_do_not_turn_a_surviving_write_into_a_loss(model: str, calls
     history = build(steps, nemesis=[NemesisEvent(what="heal", time=28 * MS)])
     checker = linearizable(model)
     verdicts = Verdicts((checker.check(history, Budget(seconds=None)),))
-    (verdict,) = with_final_reads(verdicts, history, [checker], ("n1",), {}).verdicts
+    (verdict,) = reclassify_by_final_reads(verdicts, history, [checker], ("n1",), {}).verdicts
     assert verdict.evidence[0].anomaly in ("stale read", "stale read or lost write")

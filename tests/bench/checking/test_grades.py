@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain.bench.checking.grades import RuntimeFindings, grade_history, grade_of
-from splitbrain.bench.checking.inconclusive import objection_to_faults
+from splitbrain.bench.checking.inconclusive import ineffective_faults_reason
 from splitbrain.bench.exit_codes import exit_code_for, worst
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import Completion, Event, Invocation
@@ -36,8 +36,12 @@ VALID, INVALID, UNKNOWN = (verdict(validity) for validity in (Validity.VALID, Va
 
 
 def grade_run(history, verdicts, findings, liveness, plan, effects, healed_at=None) -> tuple[str, str]:
-    objection = objection_to_faults(history, plan, effects, healed_at)
-    return grade_of(history, verdicts, RuntimeFindings(findings, liveness, objection=objection and objection.graded))
+    objection = ineffective_faults_reason(history, plan, effects, healed_at)
+    return grade_of(
+        history,
+        verdicts,
+        RuntimeFindings(findings, liveness, inconclusive_reason=objection and objection.grade_and_reason),
+    )
 
 
 def test_a_valid_run() -> None:
@@ -53,7 +57,11 @@ def test_a_run_in_which_nothing_succeeded_under_faults_is_vacuous() -> None:
     hit = (Effect(unit=0, family="kill", count=1, started=50, stopped=90),)
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=100)
     assert grade == "vacuous"
-    assert objection_to_faults(history(*outcomes), PLAN, hit, 100) == (grade, "few-successes-under-faults", sentence)
+    assert ineffective_faults_reason(history(*outcomes), PLAN, hit, 100) == (
+        grade,
+        "few-successes-under-faults",
+        sentence,
+    )
     assert "(0 of 50," in sentence
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=150)
     assert (grade, sentence) == ("valid", "it is valid")

@@ -14,7 +14,7 @@ from splitbrain.bench.checking.check_history import CheckOptions, check_history
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
 from splitbrain.checkers.data_types.sets import set_full
-from splitbrain.checkers.input_validation import gated
+from splitbrain.checkers.input_validation import validate_and_check
 from splitbrain.checkers.models.catalogue import NAMES, named
 from splitbrain.checkers.signatures import signatures_of
 from splitbrain.checkers.transactions import EVERY, isolation
@@ -51,7 +51,7 @@ def judge_by_everything(history):
             continue
         if checked.grade == "valid":
             answered = sum(each.outcome == "ok" for each in checked.choice.history)
-            assert checked.operations_judged == answered > 0, name
+            assert checked.operations_checked == answered > 0, name
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -59,13 +59,13 @@ def test_everything_on_the_history_of_a_model(name):
     judge_by_everything(of_model(name))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", WORKLOADS)
 def test_everything_on_the_history_of_a_workload(name):
     judge_by_everything(of_workload(name))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("path", [*FINDINGS, *sorted(CASES.glob("*"))], ids=lambda path: path.name)
 def test_everything_on_a_recorded_history(path):
     try:
@@ -172,7 +172,7 @@ def test_json_has_the_number_of_operations_judged(capsys):
 
 def test_in_a_run_a_malformed_answer_is_invalid_and_other_operations_are_named():
     def verdict(calls):
-        (stages,) = gated([set_full()], in_turn(calls), Budget(), requested=True)
+        (stages,) = validate_and_check([set_full()], in_turn(calls), Budget(), from_workload=True)
         return next(stages)
 
     assert verdict([("add", 1, None), ("read", None, 7)]).validity == "invalid"

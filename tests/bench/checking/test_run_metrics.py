@@ -257,7 +257,7 @@ def test_concurrent_primaries_are_not_failovers(later: list, failovers: int, pri
 def test_a_partition_takes_the_leader_away_if_it_leaves_it_no_majority(cut: str, away: bool) -> None:
     unit = Unit(fault=Fault(unit=0, family="partition", at=1, lasts=1), grudge=tuple(map(tuple, cut.split())))
     effect = Effect(unit=0, family="partition", started=1, count=1)
-    assert Leaders([RoleSpan("a", "leader", 0, 9)], GROUPS).taken_away(unit, effect) == away
+    assert Leaders([RoleSpan("a", "leader", 0, 9)], GROUPS).made_unavailable(unit, effect) == away
 
 
 def test_counts_add_up_and_unknown_stays_unknown() -> None:

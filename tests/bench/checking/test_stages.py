@@ -56,7 +56,7 @@ def test_the_verdict_is_shown_before_anybody_looks_for_evidence(
         shown_by_then.append(capsys.readouterr().out)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(checker, "_evidence_near", interrupted)
+    monkeypatch.setattr(checker, "_local_counterexamples", interrupted)
     assert main.run(["check", stale]) == 1
     assert shown_by_then[0].startswith("INVALID")
     assert capsys.readouterr().out == "  interrupted; the verdict holds\n"

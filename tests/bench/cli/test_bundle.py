@@ -13,9 +13,9 @@ from traced import needs_tracer
 
 from splitbrain import RunDirectoryError, Test, UsageError
 from splitbrain.bench.campaign.execution.batches import BatchQueue
-from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.cli import main
-from splitbrain.bench.definition.paths import shown_path, staged_path
+from splitbrain.bench.definition.paths import display_path, staged_path
 from splitbrain.bench.runtimes.bundle import bundle_of
 from splitbrain.bench.storage.stored_bundles import store_bundle, unpack_bundle
 from splitbrain.support.installation import install_command
@@ -86,12 +86,12 @@ def test_a_changed_bundle_is_not_unpacked(project):
 def test_a_staged_run_is_shown_at_its_destination(tmp_path, destination):
     staged = Path(staged_path(tmp_path, destination), "smallest")
     assert staged.is_relative_to(tmp_path)
-    assert shown_path(staged) == f"{destination}/smallest"
+    assert display_path(staged) == f"{destination}/smallest"
 
 
 def test_only_jobs_that_are_known_to_be_cheap_share_a_batch():
     queue, cheap = BatchQueue(tests=2), Job(test=Test("ping_pong"))
-    queue.learn(cheap, without_result(cheap, "valid", ""))
+    queue.record_duration(cheap, row_without_result(cheap, "valid", ""))
     for job in (cheap, cheap, Job(number=1, test=cheap.test), cheap, Job(test=cheap.test, directory="kept")):
         queue.add(job)
     assert [len(batch.jobs) for batch in queue.batches] == [2, 1, 1, 1]
@@ -113,7 +113,7 @@ def test_a_campaign_that_cannot_simulate_runs_nothing(project, monkeypatch):
 
 @needs_tracer
 @needs_compiler
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_downloaded_artifact_replays_without_a_rebuild(tmp_path):
     ci, laptop = create(tmp_path / "ci"), create(tmp_path / "laptop", fixed=True)
     git = ["git", "-C", ci, "-c", "user.name=CI", "-c", "user.email=ci@example.com"]

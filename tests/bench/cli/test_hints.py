@@ -114,11 +114,11 @@ def test_run_for_starts_seeds_until_the_time_has_passed(cli, monkeypatch, limit,
 
 
 def test_an_interrupted_timed_run_does_not_pass(cli, monkeypatch):
-    def interrupt(series, row, tell=Series.tell):
+    def interrupt(series, row, tell=Series.on_result):
         tell(series, row)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(Series, "tell", interrupt)
+    monkeypatch.setattr(Series, "on_result", interrupt)
     cli(f"run {SHORT} --for 1h", 2)
 
 

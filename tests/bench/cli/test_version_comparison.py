@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from splitbrain.bench.campaign.grouping.versions import Tally, comparisons, fisher
+from splitbrain.bench.campaign.grouping.versions import VersionTally, comparisons, fisher
 from splitbrain.bench.runtimes.adapters.programs import chosen_programs
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import Program
@@ -14,17 +14,17 @@ from splitbrain.systems.database import Program
     ("table", "p"), [((3, 1, 1, 3), 34 / 70), ((1, 9, 11, 3), 0.002759), ((0, 9, 0, 9), 1), ((2, 1, 0, 0), 1)]
 )
 def test_fishers_exact_test(table: tuple[int, int, int, int], p: float) -> None:
-    assert fisher(Tally("a", *table[:2]), Tally("b", *table[2:])) == pytest.approx(p, rel=1e-3)
+    assert fisher(VersionTally("a", *table[:2]), VersionTally("b", *table[2:])) == pytest.approx(p, rel=1e-3)
 
 
 def test_more_versions_need_more_evidence() -> None:
-    old, new = Tally("old", 4, 0), Tally("new", 0, 4)
+    old, new = VersionTally("old", 4, 0), VersionTally("new", 0, 4)
     assert next(comparisons([old, new])).startswith("old and new differ, with 97.1% confidence")
-    assert next(comparisons([old, new, Tally("next", 0, 4)])).startswith("These runs do not show")
+    assert next(comparisons([old, new, VersionTally("next", 0, 4)])).startswith("These runs do not show")
 
 
 def test_a_run_that_proves_nothing_is_no_pass() -> None:
-    tally = Tally("3.5.1")
+    tally = VersionTally("3.5.1")
     for grade, found_by in (("invalid", ["watch"]), ("valid", []), ("vacuous", []), ("crashed", ["crash"])):
         tally.add(grade, found_by, ["watch"], None)
     assert str(tally) == "3.5.1: 1 of 2 runs (not counted: 1 inconclusive, 1 failed another check (crash))"

@@ -4,7 +4,7 @@ import pytest
 from seed_search import passing
 
 from splitbrain import Test, UsageError, run
-from splitbrain.bench.definition.catalogue import SYSTEMS, served, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, supported_workloads, system
 
 REGISTERS = [name for name in SYSTEMS if "register" in system(name).workloads]
 
@@ -16,7 +16,7 @@ def test_who_serves_registers_serves_those_that_are_only_read_and_written(name: 
 
 
 def test_what_is_included_comes_last_and_once() -> None:
-    assert served(system("paxos")) == ("register", "kv", "readers", "read_write")
-    assert served(system("zookeeper")) == ("register", "readers", "set", "read_write", "stale_reads")
+    assert supported_workloads(system("paxos")) == ("register", "kv", "readers", "read_write")
+    assert supported_workloads(system("zookeeper")) == ("register", "readers", "set", "read_write", "stale_reads")
     with pytest.raises(UsageError, match="does not support the workload read_write: choose ping, or pass your own"):
         run(Test(system="ping_pong", workload="read_write", seed=1))

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from splitbrain import Test, UsageError
-from splitbrain.bench.definition.catalogue import OWN, system
+from splitbrain.bench.definition.catalogue import BUNDLED, system
 
 
 @pytest.mark.parametrize("name", ["raft", "ping_pong", "transactions", "pysyncobj"])
@@ -16,9 +16,9 @@ def test_what_is_left_out_comes_from_the_system(name: str) -> None:
     assert test.world == ("local" if name == "pysyncobj" else "simulated")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_every_system_has_a_test_by_default() -> None:
-    for name in OWN:
+    for name in BUNDLED:
         assert Test(system=name, seed=0).workload in system(name).workloads
 
 

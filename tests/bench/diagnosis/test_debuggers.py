@@ -9,7 +9,7 @@ import coverage
 import forgetful_nodes
 import pytest
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.throttle
 
 REPLAY = ("-m", "splitbrain", "replay")
 SAME = "the event logs are equal"

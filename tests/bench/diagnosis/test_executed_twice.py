@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from seed_search import seeds
 
 from splitbrain import Request, Test, run
-from splitbrain.bench.diagnosis.rerun import observed
+from splitbrain.bench.diagnosis.rerun import replay_with_steps
 from splitbrain.bench.runner.preparation import prepare
 from splitbrain.reports.events.schema import Change, Event, Message, Node, Send, Trace
 from splitbrain.reports.model.checked_run import CheckedRun
@@ -14,12 +14,12 @@ from splitbrain.reports.trace.executed_twice import executed_twice
 from splitbrain.reports.trace.from_steps import trace_of_steps
 from splitbrain.reports.trace.index import Index
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.throttle
 
 
 def traced(test):
     prepared, result = prepare(test, None), run(test)
-    world, _ = observed(prepared, None, lambda: None)
+    world, _ = replay_with_steps(prepared, None, lambda: None)
     trace = trace_of_steps(world.observed, CheckedRun(result.record, result.history, ()), prepared.deployment.groups)
     return trace, result.history.operations
 

@@ -16,10 +16,10 @@ from splitbrain.bench.diagnosis.failed_run import FailedRun
 from splitbrain.bench.run import Recording
 from splitbrain.nemesis.fault import FaultLocation
 from splitbrain.nemesis.loss import Loss
-from splitbrain.reports.metrics.churn import Change
+from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.record import Crash
-from splitbrain.reports.model.server_record import LONGEST_EXCERPT, LogLine, RoleSpan
-from splitbrain.reports.trace.external.context import WINDOW
+from splitbrain.reports.model.server_record import MAX_EXCERPT_ENTRIES, LogLine, RoleSpan
+from splitbrain.reports.trace.external.context import WINDOW_EVENTS
 from splitbrain.reports.traffic.observations import FileCall
 
 FAULTS = ("fault", "heal")
@@ -182,7 +182,7 @@ def test_a_walk_tells_the_scenes_before_its_evidence() -> None:
     run.fault("pause", "n3", 3, 4)
     run.fault("kill", "n1", 1000, 2000)
     assert "kill n2" not in run.rows()
-    scenes = (Change(1, True, "n2", "kill", ""), Change(1, False, "n3", "pause", "n2"))
+    scenes = (QuorumChange(1, True, "n2", "kill", ""), QuorumChange(1, False, "n3", "pause", "n2"))
     assert run.rows(changes=scenes)[:3] == ["kill n2", "restart n2", "pause n3"]
 
 
@@ -234,7 +234,7 @@ def test_leaders_of_other_groups_are_not_selected() -> None:
         asked={0: "a1", 1: "a2"},
         roles=tuple(RoleSpan(name, "leader", at * MS, 9000 * MS) for name, at in terms.items()),
     )
-    trace = replace_data(run.failed(), groups={name: name[0] for name in terms}).explained().trace
+    trace = replace_data(run.failed(), groups={name: name[0] for name in terms}).build_trace().trace
     assert [each.node for each in trace.key_events if each.kind == "role"] == ["a2"]
     assert [node.group for node in trace.nodes if node.kind == "server"] == ["a", "b", "b", "a"]
 
@@ -286,9 +286,9 @@ def test_a_long_run_keeps_a_window_the_counterexample_and_an_old_vote() -> None:
     run.rows()
     ids, (window,) = {each.id for each in run.trace.events}, run.trace.windows
     assert ids >= {*range(window.first, window.last + 1)} >= {run.trace.failure}
-    assert WINDOW < len(ids) < run.trace.total == len(run.transfers) + 4
+    assert WINDOW_EVENTS < len(ids) < run.trace.total == len(run.transfers) + 4
     assert {"VOTE 3", "APPEND 14999", "write 246"} <= {each.message.data for each in run.trace.events if each.nearby}
-    assert len(run.excerpt) == LONGEST_EXCERPT
+    assert len(run.excerpt) == MAX_EXCERPT_ENTRIES
     assert len(run.excerpt) + sum(each.omitted for each in run.excerpt) == len(run.transfers)
 
 
@@ -296,28 +296,28 @@ def test_the_oracle_notices_invented_and_misleading_rows() -> None:
     run = missed("n1")
     run.fault("kill", "n1", 1000, 2000)
     run.rows()
-    events, played = run.trace.events, run.failed().played
+    events, played = run.trace.events, run.failed().finished
     shifted = [(*events[:n], replace(each, time=each.time + 1), *events[n + 1 :]) for n, each in enumerate(events)]
     for wrong in (*shifted, events[::-1], [each for each in events if each.kind != "heal"]):
         assert mismatches(replace(run.trace, events=wrong), played)
 
 
 @needs_tracer
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.long
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs Redis")
 def test_every_row_of_real_servers_is_a_recorded_event(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """One store does not sync, and the other replicates late."""
     monkeypatch.syspath_prepend(Path(__file__).parents[2] / "helpers" / "single_server")
-    found, explained = [], FailedRun.explained
+    found, explained = [], FailedRun.build_trace
 
     def checked(failed: FailedRun) -> object:
         traces = (explained(replace_data(failed, minimal=minimal)).trace for minimal in (False, True))
-        found.append([each for trace in traces for each in mismatches(trace, failed.played)])
+        found.append([each for trace in traces for each in mismatches(trace, failed.finished)])
         return explained(failed)
 
-    monkeypatch.setattr(FailedRun, "explained", checked)
+    monkeypatch.setattr(FailedRun, "build_trace", checked)
     for name, faults, time, seeds in (
         ("variants:forgiving", "power,pause,partition", "3s", 32),
         ("redis", "partition,pause,kill", "8s", 4),
@@ -348,7 +348,7 @@ def test_the_write_of_the_expected_value_is_shown_even_if_the_counterexample_omi
     run.operation("c0", "n1", "write", 357, 300, 400)
     run.operation("c1", "n1", "read", None, 5000, 5010)
     failed = run.failed()
-    verdict = judge(failed.played.history, "stale read", [0, 2])
+    verdict = judge(failed.finished.history, "stale read", [0, 2])
     verdict = replace_data(verdict, evidence=(replace_data(verdict.evidence[0], answers=("357",)),))
-    trace = replace_data(failed, verdicts=[verdict]).explained().trace
+    trace = replace_data(failed, verdicts=[verdict]).build_trace().trace
     assert [each.operation for each in trace.key_events if each.kind == "complete"] == [0, 1, 2]

@@ -31,7 +31,7 @@ def actual(monkeypatch):
 
     def copying(simulator, host, position, role):
         observe(simulator, host, position, role)
-        if simulator._is_watching() and not simulator._letting_go:
+        if simulator._is_in_window() and not simulator._is_mid_handler:
             files = FileHistory()
             disk = host.disk.visible
             if simulator._programs:
@@ -66,12 +66,12 @@ def test_each_planted_bug_of_the_three_stores(name, bug, actual, tmp_path):
     "name",
     [
         "count from zero",
-        *(pytest.param(name, marks=pytest.mark.slow) for name in ("old token", "service answers_early")),
+        *(pytest.param(name, marks=pytest.mark.throttle) for name in ("old token", "service answers_early")),
     ],
 )
 def test_each_window_starts_from_a_snapshot(name, actual, tmp_path, monkeypatch):
-    monkeypatch.setattr(trace_rerun, "WATCHED", 60)
-    monkeypatch.setattr(trace_rerun, "WATCHED_OF_SERVICES", 200)
+    monkeypatch.setattr(trace_rerun, "WINDOW_EVENTS", 60)
+    monkeypatch.setattr(trace_rerun, "SERVICE_WINDOW_EVENTS", 200)
     result = traced_run(stored(name), tmp_path)
     trace = trace_of(result)
     assert len(trace.windows) > 1
@@ -93,7 +93,7 @@ def failures():
     return [(result.test, result.plan) for result in map(run, tests) if result.found_by]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.long
 @pytest.mark.parametrize("batch", range(BATCHES))
 def test_many_failures_of_bundled_systems(failures, batch, tmp_path):

@@ -9,7 +9,7 @@ from lab_references import write_solution
 
 from splitbrain.bench.labs.catalogue import bundled
 from splitbrain.bench.labs.exam import Exam
-from splitbrain.bench.labs.grading import mark
+from splitbrain.bench.labs.grading import score_case
 
 SOLVED = Path(__file__).resolve().parents[4] / "shared" / "labs" / "solutions"
 SNAPSHOT = 'ctx.storage.put("checkpoint", (self.logged, self.store.snapshot()))'
@@ -23,7 +23,7 @@ def _without_importer_afterwards(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     ("lab", "name", "right", "wrong"),
     [
@@ -36,13 +36,13 @@ def _without_importer_afterwards(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_changed_reference_fails_the_case(tmp_path: Path, lab: str, name: str, right: str, wrong: str) -> None:
     exam, folder = Exam(bundled(lab), trusted=True), write_solution(lab, tmp_path / "mine")
     number = [case.name for case in exam.cases].index(name) + 1
-    assert mark(exam, number, folder).reason == ""
+    assert score_case(exam, number, folder).reason == ""
     [file] = (each for each in folder.glob("*.py") if right in each.read_text())
     file.write_text(file.read_text().replace(right, wrong))
-    assert mark(exam, number, folder).points == 0
+    assert score_case(exam, number, folder).points == 0
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.skipif(not SOLVED.is_dir(), reason="needs the solutions in shared/labs")
 @pytest.mark.parametrize("name", ["killed_while_compacting", "killed_while_catching_up"])
 def test_a_raft_that_takes_leftover_entries_for_new_ones_fails(tmp_path: Path, name: str) -> None:
@@ -50,4 +50,4 @@ def test_a_raft_that_takes_leftover_entries_for_new_ones_fails(tmp_path: Path, n
     number = [case.name for case in exam.cases].index(name) + 1
     for version, passes in (("raft_v2.py", False), ("raft_v3.py", True)):
         shutil.copy(SOLVED / version, tmp_path / "solution.py")
-        assert bool(mark(exam, number, tmp_path).points) == passes
+        assert bool(score_case(exam, number, tmp_path).points) == passes

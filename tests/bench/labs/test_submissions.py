@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.labs.submissions import is_one, passed_over, solution_in
+from splitbrain.bench.labs.submissions import is_single_submission, solution_in, ungraded_files
 from splitbrain.errors import UsageError
 
 RAFT = 'lab = "raft"'
@@ -70,8 +70,8 @@ def test_a_loose_file_counts_but_a_link_does_not(tmp_path: Path) -> None:
 
 
 def test_a_stray_solution_does_not_hide_a_class(tmp_path: Path) -> None:
-    assert is_one(handed_in(tmp_path / "one", {"solution.py": "", "log.py": ""}))
-    assert not is_one(handed_in(tmp_path / "class", {"solution.py": "", "ada/solution.py": ""}))
+    assert is_single_submission(handed_in(tmp_path / "one", {"solution.py": "", "log.py": ""}))
+    assert not is_single_submission(handed_in(tmp_path / "class", {"solution.py": "", "ada/solution.py": ""}))
 
 
 @pytest.mark.parametrize("name", ["ada", "ada.zip"])
@@ -88,9 +88,9 @@ def test_a_stray_solution_does_not_hide_a_class(tmp_path: Path) -> None:
 def test_files_that_could_be_other_solutions(
     tmp_path: Path, name: str, files: dict[str, str], ungraded: list[str]
 ) -> None:
-    assert [*map(str, passed_over(handed_in(tmp_path / name, files), "raft"))] == ungraded
+    assert [*map(str, ungraded_files(handed_in(tmp_path / name, files), "raft"))] == ungraded
 
 
 def test_other_solutions_in_the_only_zip_file_of_a_folder(tmp_path: Path) -> None:
     handed_in(tmp_path / "all.zip", {"ada/solution.py": "", "bob/1/solution.py": ""})
-    assert [*map(str, passed_over(tmp_path, "raft"))] == ["all.zip/bob/1/solution.py"]
+    assert [*map(str, ungraded_files(tmp_path, "raft"))] == ["all.zip/bob/1/solution.py"]

@@ -15,7 +15,7 @@ from splitbrain.bench.definition.moves import Move, parse
 from splitbrain.bench.model_checking.breadth_first import NATIVE, search
 from splitbrain.bench.model_checking.configurations import Configurations
 from splitbrain.bench.model_checking.execution import Execution, Step
-from splitbrain.bench.model_checking.exploration import Explored, Strategy, explore
+from splitbrain.bench.model_checking.exploration import ExplorationResult, Strategy, explore
 from splitbrain.bench.model_checking.fingerprints import fingerprint
 from splitbrain.bench.model_checking.problem import Bounds, Problem
 from splitbrain.bench.model_checking.space import Space
@@ -27,11 +27,11 @@ def problem(system: str, bug: str | None = None, servers: int | None = None, cli
     return Problem(Test(system=system, bug=bug, seed=0, servers=servers, clients=clients, keys=1))
 
 
-def breadth(given: Problem, bounds: Bounds, **more: Any) -> Explored:
+def breadth(given: Problem, bounds: Bounds, **more: Any) -> ExplorationResult:
     return explore(given, Strategy(bounds, walks=0, seconds=600, **more))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.skipif(not NATIVE, reason="native code was not built")
 @pytest.mark.parametrize(
     ("system", "bug", "servers", "bounds"),
@@ -63,15 +63,15 @@ def reachable(given: Problem, *counters: int, lasting: bool = False, reduced: bo
 
     space.milestone = record
     record({name: host.node for name, host in Execution(given).hosts.items()}, 0)
-    return seen, search(space, (*counters, *space.first()[len(counters) :]), lambda *_: True).states
+    return seen, search(space, (*counters, *space.initial_row()[len(counters) :]), lambda *_: True).states
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None:
     given = Problem(Test(system="exactly_once", bug="small-table", seed=0, clients=1, keys=1), kinds=["append", "get"])
 
     def enumerated(steps: list[Step]) -> Iterator[tuple[bytes, ...]]:
-        now = Execution(given).repeat(enumerate(steps, 1), punctual=False)
+        now = Execution(given).replay(enumerate(steps, 1), punctual=False)
         if len(now.steps) < len(steps):
             return
         yield tuple(fingerprint(host.node) for host in now.hosts.values())
@@ -88,7 +88,7 @@ def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None
     assert set(enumerated([])) == reachable(given, 2, 1)[0]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_reduction_leaves_out_orders_but_no_states_of_nodes() -> None:
     given = problem("primary_backup", servers=2)
     (full, more), (reduced, fewer) = (reachable(given, 1, 1, lasting=True, reduced=each) for each in (False, True))
@@ -118,7 +118,7 @@ def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, v
     assert widened.searches == plain.searches
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_configurations_agree_with_the_checker() -> None:
     random, model, verdicts = Random(1), cas_register(), []
     for _ in range(150):
@@ -134,14 +134,14 @@ def test_configurations_agree_with_the_checker() -> None:
                 events.append(
                     Completion(operation=op.operation, process=op.process, outcome=outcome, output=output, time=time)
                 )
-                allowed &= configurations.allows(model, Completed(op.operation, outcome, output))
+                allowed &= configurations.record(model, Completed(op.operation, outcome, output))
             else:
                 f, given = random.choice([("read", None), ("write", 1), ("write", 2), ("cas", (1, 2))])
                 waiting.append(
                     Invocation(operation=number, process=number, f=f, key=random.choice("xxy"), input=given, time=time)
                 )
                 events.append(waiting[-1])
-                configurations.allows(model, waiting[-1])
+                configurations.record(model, waiting[-1])
                 number += 1
         assert allowed == (check(History.from_events(events), model).validity is not Validity.INVALID), events
         verdicts.append(allowed)
@@ -188,10 +188,10 @@ def test_links_draws_and_clocks(name: str, bounds: Bounds, failure: str | None) 
 def test_walks_find_nothing_in_correct_systems(system: str) -> None:
     explored = explore(problem(system, clients=3), Strategy(breadth=False, walks=11))
     assert explored.failed is None
-    assert explored.answered > 0
+    assert explored.succeeded > 0
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(("system", "bug"), [("raft", "lazy-log"), ("primary_backup", "no-dedup")])
 def test_a_walk_fails_as_a_run_and_passes_without_the_bug(system: str, bug: str) -> None:
     failed = explore(problem(system, bug, 3, 3), Strategy(breadth=False, walks=500)).failed
@@ -207,7 +207,7 @@ def test_a_staged_goal_does_not_use_up_the_bounds() -> None:
     assert breadth(raft, Bounds(timers=0)).verdict == "vacuous"
     assert breadth(raft, Bounds(timers=0), first=["leader"]).verdict == "exhausted"
     staged = breadth(problem("explored_systems:ordered"), Bounds(), first=["explored_systems:contacted", "answered=2"])
-    assert (staged.staged, staged.searches[0][1].answered) == (8, 3)
+    assert (staged.staged, staged.searches[0][1].succeeded) == (8, 3)
 
 
 def test_moves_are_read_as_they_are_written() -> None:

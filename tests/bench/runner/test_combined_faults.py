@@ -7,8 +7,8 @@ import pytest
 
 from splitbrain import Fault, Test, Trigger, UsageError, run
 from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.bench.shrinking.pinned_test import chosen
-from splitbrain.nemesis.schedule_validation import require_sense
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
+from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.support.units import MILLISECOND, SECOND
 
 SLOW = "slow_raft:system"
@@ -57,7 +57,7 @@ def test_a_run_with_combined_faults_has_the_same_times_as_a_plain_plan():
     later = Fault(family="pause", on="one", at="10ms", lasts="10ms")
     chained = outage(Trigger(moment="return", follows=0, wait="20ms"))
     effects, result = effects_of(outage(), chained, restart("failover", "follower"), later)
-    plain = next(chosen(result)).schedule
+    plain = next(pinned_tests(result)).schedule
     assert [(each.at, each.at + each.lasts) for each in plain] == [(each.started, each.stopped) for each in effects]
 
 
@@ -79,7 +79,7 @@ def test_mistakes_with_the_moments_of_an_outage_are_named(fault, complaint):
 def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
     plans = [plan_of(Test(SLOW, seed=seed, planner=3)).faults for seed in range(40)]
     for plan in plans:
-        require_sense(plan, ("s1", "s2", "s3"), "plan")
+        validate_schedule(plan, ("s1", "s2", "s3"), "plan")
     assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 4, 5, 6, 7}
     assert sum(any(each.outage and each.in_outage for each in plan) for plan in plans) >= 10
     assert sum(any(each.family == "kill" and each.in_outage for each in plan) for plan in plans) >= 20
@@ -103,7 +103,7 @@ def test_a_given_time_gets_one_plain_outage():
         assert (sum(each.outage for each in plan), sum(each.in_outage for each in plan)) == (1, 0)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_database_gets_as_many_outages_as_from_the_second_planner():
     for seed in range(20):
         old, new = (plan_of(Test("etcd", seed=seed, planner=planner)).faults for planner in (2, 3))

@@ -69,9 +69,9 @@ def test_a_server_that_never_answers_does_not_hold_the_keys_for_ever():
 
 def test_servers_that_differ_are_read_until_the_history_shows_it_and_no_longer():
     owed, values, read = PendingReads([Request("read", key="x")], SERVERS), (1, 2, 2), []
-    owed.owe(SERVERS, ["x"], 0)
+    owed.add(SERVERS, ["x"], 0)
     for now in range(20):
-        for thread in [each for each in THREADS if owed.owed_by(SERVERS[each])][:1]:
+        for thread in [each for each in THREADS if owed.keys_for(SERVERS[each])][:1]:
             op = Invocation(operation=now, process=thread, f="read", key="x", time=now)
             answer = Completion(operation=now, process=thread, outcome="ok", output=values[thread], time=now)
             owed.update(Update(thread, op, answer))
@@ -87,7 +87,7 @@ def test_a_restarted_server_is_also_asked_for_keys_written_before_its_fault():
         guard.update(Update(0, op))
         guard.update(Update(0, op, Completion(operation=number, process=0, outcome="ok", time=number)))
     for server in SERVERS:
-        owed.forgive(server)
+        owed.clear(server)
     guard.began(Unit(fault=Fault(unit=0, family="kill", at=0, lasts=1), nodes=("n3",), chosen=("n3",)))
     guard.ended(0, MILLISECOND)
-    assert [sorted(owed.owed_by(server)) for server in SERVERS] == [["z"], ["z"], ["y", "z"]]
+    assert [sorted(owed.keys_for(server)) for server in SERVERS] == [["z"], ["z"], ["y", "z"]]

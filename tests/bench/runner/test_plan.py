@@ -12,14 +12,14 @@ from traced import needs_tracer
 
 from splitbrain import SECOND, Fault, Outline, Plan, RunDirectoryError, Test, UsageError, run
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.cli.demo import DEMO
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.storage.run_directory import read_plan, read_record
-from splitbrain.nemesis.planning.scenarios import DENSE
+from splitbrain.nemesis.planning.scenarios import MAX_DENSE_NS
 from splitbrain.support.units import MILLISECOND
 
 ROOT = Path(__file__).parents[3]
@@ -58,18 +58,18 @@ def assert_repeat_and_take_a_further_fault(tests, directory):
             jobs.append(Job(number=len(jobs), test=again, directory=str(directory / str(len(jobs))), keep_valid=True))
             logs.append(result.record.event_log)
     with Pool(1) as pool:
-        work_off(jobs, pool, lambda _: None, lambda: True)
+        run_jobs(jobs, pool, lambda _: None, lambda: True)
     assert [read_record(Path(job.directory)).event_log for job in jobs] == logs
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("system", ["raft", "slow_raft:system", SERVICE], ids=["nodes", "slow nodes", "service"])
 @with_seeds
 def test_a_plan_repeats_its_run_and_takes_a_further_fault(system, seeds, tmp_path):
     assert_repeat_and_take_a_further_fault((Test(system, seed=seed, operations=50) for seed in seeds), tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @needs_tracer
 @with_seeds
 def test_so_does_the_plan_of_a_maelstrom_program(seeds, tmp_path):
@@ -83,7 +83,7 @@ def test_so_does_the_plan_of_a_maelstrom_program(seeds, tmp_path):
     assert_repeat_and_take_a_further_fault((Test("maelstrom", seed=seed, **options) for seed in seeds), tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @needs_tracer
 @with_seeds
 def test_so_does_the_plan_of_etcd(installed, seeds, tmp_path):
@@ -117,7 +117,7 @@ def test_the_python_for_a_run_with_a_plan_makes_its_test_again():
     written = {}
     exec(run(further).record.command.replace("run(Test", "test = (Test"), written)
     assert written["test"] == further
-    exec(emitted(replace_data(run(DEMO), test=further)), written)
+    exec(regression_test_source(replace_data(run(DEMO), test=further)), written)
     assert written["TEST"] == further
 
 
@@ -148,6 +148,6 @@ def test_the_length_of_an_outage_does_not_decide_what_clients_do():
         (effect,) = result.record.effects
         return sum(effect.started < each.invoked < effect.stopped for each in result.history.operations)
 
-    few = max(operations_during(lasts, "write") for lasts in (DENSE, DENSE + MILLISECOND))
-    many = min(operations_during(lasts, "workload") for lasts in (DENSE, DENSE + MILLISECOND))
+    few = max(operations_during(lasts, "write") for lasts in (MAX_DENSE_NS, MAX_DENSE_NS + MILLISECOND))
+    many = min(operations_during(lasts, "workload") for lasts in (MAX_DENSE_NS, MAX_DENSE_NS + MILLISECOND))
     assert 2 * few < many

@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import Fault, Test, UsageError, run
-from splitbrain.bench.cli.campaign_file import of_tests
+from splitbrain.bench.cli.campaign_file import options_parser
 from splitbrain.bench.runner.replay_command import command
 from splitbrain.bench.search.scheduler import kinds_of
 from splitbrain.support.units import SECOND
@@ -12,7 +12,7 @@ KILL = Fault(family="kill", on="s1", at="1s", lasts="1s")
 
 
 def from_options(*words):
-    return of_tests.main(words, standalone_mode=False).test("paxos", 0)
+    return options_parser.main(words, standalone_mode=False).test("paxos", 0)
 
 
 def test_an_explicit_time_is_used_up():

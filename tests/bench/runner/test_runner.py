@@ -293,7 +293,7 @@ def test_a_fault_is_over_by_its_last_time_whenever_its_trigger_fired() -> None:
     world = ScriptedWorld(fires=[(33 * MILLISECOND, Injected(Unit(fault=fault, nodes=("s0",))))])
     runner, _ = drive(world, plan=[fault])
     assert performed(world, Undo)[0] == (40 * MILLISECOND, Undo(0))
-    assert runner.summary.left == set()
+    assert runner.summary.unreached_faults == set()
 
 
 def test_a_trigger_that_has_not_come_by_its_last_time_no_longer_counts() -> None:
@@ -301,7 +301,7 @@ def test_a_trigger_that_has_not_come_by_its_last_time_no_longer_counts() -> None
     world = ScriptedWorld()
     runner, _ = drive(world, plan=[fault])
     assert performed(world, Undo) == [(40 * MILLISECOND, Undo(0))]
-    assert runner.summary.left == {0}
+    assert runner.summary.unreached_faults == {0}
 
 
 def test_faults_planned_after_the_end_of_the_workload_are_not_injected() -> None:

@@ -14,12 +14,12 @@ from splitbrain.bench.run import Recording
 from splitbrain.bench.runner.liveness import Probes
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.runner.requests.scenario import Rounds
-from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.storage.run_directory import read_plan
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.planning.outages import Target
 from splitbrain.nemesis.planning.scenarios import scenarios
-from splitbrain.nemesis.schedule_validation import require_sense
+from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.nemesis.selection import allowed
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import FaultModel
@@ -55,7 +55,7 @@ def test_scenarios_make_sense_and_have_only_families_that_the_system_tolerates(t
     model = model.among(dict.fromkeys(SERVERS, "server"))
     for seed in range(8):
         plan, _ = scenarios(allowed(model), Target(model, SERVERS, True, 2 * SECOND), 5, 0, Random(seed))
-        require_sense(plan, SERVERS, "plan")
+        validate_schedule(plan, SERVERS, "plan")
         assert {each.family for each in plan} <= {*allowed(model)}
         assert sum(each.outage and not each.in_outage for each in plan) == 5
 
@@ -67,7 +67,7 @@ def test_scenarios_make_sense_and_have_only_families_that_the_system_tolerates(t
         {"system": SLOW, "faults": "partition,kill"},
         {"system": SLOW, "time": "20s"},
         {"system": SLOW, "world": "local"},
-        pytest.param({"system": "etcd", "world": "simulated"}, marks=pytest.mark.slow),
+        pytest.param({"system": "etcd", "world": "simulated"}, marks=pytest.mark.throttle),
     ],
 )
 def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(options):
@@ -78,7 +78,7 @@ def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(optio
         )
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
     system = str(BENCHMARKS / "correct_services" / "viewstamped.py")
     tests = (Test(system, seed=seed) for seed in seeds_with_scenarios(system, 40))
@@ -92,7 +92,7 @@ def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_
 
 def test_a_key_is_read_before_it_is_overwritten_and_by_others_afterwards():
     read, write = Request("read", "x"), Request("write", "x", 1)
-    rounds = Rounds(Each(()), [read], [lambda: write], pace=10, slowest=100, random=Random(0))
+    rounds = Rounds(Each(()), [read], [lambda: write], pace=10, max_gap=100, random=Random(0))
     rounds.write(0)
     assert ask(rounds, 0, "ok") == write
     rounds.round(1, witnesses=2)
@@ -106,7 +106,7 @@ def test_a_key_is_read_before_it_is_overwritten_and_by_others_afterwards():
 
 def test_a_workload_without_reads_of_keys_gives_its_own_requests():
     adds = [Request("add", input=number) for number in range(3)]
-    rounds = Rounds(Each(adds), [], [], pace=10, slowest=100, random=Random(0))
+    rounds = Rounds(Each(adds), [], [], pace=10, max_gap=100, random=Random(0))
     rounds.round(0, witnesses=1)
     assert [ask(rounds, 0, "ok") for _ in range(3)] == [*adds[:2], Wait()]
 
@@ -118,7 +118,7 @@ def test_probes_that_back_off_are_few_and_still_try_just_before_the_bound():
         tries += [now] * isinstance(step, Request)
         now = step.until if isinstance(step, Wait) else now
     assert len(tries) < 40
-    assert tries[-1] >= 20 * SECOND - Probes.PAUSE
+    assert tries[-1] >= 20 * SECOND - Probes.MIN_PAUSE_NS
 
 
 @pytest.mark.parametrize(("shape", "sign"), [("ahead", "+"), ("behind", "-")])
@@ -143,7 +143,7 @@ def planted(tmp_path, monkeypatch):
     del sys.modules["planted_bugs"]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("bug", ["longest-log-wins", "grants-by-time-of-day"])
 def test_scenarios_find_bugs_that_need_two_faults(bug):
     test = stored(f"scenarios {bug}")
@@ -151,7 +151,7 @@ def test_scenarios_find_bugs_that_need_two_faults(bug):
     assert run(test).found_by == ("linearizable",)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_no_further_outage_repairs_a_system_that_is_stuck():
     test = stored("scenarios silent-peers-never-asked")
     result = run(test)
@@ -162,7 +162,7 @@ def test_no_further_outage_repairs_a_system_that_is_stuck():
     assert len(result.history.operations) < 1000
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(planted):
     """s2 forgets its promise to s3, and accepts a write of s1 under a lower ballot. The retry of s3 replaces it."""
     faults = [
@@ -176,18 +176,18 @@ def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(pla
     assert run(str(BENCHMARKS / "correct_services" / "caspaxos.py"), **options).grade == "valid"
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler():
     test = stored("scenarios snapshot-misses-last-record")
-    fixed = next(chosen(run(test)))
+    fixed = next(pinned_tests(run(test)))
     assert run(fixed).found_by == ("linearizable",)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_test_with_fixed_requests_gets_new_clients_where_the_run_got_them_at_a_failover():
     test = stored("scenarios restart-forgets-lease")
     result = run(test)
-    fixed = next(chosen(result))
+    fixed = next(pinned_tests(result))
     repeat = run(fixed)
     assert any(request.new_client for request in fixed.requests)
     assert repeat.found_by == result.found_by == ("linearizable",)

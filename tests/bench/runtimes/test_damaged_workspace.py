@@ -11,8 +11,8 @@ import pytest
 
 from splitbrain import Fault, Test, run, service
 from splitbrain.bench.run import Progress
-from splitbrain.bench.runtimes.processes.workspace import RECORD
-from splitbrain.errors import RunDirectoryError, WorldError
+from splitbrain.bench.runtimes.processes.workspace import PROCESS_LIST_FILE
+from splitbrain.errors import BenchError, RunDirectoryError
 from splitbrain.support.units import SECOND
 from splitbrain.systems import temporary
 
@@ -51,10 +51,10 @@ def once(action):
     return progress
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_directories_of_a_service_are_removed(root: Path) -> None:
     test = Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=30)
-    with pytest.raises(WorldError, match=r"not checked, because its temporary directory .* was removed"):
+    with pytest.raises(BenchError, match=r"not checked, because its temporary directory .* was removed"):
         run(test, progress=once(lambda: shutil.rmtree(root)))
 
 
@@ -65,18 +65,18 @@ def test_the_directories_of_a_service_cannot_be_made(root: Path) -> None:
         run(Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=5))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_workspace_of_processes_is_removed(root: Path) -> None:
     kill = Fault(unit=0, family="kill", at=SECOND // 2, lasts=SECOND // 4, on="s1")
     test = Test(system="exactly_once", world="local", seed=1, schedule=[kill], time=2 * SECOND, rate=50)
-    with pytest.raises(WorldError, match="was removed or emptied"):
+    with pytest.raises(BenchError, match="was removed or emptied"):
         run(test, root.parent / "run", progress=once(lambda: shutil.rmtree(root)))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_disk_of_a_process_cannot_grow(root: Path) -> None:
     def limit() -> None:
-        [record] = root.glob(f"*/{RECORD}")
+        [record] = root.glob(f"*/{PROCESS_LIST_FILE}")
         for pid in {int(line.split()[0]) for line in record.read_text().splitlines()} - {os.getpid()}:
             resource.prlimit(pid, resource.RLIMIT_FSIZE, (1, 1))
 

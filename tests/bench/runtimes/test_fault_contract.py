@@ -17,15 +17,15 @@ import pytest
 from compose_project import until
 
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.definition.network_names import CARRIED
+from splitbrain.bench.definition.network_names import FAULTS_BY_NETWORK
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.runtimes.processes.networks import network
 from splitbrain.bench.runtimes.processes.shims import library
 from splitbrain.bench.runtimes.registry import KINDS, runtime_kind_for
-from splitbrain.bench.runtimes.tracer.self_test import obstacle
+from splitbrain.bench.runtimes.tracer.self_test import tracer_unavailable_reason
 from splitbrain.bench.storage.run_directory import read_record
-from splitbrain.nemesis.family import CLOCKS, DISKS, FAMILIES, STORAGE
+from splitbrain.nemesis.family import CLOCKS, FAMILIES, FILE_ERRORS, STORAGE
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.loading import resolve
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -37,7 +37,7 @@ EVERYWHERE = {"kill", "pause", "crash", "clients.timeout"}
 OF_MESSAGES = {"partition", "links.hold", *(family for family in FAMILIES if family.startswith("messages."))}
 OF_PROCESSES = {"cpu.slow", "files.limit"}
 OF_NODES = {*EVERYWHERE, *OF_MESSAGES, *STORAGE, *CLOCKS, "admin"}
-OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *DISKS, "power", "corruption"}
+OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *FILE_ERRORS, "power", "corruption"}
 NOT_OF_WORLDS = {"admin", "patient-clients"}
 """The system and the runner carry these out, so a plan may have them in any world."""
 
@@ -74,13 +74,13 @@ CASES = {
     "local": Case("local", "raft_membership --world local", OF_NODES | OF_PROCESSES),
     "databases": Case("databases", "contract_store:system", OF_DATABASES),
     **{
-        f"databases-{name}": Case("databases", "contract_store:system", OF_DATABASES | CARRIED[name], name)
+        f"databases-{name}": Case("databases", "contract_store:system", OF_DATABASES | FAULTS_BY_NETWORK[name], name)
         for name in ("proxies", "namespaces")
     },
     "traced-databases": Case(
         "traced databases",
         "contract_store:system --world simulated",
-        OF_DATABASES - OF_PROCESSES | CARRIED["proxies"] | {"disk.reorder", "disk.torn", "idle"},
+        OF_DATABASES - OF_PROCESSES | FAULTS_BY_NETWORK["proxies"] | {"disk.reorder", "disk.torn", "idle"},
     ),
     "maelstrom": Case(
         "maelstrom",
@@ -141,8 +141,8 @@ def case(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     chosen = CASES[request.param]
     if chosen.kind != "simulated" and sys.platform != "linux":
         pytest.skip("processes are started on Linux only")
-    if chosen.kind.startswith("traced") and obstacle():
-        pytest.skip(obstacle())
+    if chosen.kind.startswith("traced") and tracer_unavailable_reason():
+        pytest.skip(tracer_unavailable_reason())
     monkeypatch.chdir(tmp_path)
     (tmp_path / "contract_store.py").write_text(STORE)
     monkeypatch.delitem(sys.modules, "contract_store", raising=False)
@@ -183,7 +183,7 @@ def fault(family: str, unit: int, lasts: int) -> Fault:
     at = Trigger(moment="stop", follows=unit - 1, wait=lasts // 4) if unit else lasts
     if family == "admin":  # It needs a leader, and counts only once it is answered.
         at, lasts = Trigger(moment="complete", n=10), 3 * lasts
-    amounts = AMOUNTS.get(family, {"rate": 1.0} if FAMILIES[family].rate else {})
+    amounts = AMOUNTS.get(family, {"rate": 1.0} if FAMILIES[family].rate_range else {})
     return Fault(unit=unit, family=family, at=at, lasts=lasts, on="all" if on_links else "one", **amounts)
 
 
@@ -239,7 +239,7 @@ def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys
             assert family.rpartition(".")[2] in line
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -> None:
     if case.kind == "databases" and (reason := network.missing(case.network) or library.missing()):
         pytest.skip(reason)
@@ -260,7 +260,7 @@ def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -
 def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: str) -> None:
     tests = (Test(system="etcd", seed=seed, network=name, beyond_tolerance=True) for seed in range(30))
     drawn = {fault.family for test in tests for fault in plan_of(test).faults}
-    assert {"kill", "pause"} <= drawn <= (OF_DATABASES | CARRIED[name]) - set(CLOCKS)
+    assert {"kill", "pause"} <= drawn <= (OF_DATABASES | FAULTS_BY_NETWORK[name]) - set(CLOCKS)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from splitbrain.bench.runtimes.processes.networks.backlog import Backlog
 from splitbrain.bench.runtimes.processes.networks.network import missing, network_of
 from splitbrain.bench.runtimes.processes.networks.round_trips import RoundTrips
 from splitbrain.bench.runtimes.processes.networks.segment import Segment
-from splitbrain.bench.runtimes.processes.networks.valve import PACED, Valve
+from splitbrain.bench.runtimes.processes.networks.valve import PACING_DURATION_NS, Valve
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
 
@@ -27,7 +27,7 @@ def frame(port: int, sequence: int, data: bytes) -> bytes:
     return bytes(14) + ip + struct.pack("!HHI4xBB6x", port, 80, sequence, 0x50, 0x18) + data
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", ["namespaces", "proxies"])
 def test_held_data_arrives_whole_and_the_other_direction_goes_on(name: str) -> None:
     if reason := missing(name):
@@ -46,10 +46,10 @@ def test_held_data_arrives_whole_and_the_other_direction_goes_on(name: str) -> N
             a.sendall(b"first")
             pool.submit(b.sendall, data)
             assert at_a.read(len(data)) == data
-            network.mend("a", "b", 0)
+            network.restore("a", "b", 0)
             pool.submit(a.sendall, data)
             assert not select.select([b], [], [], 0.3)[0]
-            network.mend("a", "b", 1)
+            network.restore("a", "b", 1)
             assert at_b.read(5 + len(data)) == b"first" + data
             assert network.take_counts().keys() == {0, 1}
 
@@ -60,11 +60,11 @@ def test_a_backlog_is_released_oldest_first_at_its_pace_without_retransmissions(
     for sent in (frame(1, 2**32 - 2, b"abcd"), frame(2, 7, b"XY"), frame(1, 2**32 - 2, b"abcdef"), frame(2, 7, b"XY")):
         assert Segment(backlog.take(sent) or b"").data == b""
     assert not list(backlog.release(0))
-    backlog.valve.mend(0, 0)
+    backlog.valve.restore(0, 0)
     released = [(now, Segment(each)) for now in range(9) for each in backlog.release(now * MILLISECOND)]
     expected = [(0, 2**32 - 2, b"ab"), (2, 0, b"cd"), (4, 7, b"XY"), (6, 2, b"ef")]
     assert [(now, each.sequence, each.data) for now, each in released] == expected
-    assert backlog.idle(PACED)
+    assert backlog.idle(PACING_DURATION_NS)
 
 
 def test_a_share_of_the_connections_is_held_for_the_whole_fault() -> None:
@@ -96,5 +96,5 @@ def test_a_read_before_any_round_trip(
     for link in links.split():
         trips.begin(link[0], link[1], 0, 100, fault)
         trips.end(link[0], link[1], 0, 200)
-    trips.read(7, "a", invoked, answered)
+    trips.check_read(7, "a", invoked, answered)
     assert trips.early == [7] * early

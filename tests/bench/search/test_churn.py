@@ -9,13 +9,13 @@ from msgspec.structs import replace
 from traced import needs_tracer
 
 from splitbrain import Outline, Plan, Scene, Test, UsageError, run
-from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.search.churn.planning import walking
-from splitbrain.bench.shrinking.pinned_test import chosen
-from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.search.churn.planning import with_churn_plan
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
+from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.search_tuning import REACTION_TIME
+from splitbrain.nemesis.search_tuning import REACTION_TIME_NS
 from splitbrain.reports.metrics.search_cost import SearchCost
 
 WHOLE = Scene(writes=2, packets=2)
@@ -29,7 +29,7 @@ def test_only_new_packets_between_present_servers_count():
     count = PacketCount()
     count.begin(2, ["n1", "n2"], now=10)
     packets = [("n1", "n2", 9), ("n1", "n3", 11), ("n2", "n1", 11), ("n1", "n2", 12), ("n2", "n1", 13)]
-    assert [count.hear(*each) for each in packets] == [False, False, False, True, False]
+    assert [count.record_delivery(*each) for each in packets] == [False, False, False, True, False]
     assert count.packets == [("n2", "n1"), ("n1", "n2")]
 
 
@@ -38,7 +38,7 @@ def test_only_new_packets_between_present_servers_count():
     [
         ("broadcast", [("n1", "n2", 1), ("n1", "n3", 2)], True),
         ("broadcast", [("n1", "n2", 1), ("n1", "n2", 2)], False),
-        ("broadcast", [("n1", "n2", 1), ("n1", "n3", REACTION_TIME + 1)], False),
+        ("broadcast", [("n1", "n2", 1), ("n1", "n3", REACTION_TIME_NS + 1)], False),
         ("response", [("n1", "n2", 1), ("n1", "n3", 2)], False),
         ("response", [("n1", "c0", 1)], True),
         ("response", [("n2", "c0", 1)], False),
@@ -49,13 +49,13 @@ def test_only_a_reaction_to_a_peer_is_a_trigger(ending, sends, triggers):
     count = PacketCount(needs_sends=True)
     count.servers = dict.fromkeys(["n1", "n2", "n3"])
     count.begin(1, ["n1", "n2"], 0, ending)
-    assert not count.hear("n2", "n1", 0)
-    assert [count.hear_send(*each) for each in sends][-1] == triggers
+    assert not count.record_delivery("n2", "n1", 0)
+    assert [count.record_send(*each) for each in sends][-1] == triggers
     assert count.packets == [("n2", "n1")] * triggers
 
 
 @needs_tracer
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path, real_data):
     servers = real_data.parent / "servers"
     if not (servers / "quorum.c").exists():
@@ -86,13 +86,13 @@ def test_a_walk_without_sense_is_refused(make, message):
 
 
 @needs_tracer
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("servers", [3, pytest.param(5, marks=pytest.mark.long)])
 def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run(servers):
-    result = run(walking(walk("none", servers=servers, keys=16), 8))
+    result = run(with_churn_plan(walk("none", servers=servers, keys=16), 8))
     assert result.grade == "valid"
     assert not [each.downgraded for each in result.record.effects if each.downgraded]
-    again = run(next(chosen(result)))
+    again = run(next(pinned_tests(result)))
 
     def under_faults(one):
         operations = (each for each in one.history.operations if each.invoked < result.record.healed_at)
@@ -102,29 +102,31 @@ def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run
 
 
 @needs_tracer
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     test, results = walk("forgets", *[WHOLE] * 3, replace(WHOLE, restarts="survivor"), keys=16), []
-    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=SearchCost("walk")), tell=results.append)
+    row = run_job(
+        Job(test=test, localizes=True, directory="runs/walk", effort=SearchCost("walk")), on_result=results.append
+    )
     assert (row.grade, row.effort.scenes) == ("invalid", 4)
     assert [scene.restarts for scene in row.plan.walk] == ["nobody", "survivor"]
     assert "2 packets after a write began" in results[0].record.place
     assert results[0].record.place.endswith("restarted")
     assert command(["replay", row.directory]) == 1
     names = {"__file__": str(Path("test_walk.py").absolute())}
-    exec(emitted(results[0]), names)
+    exec(regression_test_source(results[0]), names)
     assert names["TEST"] == results[0].test
 
 
 @needs_tracer
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     ("flaw", "name", "size"),
     [("three-servers", "servers", 5), pytest.param("five-keys", "keys", 16, marks=pytest.mark.long)],
 )
 def test_a_size_that_the_system_does_not_take_is_given_up(flaw, name, size):
     test = walk(flaw, WHOLE, WHOLE, WHOLE, **{name: size})
-    row = carry_out(Job(test=test, blames=True, effort=SearchCost("walk", ((name, size),))))
+    row = run_job(Job(test=test, localizes=True, effort=SearchCost("walk", ((name, size),))))
     assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), (name,))
     assert row.run_warnings[0] in row.ignored

@@ -6,14 +6,14 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, Scene, Test, run
-from splitbrain.bench.campaign.execution.job import Job, carry_out, without_result
+from splitbrain.bench.campaign.execution.job import Job, row_without_result, run_job
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
-from splitbrain.bench.campaign.grouping.failure_groups import causes_of
-from splitbrain.bench.campaign.grouping.inconclusive import objection_to
+from splitbrain.bench.campaign.grouping.failure_groups import failure_groups_of
+from splitbrain.bench.campaign.grouping.inconclusive import inconclusive_reason_of
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.search.churn.planning import walking
+from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.errors import UsageError
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.scene import node_only_fields
@@ -82,12 +82,12 @@ def test_unknown_message_faults_are_rejected(given):
 
 @pytest.mark.parametrize(("planner", "expected"), [(6, set()), (7, VARIATIONS)])
 def test_variations_depend_on_the_planner(planner, expected):
-    walks = [walking(Test("paxos", seed=seed, planner=planner), 70).plan.walk for seed in range(10)]
+    walks = [with_churn_plan(Test("paxos", seed=seed, planner=planner), 70).plan.walk for seed in range(10)]
     used = {name for walk in walks for scene in walk for name in node_only_fields(scene)}
     assert used & VARIATIONS == expected
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     ("bug", "scene"),
     [
@@ -107,7 +107,7 @@ def test_later_runs_also_use_the_kv_workload(faults, tmp_path):
     assert {each.test.workload for each in jobs[: search_tuning.RANDOM_RUNS_FIRST]} == {"register"}
     assert {each.test.workload for each in jobs[search_tuning.RANDOM_RUNS_FIRST :]} == {"register", "kv"}
     for each in jobs:  # A campaign rebuilds the test from its row to save and shrink it.
-        assert CampaignPlan(tests=(job,)).job_of(without_result(each, "invalid", "")).test == each.test
+        assert CampaignPlan(tests=(job,)).job_of(row_without_result(each, "invalid", "")).test == each.test
 
 
 @pytest.mark.parametrize(
@@ -118,7 +118,7 @@ def test_other_searches_keep_their_workload(system, fields, tmp_path):
     assert {each.test.workload for each in planned_jobs(Job(test=Test(system, **fields)), tmp_path)} == {"register"}
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     ("arguments", "uses_kv"), [(["paxos"], True), (["paxos", "--workload", "register"], False), (["named.toml"], False)]
 )
@@ -135,19 +135,19 @@ def test_naming_the_default_workload_keeps_it(arguments, uses_kv, tmp_path, monk
 def test_only_a_configured_workload_needs_its_own_conclusive_run(configurations, objects):
     tally = Tally(variants=[""] * configurations)
     for number in range(0, 40, 2):
-        tally.add(replace(without_result(Job(number=number, test=Test("paxos")), "valid", ""), cause=""))
-    tally.add(without_result(Job(number=41, test=Test("paxos", workload="kv")), "vacuous", "too few operations"))
-    assert bool(objection_to(tally)) == objects
+        tally.add(replace(row_without_result(Job(number=number, test=Test("paxos")), "valid", ""), cause=""))
+    tally.add(row_without_result(Job(number=41, test=Test("paxos", workload="kv")), "vacuous", "too few operations"))
+    assert bool(inconclusive_reason_of(tally)) == objects
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_an_anomaly_has_one_group_and_one_known_pattern_in_both_workloads():
     def stale_read(workload):
         tests = (
             Test("primary_backup", bug="reads-alone", workload=workload, seed=seed, goal="linearizable")
             for seed in range(200)
         )
-        rows = (carry_out(Job(test=test)) for test in tests)
+        rows = (run_job(Job(test=test)) for test in tests)
         return next(row for row in rows if row.name == "stale read" and row.failed_operation in ("read", "get"))
 
     rows = [stale_read("register"), stale_read("kv")]
@@ -155,5 +155,5 @@ def test_an_anomaly_has_one_group_and_one_known_pattern_in_both_workloads():
         tally = Tally(keep=1, known=[pattern])
         for row in rows:
             tally.add(row)
-        assert all(group.known for group in tally.groups.values())
-        assert len([*causes_of(tally, lambda _: None)]) == 1
+        assert all(group.known for group in tally.buckets.values())
+        assert len([*failure_groups_of(tally, lambda _: None)]) == 1

@@ -4,7 +4,7 @@ import pytest
 from made_up_runs import SITES, STORE, MadeUpRuns
 
 from splitbrain import Aim, Outline, Plan, Test
-from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.checkers.anomaly_names import anomaly_name
 
 
@@ -13,7 +13,7 @@ def row_of(monkeypatch, server, large=False):
     aim = Aim(("idle", "burst", "restart"), "kill", "power", 16, enlarges_values=large)
     options = {"values": "large"} if large else {}
     test = Test(STORE, world="simulated", options=options, plan=Plan((), Outline("20s"), aim=aim))
-    return carry_out(Job(test=test, blames=True))
+    return run_job(Job(test=test, localizes=True))
 
 
 @pytest.mark.parametrize("site", SITES)

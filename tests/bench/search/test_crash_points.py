@@ -10,21 +10,21 @@ from msgspec.structs import replace
 from traced import needs_tracer
 
 from splitbrain import Fault, Test, Trigger, load, run
-from splitbrain.bench.campaign.execution.in_process import Here
-from splitbrain.bench.campaign.execution.job import Job, carry_out
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.in_process import InProcessExecutor
+from splitbrain.bench.campaign.execution.job import Job, run_job
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.diagnosis import snapshot
 from splitbrain.bench.runner.preparation import prepare
 from splitbrain.bench.search.coverage_table import CoverageTable
-from splitbrain.bench.search.crash_points.planning import aimed, first_aim
+from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import SECOND
 
-pytestmark = [needs_tracer, pytest.mark.slow]
+pytestmark = [needs_tracer, pytest.mark.throttle]
 
 STORE = "compacting_store:system"
 
@@ -39,10 +39,17 @@ def search(flaw, runs, most, **job):
     jobs, rows = SearchJobs(plan.tests, runs, only=["aimed"]), []
 
     def tell(row):
-        jobs.tell(row)
+        jobs.on_result(row)
         rows.append(row)
 
-    work_off(plan.left(()), Here(), tell, lambda: not any(row.found_by for row in rows), jobs.planned, jobs.is_ready)
+    run_jobs(
+        plan.remaining_jobs(()),
+        InProcessExecutor(),
+        tell,
+        lambda: not any(row.found_by for row in rows),
+        jobs.planned,
+        jobs.is_ready,
+    )
     return rows
 
 
@@ -67,7 +74,7 @@ def test_a_failure_that_any_power_failure_causes_has_no_place(tmp_path):
 
 
 def test_no_restart_makes_the_files_durable_before_a_first_blackout():
-    test = aimed(store("none"), first_aim(store("none")), CoverageTable(runs=1))
+    test = with_crash_point_plan(store("none"), first_aim(store("none")), CoverageTable(runs=1))
     first, second, *_ = run(with_aim(test, most=1)).record.effects
     assert (first.family, first.place) == ("power", None)
     assert second.place is not None
@@ -92,8 +99,8 @@ def test_data_that_expires_in_skipped_time_is_no_failure(tmp_path):
 @pytest.mark.parametrize(("flaw", "grade"), [("licence", "valid"), ("expires-at-start", "unknown")])
 def test_a_deadline_after_an_aimed_kill_is_no_failure(flaw, grade):
     test = store(flaw, time="12s")
-    test = with_aim(aimed(test, first_aim(test), CoverageTable()), moves=("restart", "idle", "restart"))
-    row = carry_out(Job(test=test, blames=True))
+    test = with_aim(with_crash_point_plan(test, first_aim(test), CoverageTable()), moves=("restart", "idle", "restart"))
+    row = run_job(Job(test=test, localizes=True))
     assert (row.grade, row.sites.avoided) == (grade, ("idle",))
     assert row.sites.tried
 
@@ -155,15 +162,15 @@ def test_a_kill_comes_on_time_after_a_trigger_of_the_disk():
 
 def test_an_aimed_run_keeps_to_the_given_time():
     test = store("none", time="2s")
-    result = run(aimed(test, first_aim(test), CoverageTable()))
+    result = run(with_crash_point_plan(test, first_aim(test), CoverageTable()))
     assert max(effect.started for effect in result.record.effects) < 3e9
 
 
 def test_a_stopped_replay_of_an_aimed_run_has_the_recorded_answers(tmp_path, monkeypatch):
     """An aimed run asks to be woken at time 0, which once meant "never"."""
-    monkeypatch.setattr(snapshot, "_cores", lambda *_: ())
+    monkeypatch.setattr(snapshot, "_write_cores", lambda *_: ())
     test = store("none", time="3s")
-    whole = run(aimed(test, first_aim(test), CoverageTable()))
+    whole = run(with_crash_point_plan(test, first_aim(test), CoverageTable()))
     stopped = snapshot.take_snapshot(prepare(whole.test, whole.plan), 2 * SECOND, tmp_path, lambda _: None, pcap=False)
     early = [each for each in whole.history.operations if each.outcome == "ok" and each.completed < 1.9 * SECOND]
     assert len(early) > 10
@@ -176,8 +183,12 @@ def test_an_interrupted_aimed_run_is_kept(tmp_path):
             raise KeyboardInterrupt
 
     test = store("none")
-    job = Job(test=aimed(test, first_aim(test), CoverageTable()), directory=str(tmp_path / "run"), blames=True)
-    row = carry_out(job, interrupt)
+    job = Job(
+        test=with_crash_point_plan(test, first_aim(test), CoverageTable()),
+        directory=str(tmp_path / "run"),
+        localizes=True,
+    )
+    row = run_job(job, interrupt)
     assert (row.grade, row.command.split()[:2]) == ("interrupted", ["splitbrain", "replay"])
     assert len(load(Path(row.directory) / "history.jsonl")) > 10
 
@@ -207,25 +218,28 @@ def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
 
 def enlarged(test):
     """An aimed job of the test for which the search has chosen large values."""
-    tests = (aimed(replace(test, seed=seed), first_aim(test), CoverageTable(runs=2)) for seed in count(1))
-    return Job(test=next(each for each in tests if each.plan.aim.enlarges_values), blames=True)
+    tests = (
+        with_crash_point_plan(replace(test, seed=seed), first_aim(test), CoverageTable(runs=2)) for seed in count(1)
+    )
+    return Job(test=next(each for each in tests if each.plan.aim.enlarges_values), localizes=True)
 
 
 def test_a_server_that_takes_no_large_values_gets_small_ones():
-    row = carry_out(enlarged(store("none", time="2s")))
+    row = run_job(enlarged(store("none", time="2s")))
     assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
     assert re.match("ignored: before any fault, .*JSONDecodeError.* values=large", row.run_warnings[0])
     table = CoverageTable(runs=2)
     table.add(row.sites)
     test = store("none")
     assert not any(
-        aimed(replace(test, seed=seed), first_aim(test), table).plan.aim.enlarges_values for seed in range(20)
+        with_crash_point_plan(replace(test, seed=seed), first_aim(test), table).plan.aim.enlarges_values
+        for seed in range(20)
     )
 
 
 def test_a_server_that_refuses_each_large_value_gets_small_ones():
     """No write of the warm-up succeeds, as with OVSDB, whose column holds only numbers."""
-    row = carry_out(enlarged(store("refuses-strings", time="2s")))
+    row = run_job(enlarged(store("refuses-strings", time="2s")))
     assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
 
 

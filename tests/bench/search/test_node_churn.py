@@ -6,12 +6,12 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, Scene, Test, run
-from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.search.churn.planning import walking
+from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
-from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.nemesis import search_tuning
@@ -43,10 +43,10 @@ def test_a_scene_ends_by_what_a_handler_sends(ending, counted):
     count.servers = dict.fromkeys(["s1", "s2", "s3"])
     for receivers, expected in zip((["s2"], ["s2", "s3"], ["c0"]), counted, strict=True):
         count.begin(1, count.servers, 0, ending)
-        assert count.hear("s2", "s1", 1, receivers) == expected
+        assert count.record_delivery("s2", "s1", 1, receivers) == expected
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_search_starts_with_plain_seeds_and_then_mixes_in_walks_of_several_sizes():
     test = Test("paxos", seed=1)
     tests = planned(test, 50)
@@ -63,19 +63,19 @@ def test_options_that_a_walk_cannot_honor_leave_only_random_faults(options):
 
 
 def test_a_walk_uses_only_the_requested_faults():
-    scenes = walking(Test("paxos", faults="partition", seed=1), 300).plan.walk
+    scenes = with_churn_plan(Test("paxos", faults="partition", seed=1), 300).plan.walk
     used = {(each.by, each.restarts, each.races, each.rule) for each in scenes}
     assert used == {("partition", "nobody", False, "none")}
     assert not any(each.loses_quorum or each.interrupts_writes or each.message_faults for each in scenes)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_walks_reach_every_group_of_a_sharded_store():
-    groups = {walking(Test("sharded", seed=seed), 1).plan.walk[0].group for seed in range(40)}
+    groups = {with_churn_plan(Test("sharded", seed=seed), 1).plan.walk[0].group for seed in range(40)}
     assert len(groups) == 4
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_shards_move_while_leaders_are_isolated():
     result = run(walk("sharded", *[replace(COMMIT, group="g1")] * 12))
     first_fault = min(each.started for each in result.record.effects)
@@ -94,27 +94,29 @@ def test_rules_and_races_are_recorded_faults_with_an_effect(fields, family):
     assert {each.family for each in result.record.effects if each.count} == {"partition", family}
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("system", ["primary_backup", "paxos", "raft", "sharded"])
 def test_a_correct_store_passes(system):
-    assert run(walking(Test(system, seed=1, keys=32, clients=10), 30)).grade == "valid"
+    assert run(with_churn_plan(Test(system, seed=1, keys=32, clients=10), 30)).grade == "valid"
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     scenes, results = [replace(COMMIT, hides=True)] * 8, []
     test = walk("paxos", *scenes, bug="ignores-votes", goal="linearizable")
-    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=SearchCost("walk")), tell=results.append)
+    row = run_job(
+        Job(test=test, localizes=True, directory="runs/walk", effort=SearchCost("walk")), on_result=results.append
+    )
     assert row.grade == "invalid"
     assert command(["replay", row.directory]) == 1
     names = {"__file__": str(Path("test_walk.py").absolute())}
-    exec(emitted(results[0]), names)
+    exec(regression_test_source(results[0]), names)
     assert names["TEST"] == results[0].test
     assert len(shrink(results[0]).result.history) <= 6
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_replay_makes_no_claim_about_faults_that_a_rerun_cannot_remove(tmp_path, capsys):
     test = walk("paxos", *[replace(COMMIT, hides=True)] * 8, bug="ignores-votes", goal="linearizable")
     recorded = run(test, tmp_path / "walk", trials=False)

@@ -8,11 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import RunDirectoryError, Test
-from splitbrain.bench.campaign.execution.job import Job, without_result
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
-from splitbrain.bench.campaign.grouping.failure_groups import causes_of
+from splitbrain.bench.campaign.grouping.failure_groups import failure_groups_of
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.terminal import totals
 from splitbrain.bench.runner.preparation import plan_of
@@ -41,7 +41,7 @@ class Workers:
     def busy(self):
         return bool(self._open)
 
-    def takes(self, job):
+    def can_start(self, job):
         return len(self._open) < self._count
 
     def begin(self, job):
@@ -52,7 +52,7 @@ class Workers:
         job = self._open.pop(self._random.randrange(len(self._open)))
         scenes = len(job.test.plan.walk) if job.test.plan else 0
         effort = replace(job.effort, work=WORK[job.effort.kind] + job.number, scenes=scenes)
-        self.rows.append(replace(without_result(job, "valid", ""), sites=self._sites(job), effort=effort))
+        self.rows.append(replace(row_without_result(job, "valid", ""), sites=self._sites(job), effort=effort))
         return self.rows[-1:]
 
 
@@ -63,8 +63,15 @@ def search(runs, workers=None, seeds=40, job=CLUSTER, campaign=None, done=()):
         workers or Workers(),
     )
     for row in done:
-        jobs.tell(row)
-    work_off(plan.left({row.number for row in done}), workers, jobs.tell, lambda: True, jobs.planned, jobs.is_ready)
+        jobs.on_result(row)
+    run_jobs(
+        plan.remaining_jobs({row.number for row in done}),
+        workers,
+        jobs.on_result,
+        lambda: True,
+        jobs.planned,
+        jobs.is_ready,
+    )
     jobs.save()
     return sorted(workers.begun, key=lambda job: job.number)
 
@@ -86,7 +93,7 @@ def test_the_plans_do_not_depend_on_the_number_of_workers(tmp_path):
         assert (tmp_path / str(count) / "sites.json").read_text() == (tmp_path / "alone" / "sites.json").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_idle_workers_start_independent_runs_and_a_resumed_campaign_fills_the_gaps(tmp_path):
     whole = search(tmp_path, workers := Workers(8), 60, campaign=tmp_path / "night")
     assert [job.number for job in workers.begun[:5]] == [0, 1, 2, 40, 56]
@@ -163,7 +170,7 @@ def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_pa
     assert sizes(avoided=("servers",)) == [(3, 6, 16)] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_later_walks_have_triggers_and_a_longer_timeout_unless_that_is_fixed(tmp_path):
     def walks(job):
         tests = of_kind(search(tmp_path, seeds=20, job=job), "walk")[2:4]
@@ -241,17 +248,17 @@ def test_the_swarm_can_be_joined_by_power():
 def test_causes_are_grouped_by_their_place():
     tally = Tally()
     for cause, site in (("stale read", "a"), ("value nobody wrote", "a"), ("stale read", "b")):
-        row = without_result(JOB, "invalid", "")
+        row = row_without_result(JOB, "invalid", "")
         tally.add(
             replace(row, cause=f"linearizable: {cause}", found_by=("linearizable",), sites=RunCoverage(blamed=(site,)))
         )
-    assert [cause.count for cause in causes_of(tally, lambda _: None)] == [2, 1]
+    assert [cause.count for cause in failure_groups_of(tally, lambda _: None)] == [2, 1]
 
 
 def test_a_pass_says_which_operations_were_interrupted():
     tally, operations = Tally(), ("remove log", "rename new to snapshot", "write log")
     sites = RunCoverage(seen=("a", "b", "c"), tried=("a",), operations=operations, interrupted=("write log",))
-    tally.add(replace(without_result(JOB, "valid", ""), sites=sites))
+    tally.add(replace(row_without_result(JOB, "valid", ""), sites=sites))
     first, *rows = (line.text.strip() for line in totals(tally, verbose=True))
     assert "1 of 3 crash points" in first
     assert rows == ["log: interrupted write; not interrupted remove", "new: not interrupted rename to snapshot"]
@@ -260,8 +267,10 @@ def test_a_pass_says_which_operations_were_interrupted():
 def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
     plan, jobs = CampaignPlan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"])
     first = jobs.planned(plan.job(0))
-    jobs.tell(replace(without_result(first, "invalid", ""), sites=RunCoverage(unplaced="set: lost", has_sites=True)))
-    assert (first.unplaced, jobs.planned(plan.job(1)).unplaced) == ((), ("set: lost",))
+    jobs.on_result(
+        replace(row_without_result(first, "invalid", ""), sites=RunCoverage(unplaced="set: lost", has_sites=True))
+    )
+    assert (first.skip_localization, jobs.planned(plan.job(1)).skip_localization) == ((), ("set: lost",))
 
 
 @pytest.mark.parametrize(("family", "move"), [("partition", "depose"), ("power", "blackout")])
@@ -271,7 +280,7 @@ def test_a_family_that_fails_without_a_site_rests_for_three_runs(tmp_path, famil
         job = jobs.planned(plan.job(number))
         aims.append(job.test.plan.aim)
         sites = RunCoverage(masked_by=family if number == 0 else "", has_sites=True)
-        jobs.tell(replace(without_result(job, "valid", ""), sites=sites))
+        jobs.on_result(replace(row_without_result(job, "valid", ""), sites=sites))
     # The fifth run begins before the fourth has ended, and so knows no more than the fourth.
     assert [move in aim.moves for aim in aims[1:]] == [False, False, False, False, True, True]
     assert [aim.at_syncs for aim in aims[1:3]] == [None if family == "power" else "power"] * 2

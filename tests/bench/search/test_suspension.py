@@ -16,10 +16,10 @@ from traced import needs_tracer, require
 
 from splitbrain import Fault, Outline, Plan, Stalls, Test, Trigger, UsageError, run
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.search.suspension.localization import blame_stalls
+from splitbrain.bench.search.suspension.localization import localize_race
 from splitbrain.nemesis.fault import FaultLocation
 from splitbrain.nemesis.injection.suspension_points import SuspensionPoint
-from splitbrain.nemesis.injection.suspension_sampling import StallDraws
+from splitbrain.nemesis.injection.suspension_sampling import StallSampler
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -48,7 +48,7 @@ def point(name):
     return SuspensionPoint(symbol=name, step="before lock", in_source=str, function=str)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)  # Inlining would change the name of the stall point.
 def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_unlock",))
@@ -60,7 +60,7 @@ def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
     assert any(re.match(window, each.place.words) for each in result.record.effects)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_search_finds_the_race_and_names_its_window(store):
     """A stall with the lock held shows the race too: the threads that wait for the lock then take it in the window."""
     printed = module("splitbrain", "run", STORE, "--until-failure", "--seed=1", "--seeds=12", "-j1", "--no-shrink")
@@ -71,7 +71,7 @@ def test_a_search_finds_the_race_and_names_its_window(store):
     assert "stall: in " in Path("runs/sites.json").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.long
 def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
     result = run(STORE, "kept", faults="stall", options={"code": "crashing"}, seed=1)
@@ -87,7 +87,7 @@ def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
     assert "--emit-test" not in printed
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.long
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
@@ -95,12 +95,12 @@ def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
     stalls = replace(RULES, only=(*sorted(needed), "stall: in serve, after send"))
     test = Test(STORE, options={"code": "twofold"}, seed=1, plan=Plan((), Outline(8 * SECOND), stalls=stalls))
     told = []
-    blame_stalls(investigating(test), told.append)
+    localize_race(investigating(test), told.append)
     assert {*told[-1].plan.blamed} == needed
     assert told[-1].record.place.count("a thread of n1 was suspended") == 2
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
@@ -118,16 +118,16 @@ def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch
     assert any("in `swap` (store.c:16)" in each for each in record.warnings)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_the_blame_goes_from_the_holder_of_the_lock_to_the_window(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_lock",))
     told = []
-    blame_stalls(investigating(Test(STORE, seed=1, plan=Plan((), Outline(10 * SECOND), stalls=stalls))), told.append)
+    localize_race(investigating(Test(STORE, seed=1, plan=Plan((), Outline(10 * SECOND), stalls=stalls))), told.append)
     assert re.search(r"store.c:16\), after|store.c:17\), before", told[-1].record.place)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
     drawn = run(STORE, faults="stall", options={"code": "mended"}, operations=150, seed=1)
     assert drawn.grade == "valid"
@@ -138,7 +138,7 @@ def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
     assert run(replace(drawn.test, plan=plan)).record.event_log == drawn.record.event_log
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_threads_stand_at_no_more_servers_than_may_be_paused(store):
     effects = run(STORE, faults="stall,pause", servers=3, operations=300, seed=1).record.effects
     assert len({each.targets for each in effects if each.family == "stall"}) > 1
@@ -148,10 +148,10 @@ def test_threads_stand_at_no_more_servers_than_may_be_paused(store):
 
 def test_a_visit_elsewhere_does_not_change_the_length_of_a_stall():
     def lengths(*others):
-        draws = StallDraws(RULES, seed=1)
+        draws = StallSampler(RULES, seed=1)
         for each in others:
-            draws.draw("n1", point(each), 0, may_stand=False)
-        return [draws.draw("n1", point("a"), time * SECOND, may_stand=True).stands for time in range(20)]
+            draws.sample("n1", point(each), 0, may_suspend=False)
+        return [draws.sample("n1", point("a"), time * SECOND, may_suspend=True).duration for time in range(20)]
 
     assert lengths() == lengths("b", "c")
     assert len({*lengths()}) > 15
@@ -164,7 +164,7 @@ def test_the_steps_of_a_thread_that_goes_on_are_not_told_as_those_of_another():
     injector, levers = Mock(effects={0: effect}, points=Mock(due={})), Mock()
     injector.at_point = lambda server, _: injector.points.due.setdefault(server, [Mock(fault=stall)])
     staller = ThreadSuspender(Plan((stall,), Outline(SECOND)), None, {"n1": "server"}, seed=1)
-    staller.join(injector, levers)
+    staller.attach(injector, levers)
     for time, passed in ((0, inside), (SECOND // 2, other), (SECOND, own)):
         levers.time.now = time
         staller.visit("n1", passed, time)
@@ -182,11 +182,11 @@ def test_a_kill_follows_the_end_of_a_stall_during_which_a_checkpoint_was_made(sy
     levers.time = Mock(now=0, call=lambda _, function, *given: timers.append(lambda: function(*given)))
     rules = replace(RULES, only=(point("put").site,), endings=("kill",), after_checkpoints=True)
     staller = ThreadSuspender(Plan((), Outline(SECOND), stalls=rules), None, {"n1": "server"}, seed=1)
-    staller.join(injector, levers)
-    stands = staller.visit("n1", point("put"), 0).stands
+    staller.attach(injector, levers)
+    stands = staller.visit("n1", point("put"), 0).duration
     staller.began(injector.points.due.pop("n1")[0].fault)
     for operation in ["sync log"] * syncs + ["remove log"]:
-        staller.see("n1", Mock(operation=operation))
+        staller.observe_point("n1", Mock(operation=operation))
     timers.pop()()
     staller.ended(0)
     for timer in timers:
@@ -195,11 +195,11 @@ def test_a_kill_follows_the_end_of_a_stall_during_which_a_checkpoint_was_made(sy
 
 
 def test_in_open_phases_threads_stand_all_the_time_but_only_where_others_could_write():
-    draws = StallDraws(replace(RULES, after_checkpoints=True), seed=1)
-    draws.learn_open(point("open").site)
+    draws = StallSampler(replace(RULES, after_checkpoints=True), seed=1)
+    draws.mark_open(point("open").site)
     times = range(4 * SECOND, 8 * SECOND, 10 * MILLISECOND)
     stood = {
-        name: sum(draws.draw("n1", point(name), time, may_stand=True).stands for time in times)
+        name: sum(draws.sample("n1", point(name), time, may_suspend=True).duration for time in times)
         for name in ("open", "locked")
     }
     assert stood["locked"] == 0
@@ -207,9 +207,9 @@ def test_in_open_phases_threads_stand_all_the_time_but_only_where_others_could_w
 
 
 def test_a_point_that_earlier_runs_have_tried_gives_way_to_a_new_one():
-    draws = StallDraws(replace(RULES, tried=((point("old").site, 100),)), seed=1)
+    draws = StallSampler(replace(RULES, tried=((point("old").site, 100),)), seed=1)
     visits = enumerate(["new", "old"] * 20)
-    stood = [name for time, name in visits if draws.draw("n1", point(name), time * SECOND, may_stand=True).stands]
+    stood = [name for time, name in visits if draws.sample("n1", point(name), time * SECOND, may_suspend=True).duration]
     assert stood.count("old") <= 1 < 18 < stood.count("new")
 
 

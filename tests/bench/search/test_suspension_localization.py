@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from splitbrain import Outline, Plan, Test, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.bench.search.suspension.localization import blame_stalls
+from splitbrain.bench.search.suspension.localization import localize_race
 
 POINT = "stall: in swap, after pthread_mutex_unlock"
 
@@ -23,5 +23,5 @@ def test_the_control_without_stalls_decides(needs_stall, monkeypatch):
     stalls = plan_of(Test(STORE, world="simulated", faults="stall", seed=1)).stalls
     investigation, simpler = Investigation(), []
     investigation.subject = run(STORE, world="simulated", seed=1, plan=Plan((), Outline("10s"), stalls=stalls))
-    blame_stalls(investigation, simpler.append)
+    localize_race(investigation, simpler.append)
     assert simpler[-1].plan.blamed == ((POINT,) if needs_stall else ())

@@ -9,7 +9,7 @@ from seed_search import first, seeds
 from splitbrain import Test, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking import client_impact
-from splitbrain.bench.shrinking.client_impact import carry_on
+from splitbrain.bench.shrinking.client_impact import find_client_impact
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.compat.former_causes import former_causes
 from splitbrain.errors import UsageError
@@ -48,8 +48,8 @@ def test_a_goal_without_sense_is_refused(options):
 
 
 def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives(unseen, monkeypatch):
-    monkeypatch.setattr(client_impact, "SECONDS", inf)
-    carried, sentence = carry_on(unseen, Investigation())
+    monkeypatch.setattr(client_impact, "MAX_CPU_SECONDS", inf)
+    carried, sentence = find_client_impact(unseen, Investigation())
     assert failure_of(carried).kind == "answer"
     assert carried.record.findings[0] == unseen.record.findings[0]
     assert unseen.found_by[0] in sentence
@@ -57,9 +57,9 @@ def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives
 
 
 def test_a_search_in_vain_says_how_far_it_went(monkeypatch):
-    monkeypatch.setattr(client_impact, "SHARE", 0)
+    monkeypatch.setattr(client_impact, "MAX_TIME_SHARE", 0)
     harmless = first(seeds("sharded", bug="never-deletes"), lambda result: result.found_by == ("deleted",))
-    carried, sentence = carry_on(harmless, Investigation(TimeBudget(1000)))
+    carried, sentence = find_client_impact(harmless, Investigation(TimeBudget(1000)))
     assert carried is harmless
     assert "1 rerun with additional faults (limit: 3 s" in sentence
 

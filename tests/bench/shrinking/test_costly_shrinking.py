@@ -11,10 +11,10 @@ from stored_plans import stored
 
 from splitbrain import Fault, History, RunResult, Test, check, run
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.runtimes.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.throttling import process_tree
 from splitbrain.bench.runtimes.registry import runtime_kind_for
 from splitbrain.bench.shrinking import attempts, guided_passes, pass_order, shrinker, workers
-from splitbrain.bench.shrinking.failure_hints import clues_of, is_named_at_once
+from splitbrain.bench.shrinking.failure_hints import hints_of, is_classified_immediately
 from splitbrain.bench.shrinking.guided_passes import (
     clients_of_same_servers,
     faults_near_failure,
@@ -22,7 +22,7 @@ from splitbrain.bench.shrinking.guided_passes import (
     requests_near_evidence,
 )
 from splitbrain.bench.shrinking.keep_interval import early_excerpt, late_excerpt
-from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import renumbered, shrink
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.reports.model.failure import cause
@@ -42,7 +42,7 @@ class UsedAfter(TimeBudget):
 @pytest.fixture(autouse=True)
 def costly(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (shrinker, guided_passes):
-        monkeypatch.setattr(module, "runtime_kind_for", lambda test: replace(runtime_kind_for(test), costly=True))
+        monkeypatch.setattr(module, "runtime_kind_for", lambda test: replace(runtime_kind_for(test), is_expensive=True))
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ def stale() -> RunResult:
     return run(stored("stale read"))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_any_number_of_processes_finds_the_same_small_test(stale: RunResult, monkeypatch: pytest.MonkeyPatch) -> None:
     alone = shrink(stale)
     assert alone.result is not None
@@ -71,10 +71,10 @@ def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale: RunRe
         told.append(result)
         raise KeyboardInterrupt
 
-    before = tree(os.getpid())
-    shrunk = shrink(stale, tell=tell, processes=2)
+    before = process_tree(os.getpid())
+    shrunk = shrink(stale, on_result=tell, processes=2)
     assert (shrunk.result, shrunk.interrupted, shrunk.minimal) == (told[0], True, False)
-    assert {*tree(os.getpid())} <= {*before}
+    assert {*process_tree(os.getpid())} <= {*before}
 
 
 def test_ctrl_c_keeps_the_run_while_its_faults_are_renumbered(
@@ -83,7 +83,7 @@ def test_ctrl_c_keeps_the_run_while_its_faults_are_renumbered(
     def interrupted(*arguments: object) -> bool:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(attempts.ShrinkAttempts, "first", interrupted)
+    monkeypatch.setattr(attempts.ShrinkAttempts, "try_in_order", interrupted)
     assert renumbered(stale, Investigation()) == replace(stale, interrupted=True)
 
 
@@ -110,7 +110,7 @@ def test_an_error_in_a_trial_is_raised_in_the_search(monkeypatch: pytest.MonkeyP
 
 
 def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> None:
-    clues, whole = clues_of(stale), next(chosen(stale))
+    clues, whole = hints_of(stale), next(pinned_tests(stale))
     evidence = stale.verdicts[0].evidence[0].operations
     *_, from_start = cuts = [*late_excerpt(clues, whole), *early_excerpt(clues, whole)]
     assert len(from_start.requests) < len(whole.requests)
@@ -126,25 +126,25 @@ def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
     def is_lucky(_: Investigation, result: RunResult) -> bool:
         return result.test.seed == 3 * pass_order.FEW_SEEDS
 
-    whole, told = next(chosen(stale)), list[RunResult]()
+    whole, told = next(pinned_tests(stale)), list[RunResult]()
     excerpt = msgspec.structs.replace(whole, requests=whole.requests[:10])
     monkeypatch.setattr(pass_order, "late_excerpt", lambda clues, test: [excerpt])
     monkeypatch.setattr(Investigation, "is_reproduction", is_lucky)
-    shrink(stale, Investigation(UsedAfter(told, 1.1)), tell=told.append)
+    shrink(stale, Investigation(UsedAfter(told, 1.1)), on_result=told.append)
     assert [each.test.requests for each in told] == [excerpt.requests]
 
 
 def test_fewer_clients_ask_the_same_servers(stale: RunResult) -> None:
-    request = next(chosen(stale)).requests[0]
+    request = next(pinned_tests(stale)).requests[0]
     requests = [replace(request, thread=thread) for thread in (4, 9, 13, 4)]
     test = Test("raft", seed=0, servers=3, clients=15, requests=requests)
-    (fewer,) = clients_of_same_servers(clues_of(replace(stale, test=test)))
+    (fewer,) = clients_of_same_servers(hints_of(replace(stale, test=test)))
     assert ([each.thread for each in fewer.requests], fewer.clients) == ([1, 0, 4, 1], 5)
 
 
 def test_the_first_guess_has_the_evidence_and_each_later_one_has_more(stale: RunResult) -> None:
-    repeat = run(next(chosen(stale)))
-    guesses = [set(each.requests) for each in requests_near_evidence(clues_of(repeat))]
+    repeat = run(next(pinned_tests(stale)))
+    guesses = [set(each.requests) for each in requests_near_evidence(hints_of(repeat))]
     evidence = {(each.f, each.key, each.input) for each in repeat.verdicts[0].evidence[0].operations}
     assert evidence <= {(each.f, each.key, each.input) for each in guesses[0]}
     assert len(guesses[0]) < len(repeat.test.requests) / 4
@@ -153,25 +153,25 @@ def test_the_first_guess_has_the_evidence_and_each_later_one_has_more(stale: Run
 
 def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_made(stale: RunResult) -> None:
     """All requests are planned for the start, so each waits for the one before. Alone, it would come at once."""
-    whole = next(chosen(stale))
+    whole = next(pinned_tests(stale))
     waited = run(msgspec.structs.replace(whole, requests=[replace(each, at=0) for each in whole.requests]))
-    first = next(fewer_requests(clues_of(waited)))
+    first = next(fewer_requests(hints_of(waited)))
     made = [each.invoked - waited.record.started_at for each in waited.history.operations]
     assert len({*made}) > len(made) / 2
     assert sum(each.at in made and each.at > 0 for each in first.requests) > len(made) / 4
 
 
 def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None:
-    whole = next(chosen(stale))
+    whole = next(pinned_tests(stale))
     late = Fault(unit=999, family="pause", on="s1", at=whole.time + SECOND, lasts=SECOND)
     repeat = run(msgspec.structs.replace(whole, schedule=(*whole.schedule, late), time=whole.time + 3 * SECOND))
     assert 999 in {each.unit for each in repeat.record.effects if each.started}
-    assert late not in next(faults_near_failure(clues_of(repeat))).schedule
+    assert late not in next(faults_near_failure(hints_of(repeat))).schedule
 
 
 def test_trials_end_at_the_violation_but_the_smallest_run_is_complete(stale: RunResult) -> None:
     told: list[RunResult] = []
-    smallest = shrink(stale, Investigation(UsedAfter(told, 0.9)), tell=told.append).result
+    smallest = shrink(stale, Investigation(UsedAfter(told, 0.9)), on_result=told.append).result
     assert "stopped at the first violation" in told[0].record.sentence
     assert smallest is not None
     assert (smallest.test.stop_on_violation, cause(smallest)) == (False, cause(stale))
@@ -189,8 +189,8 @@ def test_the_clues_of_a_stale_read_need_no_later_read(stale: RunResult, later: t
     ]
     history = History.from_records(events)
     verdict = check(history, model="register")
-    clues = clues_of(replace(stale, history=history, verdicts=(verdict,)))
+    clues = hints_of(replace(stale, history=history, verdicts=(verdict,)))
     assert verdict.evidence[0].anomaly == anomaly
     assert {each.index for each in clues.evidence} == {0, 1, 2}
     assert clues.end == history.operations[2].completed
-    assert is_named_at_once(clues)
+    assert is_classified_immediately(clues)

@@ -16,8 +16,8 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.run import Recording, RunResult
 from splitbrain.bench.run_settings import Annotations
 from splitbrain.bench.shrinking.code_format import Bracketed, folded
-from splitbrain.bench.shrinking.failure_hints import clues_of
-from splitbrain.bench.shrinking.guided_passes import each_plain_fault
+from splitbrain.bench.shrinking.failure_hints import hints_of
+from splitbrain.bench.shrinking.guided_passes import each_timed_fault
 from splitbrain.bench.shrinking.passes import (
     Reduction,
     fewer_clients,
@@ -27,7 +27,7 @@ from splitbrain.bench.shrinking.passes import (
     shorter_waits,
     simpler_values,
 )
-from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.model.failure import cause, failure_of
 from splitbrain.support.units import MILLISECOND
@@ -102,7 +102,7 @@ def test_only_the_requests_stay_that_are_needed() -> None:
 def test_a_fault_comes_when_it_came_and_not_at_some_event() -> None:
     fault = kill(4, at=Trigger(moment="after_send", n=16), on="trigger")
     result = run("raft", seed=1, schedule=[fault], operations=20)
-    (effect,), (plain,) = result.record.effects, each_plain_fault(clues_of(result))
+    (effect,), (plain,) = result.record.effects, each_timed_fault(hints_of(result))
     assert plain.schedule == (replace(fault, at=effect.started, on=effect.targets[0]),)
 
 
@@ -111,7 +111,7 @@ def test_a_partition_without_its_trigger_cuts_the_same_links() -> None:
         family="partition", shape="isolate", at=Trigger(moment="after_send", n=16), on="trigger", lasts="100ms"
     )
     result = run("raft", seed=1, schedule=[fault], operations=20)
-    (plain,) = each_plain_fault(clues_of(result))
+    (plain,) = each_timed_fault(hints_of(result))
     assert run(plain).record.effects[0].detail == result.record.effects[0].detail
 
 
@@ -122,7 +122,7 @@ def test_a_wait_ends_before_the_test_does() -> None:
     assert simplest(shorter_waits, test, lambda test: True) == test
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_small() -> None:
     loss = Fault(unit=98, family="messages.loss", rate=0.01, at=0, lasts="1s", until=Trigger(moment="stop", follows=99))
     test = stored("sequential")
@@ -139,7 +139,7 @@ def test_values_become_small_and_stay_in_order() -> None:
     assert [request.input for request in found.requests] == [(None, 2), (2, 1), -3]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", BUGS)
 def test_little_is_left_of_a_failing_run_and_it_is_the_bugs(name: str, smallest: dict[str, RunResult]) -> None:
     result = smallest[name]
@@ -152,7 +152,7 @@ def test_little_is_left_of_a_failing_run_and_it_is_the_bugs(name: str, smallest:
 
 @pytest.mark.parametrize("name", BUGS)
 def test_the_test_that_is_written_fails_until_the_bug_is_gone(name: str, smallest: dict[str, RunResult]) -> None:
-    text = emitted(smallest[name])
+    text = regression_test_source(smallest[name])
     assert "import system" in text or "as system" in text
 
     def test_of(text: str) -> Callable[[], None]:
@@ -170,7 +170,7 @@ def test_the_test_that_is_written_fails_until_the_bug_is_gone(name: str, smalles
 
 @pytest.mark.parametrize("name", BUGS)
 def test_formatters_leave_it_as_it_is(name: str, smallest: dict[str, RunResult], tmp_path: Path) -> None:
-    (tmp_path / "test_mine.py").write_text(emitted(smallest[name]))
+    (tmp_path / "test_mine.py").write_text(regression_test_source(smallest[name]))
     for command in (["format", "--check"], ["check", "--select=E,F,W,I"]):
         subprocess.run([sys.executable, "-m", "ruff", *command, "--isolated", "--no-cache", str(tmp_path)], check=True)
 
@@ -193,12 +193,12 @@ def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
     small = shrink(result).result
     assert small is not None
     assert len(small.history) < len(result.history)
-    text = emitted(small)
+    text = regression_test_source(small)
     assert text.startswith('"""c0: Sometimes.on_invoke at ')
     assert "def test_crash() -> None:" in text
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_from_the_command_line(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -214,7 +214,7 @@ def test_from_the_command_line(
     assert "test_mine.py already exists" in capsys.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_of_a_run_in_real_time_the_history_is_made_small(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -10,12 +10,12 @@ from traced import needs_tracer
 
 from splitbrain import Fault, RunResult, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.model.failure import cause
 from splitbrain.support.units import MILLISECOND, SECOND
 
-pytestmark = [needs_tracer, pytest.mark.slow]
+pytestmark = [needs_tracer, pytest.mark.throttle]
 
 SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
 FAULTS = (
@@ -37,7 +37,7 @@ def simulated(variant: str, directory: str | None = None, faults: tuple[Fault, .
 
 def test_the_first_trial_repeats_the_run_although_it_has_no_warm_up() -> None:
     recorded = simulated("plain")
-    repeat = run(next(chosen(recorded)))
+    repeat = run(next(pinned_tests(recorded)))
     assert len(repeat.history) > 20
     assert repeat.history.operations == recorded.history.operations[: len(repeat.history)]
 
@@ -103,7 +103,7 @@ def test_a_run_that_stops_at_its_first_symptom_has_the_cause_of_the_whole_run(va
 
 
 def test_a_kill_does_not_get_longer_by_the_start_of_its_server() -> None:
-    *_, with_measured_lengths = chosen(simulated("plain"))
+    *_, with_measured_lengths = pinned_tests(simulated("plain"))
     assert [each.lasts for each in with_measured_lengths.schedule] == pytest.approx(
         [each.lasts for each in FAULTS], 0.01
     )

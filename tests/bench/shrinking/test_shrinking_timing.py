@@ -14,19 +14,19 @@ from splitbrain import Fault, Outline, Plan, Request, RunResult, Scene, Test, ru
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.attempts import ShrinkAttempts
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
-from splitbrain.bench.shrinking.churn_passes import SHORT_WALK, tails_before_damage, walk_windows
+from splitbrain.bench.shrinking.churn_passes import MAX_SHORT_SCENES, churn_windows, tails_before_damage
 from splitbrain.bench.shrinking.drop_interval import with_pause
-from splitbrain.bench.shrinking.failure_hints import clues_of, suspects
+from splitbrain.bench.shrinking.failure_hints import hints_of, suspected_requests
 from splitbrain.bench.shrinking.guided_passes import (
-    PATIENCE,
+    MAX_CONSECUTIVE_MISSES,
     cores_with_specific_messages,
     fewer_requests,
     fewer_requests_until_stuck,
     rerolled_cores,
 )
-from splitbrain.bench.shrinking.pass_order import schedule
+from splitbrain.bench.shrinking.pass_order import ordered_passes
 from splitbrain.bench.shrinking.passes import fewer_clients
-from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.shrinking.specific_messages import with_one_message_class
 from splitbrain.bench.shrinking.workers import Workers
@@ -45,33 +45,35 @@ def trials_of(test: Test, fails: Callable[[Test], bool]) -> ShrinkAttempts:
     investigation = Scripted()
     investigation.subject = run(test)
     trials = ShrinkAttempts(investigation, Workers(), Checkpoint())
-    trials.allow(10)
+    trials.set_budget(10)
     return trials
 
 
 def test_a_candidate_runs_with_its_own_seed() -> None:
     trials = trials_of(PING, lambda test: test.seed == 101)
-    assert trials.first([PING, replace(PING, seed=101)])
+    assert trials.try_in_order([PING, replace(PING, seed=101)])
 
 
 def test_a_step_continues_with_the_seed_that_failed_last() -> None:
     trials = trials_of(PING, lambda test: test.seed == 2)
-    trials.take(lambda: (replace(PING, operations=count) for count in (4, 3)), seeds=3)
+    trials.run_reduction(lambda: (replace(PING, operations=count) for count in (4, 3)), seeds=3)
     assert (trials.smallest.test.operations, len(trials.checkpoint.tried)) == (3, 5)
 
 
 def test_a_separate_budget_is_available_after_the_main_one_is_spent() -> None:
     trials = trials_of(PING, lambda test: True)
-    trials.allow(0)
+    trials.set_budget(0)
     with trials.separate_budget(5):
-        assert trials.first([PING])
-    assert not trials.first([replace(PING, seed=1)])
+        assert trials.try_in_order([PING])
+    assert not trials.try_in_order([replace(PING, seed=1)])
 
 
 def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> None:
-    whole = next(chosen(run(stored("stale read"))))
-    clues = clues_of(run(whole))
-    needed = {(each.thread, each.f, each.input) for each in map(whole.requests.__getitem__, next(suspects(clues)))}
+    whole = next(pinned_tests(run(stored("stale read"))))
+    clues = hints_of(run(whole))
+    needed = {
+        (each.thread, each.f, each.input) for each in map(whole.requests.__getitem__, next(suspected_requests(clues)))
+    }
     rerolls = list(rerolled_cores(clues))
     assert rerolls == list(rerolled_cores(clues))
     assert len({each.requests for each in rerolls if each.seed == whole.seed}) > 20
@@ -81,19 +83,19 @@ def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> Non
         assert needed <= {(each.thread, each.f, each.input) for each in test.requests}
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_costly_walk_loses_scenes_even_if_that_needs_another_seed() -> None:
     needed = Scene(writes=1, packets=2)
     plan = Plan([], Outline("30s"), walk=[*[Scene(writes=3)] * 6, needed])
     trials = trials_of(Test("raft", plan=plan, seed=100), lambda test: test.seed == 2 and needed in test.plan.walk)
-    reduce_walk, *_ = schedule(seeds=0)
+    reduce_walk, *_ = ordered_passes(seeds=0)
     reduce_walk(trials)
     assert trials.smallest.plan.walk == (needed,)
 
 
 def test_removing_requests_gives_up_when_every_proposal_loses_the_failure() -> None:
-    clues = clues_of(run(next(chosen(run(stored("stale read"))))))
-    assert list(fewer_requests_until_stuck(clues)) == list(islice(fewer_requests(clues), PATIENCE))
+    clues = hints_of(run(next(pinned_tests(run(stored("stale read"))))))
+    assert list(fewer_requests_until_stuck(clues)) == list(islice(fewer_requests(clues), MAX_CONSECUTIVE_MISSES))
 
 
 def test_a_pause_delays_later_events_and_extends_active_faults() -> None:
@@ -105,7 +107,7 @@ def test_a_pause_delays_later_events_and_extends_active_faults() -> None:
     assert with_pause(timeline("2s", "2s", "4s", "6s"), 2 * SECOND, SECOND) == timeline("3s", "3s", "5s", "7s")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_quorum_race_under_random_loss_shrinks_to_a_few_operations() -> None:
     """A read without write-back fails only with two lost messages and two particular read quorums."""
     loss = Fault(family="messages.loss", at=0, lasts="20s", rate=0.15)
@@ -126,7 +128,7 @@ def test_specific_faults_lose_the_same_messages_without_the_other_requests() -> 
         run("quorum_register:system", requests=requests, schedule=[loss], time="12s", seed=seed) for seed in range(50)
     )
     original = next(each for each in results if len(lost_since(requests[-1].at, each)) == 1)
-    clues = changed(clues_of(original), evidence=original.history.operations[-1:])
+    clues = changed(hints_of(original), evidence=original.history.operations[-1:])
     core = next(cores_with_specific_messages(clues))
     assert len(core.requests) == 1
     for seed in range(5):
@@ -139,13 +141,13 @@ def test_a_fault_follows_its_client_when_clients_are_renumbered() -> None:
     assert next(fewer_clients(test)).schedule[0].on == "c0 > s1,s2"
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_bisection_finds_the_step_that_did_the_damage() -> None:
     scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
     trials = trials_of(
         Test("raft", plan=Plan([], Outline("30s"), walk=scenes)), lambda test: scenes[4] in test.plan.walk
     )
-    shortest, *_ = tails_before_damage(trials.failed, trials.has_related_failure)
+    shortest, *_ = tails_before_damage(trials.original, trials.has_related_failure)
     assert shortest.plan.walk == tuple(scenes[3:5])
     assert trials.smallest.plan.walk == tuple(scenes[:5])
 
@@ -154,19 +156,19 @@ def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
     requests = [Request("write", "x", number, thread=0, at=number * SECOND // 10) for number in range(1, 20)]
     fault = Fault(family="pause", on="s1", at="1550ms", lasts="10ms")
     result = run(Test("raft", requests=requests, schedule=[fault], time="3s"))
-    clues = changed(clues_of(result), evidence=result.history.operations[-1:])
+    clues = changed(hints_of(result), evidence=result.history.operations[-1:])
     leads = {fault.at - each.at for test in rerolled_cores(clues) for each in test.requests}
     assert sum(0 <= lead < SECOND // 25 for lead in leads) > 20
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_windows_cover_every_scene_before_the_failure() -> None:
     scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
     walk = run(Test("raft", plan=Plan([], Outline("30s"), walk=scenes), seed=1))
     late_crash = SimpleNamespace(time=walk.record.ended_at, operations=())
     with patch("splitbrain.bench.shrinking.churn_passes.failure_of", return_value=late_crash):
-        windows = [test.plan.walk for test in walk_windows(walk)]
-    assert max(map(len, windows)) <= SHORT_WALK
+        windows = [test.plan.walk for test in churn_windows(walk)]
+    assert max(map(len, windows)) <= MAX_SHORT_SCENES
     assert {pair for window in windows for pair in pairwise(window)} == set(pairwise(scenes))
 
 
@@ -175,6 +177,6 @@ def test_a_random_fault_can_concentrate_on_each_message_class() -> None:
     requests = [Request("write", "x", number, at=number * SECOND) for number in range(1, 9)]
     result = run("quorum_register:system", requests=requests, schedule=[loss], time="9s")
     assert not result.timing.affected_messages
-    reruns = map(run, with_one_message_class(clues_of(result), result.test))
+    reruns = map(run, with_one_message_class(hints_of(result), result.test))
     lost_classes = [{each.type for each in rerun.timing.affected_messages} for rerun in reruns]
     assert sorted(lost_classes, key=sorted) == [{"Get"}, {"Set"}]

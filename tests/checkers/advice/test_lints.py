@@ -23,7 +23,7 @@ def test_timeouts_recorded_as_failures() -> None:
     )
     [text] = lints(history)
     assert text.startswith('1 operation failed with an indeterminate error (first: operation 0, "context')
-    assert lints(history, understood=True) == ()
+    assert lints(history, trust_outcomes=True) == ()
 
 
 def test_refusals_are_no_timeouts() -> None:

@@ -8,7 +8,7 @@ from samples.register_histories import made, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.consistency import grading
-from splitbrain.checkers.consistency.grading import as_data, grade, headline, lines, suspects
+from splitbrain.checkers.consistency.grading import as_data, grade, headline, lines, suspect_keys
 from splitbrain.checkers.consistency.sequential import sequential
 from splitbrain.checkers.consistency.sessions import sessions
 from splitbrain.checkers.consistency.staleness import measure_register
@@ -94,7 +94,7 @@ def test_too_many_operations_are_not_looked_at(monkeypatch: pytest.MonkeyPatch) 
         (0, "write", "y", 1, None),
         (1, "read", "y", None, None),
     )
-    monkeypatch.setattr(grading, "OPERATIONS", 3)
+    monkeypatch.setattr(grading, "MAX_OPERATIONS", 3)
     graded = grade(history, register(), Budget())
     assert graded.keys == ("x",)
     assert graded.left_out == 1
@@ -103,7 +103,7 @@ def test_too_many_operations_are_not_looked_at(monkeypatch: pytest.MonkeyPatch) 
     assert lines(graded)[-1] == "1 more suspect key was not checked: too many operations"
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_grade_says_what_each_checker_says() -> None:
     """Of all keys, though only those in doubt are looked at."""
     seen: Counter[str] = Counter()
@@ -114,7 +114,7 @@ def test_the_grade_says_what_each_checker_says() -> None:
         verdict = linearizable(model).check(history, Budget())
         if verdict.validity is not Validity.INVALID:
             continue
-        graded = grade(history, model, Budget(), suspects(verdict))
+        graded = grade(history, model, Budget(), suspect_keys(verdict))
         assert graded.sequential.validity is sequential(model).check(history, Budget()).validity
         assert graded.guarantees == sessions(model).check(history, Budget()).details["guarantees"]
         measured = tuple(map(measure_register, versions(model, history)))
@@ -141,7 +141,7 @@ def test_recorded_histories(real_data: Path, name: str, expected: str) -> None:
     history = load(real_data / "real" / f"{name}.jsonl")
     model = infer(history)
     verdict = linearizable(model).check(history, Budget())
-    assert headline(grade(history, model, Budget(), suspects(verdict))).startswith(f"{expected};")
+    assert headline(grade(history, model, Budget(), suspect_keys(verdict))).startswith(f"{expected};")
 
 
 def test_operations_without_clients_are_not_called_sequentially_consistent(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ from samples.register_histories import made, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.consistency.sequential import decide, sequential
-from splitbrain.checkers.consistency.sessions import broken
+from splitbrain.checkers.consistency.sessions import session_violations
 from splitbrain.checkers.models import Model, cas_register, counter, grow_only_set, kv, mutex, queue, register
 from splitbrain.checkers.models.model import ANY
 from splitbrain.checkers.models.registers import access
@@ -80,7 +80,7 @@ def without_what_nobody_shows(operations: Sequence[Operation]) -> list[Operation
     return kept
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_all_that_is_said_of_small_histories_is_true() -> None:
     seen: Counter[tuple[bool, bool, bool]] = Counter()
     model = cas_register()
@@ -109,13 +109,13 @@ def test_all_that_is_said_of_small_histories_is_true() -> None:
     assert seen[False, False, True] > 300, seen
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_on_one_key_the_session_guarantees_are_sequential_consistency() -> None:
     seen: Counter[bool] = Counter()
     for choose, shape in shapes("one key", 3_000, keys=1, cas=False, unique=True):
         shape.size = choose.randint(2, 12)
         history = made(choose, shape)
-        kept = not any(each.order == "any" for each in broken(register(), history))
+        kept = not any(each.order == "any" for each in session_violations(register(), history))
         kept = kept and not any(each.unwritten for each in versions(register(), history))
         assert kept == possible(register(), history.operations), history.operations
         seen[kept] += 1

@@ -7,7 +7,7 @@ import pytest
 from samples.register_histories import Shape, made, shapes
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.consistency.sessions import SessionViolation, broken, sessions
+from splitbrain.checkers.consistency.sessions import SessionViolation, session_violations, sessions
 from splitbrain.checkers.models import cas_register, register
 from splitbrain.checkers.models.model import ANY
 from splitbrain.checkers.orders.version_graph import Guarantee
@@ -34,7 +34,7 @@ def one_after_another(*steps: tuple[int, str, Value]) -> History:
 
 
 def kinds(history: History) -> set[tuple[Guarantee, str]]:
-    return {(each.guarantees, each.order) for each in broken(cas_register(), history)}
+    return {(each.guarantees, each.order) for each in session_violations(cas_register(), history)}
 
 
 @pytest.mark.parametrize(
@@ -118,19 +118,19 @@ def test_nothing_traceable_is_unknown() -> None:
     assert sessions(register()).check(one_after_another((1, "write", 1)), Budget()).validity is Validity.UNKNOWN
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_linearizable_histories_keep_all_guarantees() -> None:
     """Crashed, refused and concurrent operations, several registers, values written more than once."""
     reads = 0
     for choose, shape in shapes("linearizable", 10_000, wrong=0):
         shape.size = choose.randint(2, 16)
         history = made(choose, shape)
-        assert broken(cas_register(), history) == (), history.operations
+        assert session_violations(cas_register(), history) == (), history.operations
         reads += sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
     assert reads > 20_000
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_exactly_what_no_order_keeps_is_broken() -> None:
     """Against all orders of the versions."""
     seen: dict[object, int] = {}
@@ -140,7 +140,7 @@ def test_exactly_what_no_order_keeps_is_broken() -> None:
         for each in versions(cas_register(), history):
             if len(each.writers) > 6:
                 continue
-            found = broken(cas_register(), history)
+            found = session_violations(cas_register(), history)
             assert {(b.guarantees, b.order) for b in found} == set(minimal(each)), (found, history.operations)
             for b in found:
                 own = b.cycle[0].older, b.cycle[0].newer
@@ -167,7 +167,7 @@ def can_hold(register: Versions, guarantees: Guarantee, order: str) -> bool:
         return False
     asked = set()
     for one in register.operations:
-        found, left = register.found(one), register.left(one)
+        found, left = register.value_read(one), register.value_written(one)
         if left is not ANY and register.initial in register.writers:
             asked.add((register.initial, left))
         if left is not ANY and found is not ANY:
@@ -176,7 +176,7 @@ def can_hold(register: Versions, guarantees: Guarantee, order: str) -> bool:
             if one.process == two.process and one.index < two.index:
                 asked |= between(register, guarantees, one, two)
             if order == "real-time" and one.precedes(two):
-                asked.add((register.left(one), register.left(two)))
+                asked.add((register.value_written(one), register.value_written(two)))
     pairs = {pair for pair in asked if ANY not in pair and pair[0] != pair[1]}
     return any(
         all(arranged.index(a) < arranged.index(b) for a, b in pairs) for arranged in permutations(register.writers)
@@ -185,7 +185,7 @@ def can_hold(register: Versions, guarantees: Guarantee, order: str) -> bool:
 
 def is_own_later_write(register: Versions, read: Operation, write: Operation) -> bool:
     in_session = read.process == write.process and read.index < write.index
-    return in_session and register.found(read) == register.left(write) is not ANY
+    return in_session and register.value_read(read) == register.value_written(write) is not ANY
 
 
 def missed_own_writes(register: Versions, order: str) -> list[tuple[Operation, Operation]]:
@@ -198,7 +198,12 @@ def missed_own_writes(register: Versions, order: str) -> list[tuple[Operation, O
     for read in register.operations:
         own = [each for each in writes if each.process == read.process and each.outcome == "ok" and each.precedes(read)]
         value = access[read.index].reads
-        if read.outcome != "ok" or value is ANY or not own or ANY not in (register.left(own[-1]), register.found(read)):
+        if (
+            read.outcome != "ok"
+            or value is ANY
+            or not own
+            or ANY not in (register.value_written(own[-1]), register.value_read(read))
+        ):
             continue
         sources = [each for each in writes if access[each.index].writes == value]
         possible = [each for each in sources if order == "any" or not read.precedes(each)]
@@ -212,10 +217,10 @@ def between(register: Versions, guarantees: Guarantee, one: Operation, two: Oper
     return {
         (first, second)
         for guarantee, first, second in (
-            (RYW, register.left(one), register.found(two)),
-            (MR, register.found(one), register.found(two)),
-            (MW, register.left(one), register.left(two)),
-            (WFR, register.found(one), register.left(two)),
+            (RYW, register.value_written(one), register.value_read(two)),
+            (MR, register.value_read(one), register.value_read(two)),
+            (MW, register.value_written(one), register.value_written(two)),
+            (WFR, register.value_read(one), register.value_written(two)),
         )
         if guarantee & guarantees
     }
@@ -227,13 +232,21 @@ def assert_is_cycle(register: Versions, found: SessionViolation) -> None:
     for step in found.cycle:
         newer = step.newer
         if step.because == "initial":
-            older, end = register.initial, register.left(newer)
+            older, end = register.initial, register.value_written(newer)
         elif step.because == "compare-and-set":
-            older, end = register.found(newer), register.left(newer)
+            older, end = register.value_read(newer), register.value_written(newer)
         else:
             assert step.older is not None
-            before = register.found if step.because in ("monotonic-reads", "writes-follow-reads") else register.left
-            after = register.found if step.because in ("monotonic-reads", "read-your-writes") else register.left
+            before = (
+                register.value_read
+                if step.because in ("monotonic-reads", "writes-follow-reads")
+                else register.value_written
+            )
+            after = (
+                register.value_read
+                if step.because in ("monotonic-reads", "read-your-writes")
+                else register.value_written
+            )
             older, end = before(step.older), after(newer)
             same_session = step.older.process == newer.process and step.older.index < newer.index
             assert step.older.precedes(newer) if step.because == "real-time" else same_session
@@ -245,7 +258,7 @@ def assert_is_cycle(register: Versions, found: SessionViolation) -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_long_histories() -> None:
     history = made(random.Random(1), Shape(size=20_000, processes=10, keys=3, crash=0.001))
-    assert broken(cas_register(), history) == ()
+    assert session_violations(cas_register(), history) == ()

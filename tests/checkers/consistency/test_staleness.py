@@ -9,7 +9,7 @@ import pytest
 from samples.register_histories import Shape, made, shapes
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.consistency.staleness import measure_register, sentence, staleness
+from splitbrain.checkers.consistency.staleness import describe_staleness, measure_register, staleness
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import cas_register, register
 from splitbrain.checkers.orders.versions import versions
@@ -65,7 +65,7 @@ def oldest(operations: tuple[Operation, ...]) -> int | None:
     return rest(frozenset(), (None,))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_bounds_hold_and_are_exact_up_to_one_write() -> None:
     seen: Counter[int | None] = Counter()
     loose = 0
@@ -117,7 +117,7 @@ def test_orders_respect_real_time() -> None:
         assert found is None or age(writes, found) <= 1
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_orders_with_no_read_older_than_one_write_are_found() -> None:
     """Against all orders of the writes that respect real time."""
     seen: Counter[int] = Counter()
@@ -139,7 +139,7 @@ def respects_real_time(writes: Sequence[Write], order: Sequence[int]) -> bool:
     return all(writes[each].end > latest for each, latest in zip(order, latest_calls, strict=True))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_zones_agree_with_the_linearizability_checker() -> None:
     for choose, shape in shapes("atomic", 500, **NO_CAS):
         shape.size, shape.wrong = choose.randint(10, 40), choose.choice([0, 0.03, 0.1])
@@ -155,7 +155,7 @@ def test_a_read_between_three_and_five_writes_old() -> None:
     assert (measured.least, measured.most, measured.ages) == (2, 2, {2: 1})
     assert measured.stalest == history.operations[3]
     assert measured.overdue == 30 - 15
-    assert sentence([measured]) == 'the stalest reads were 2 writes old, on key "x"'
+    assert describe_staleness([measured]) == 'the stalest reads were 2 writes old, on key "x"'
 
 
 @pytest.mark.parametrize(
@@ -173,7 +173,7 @@ def test_values_written_twice_leave_the_upper_bound_open() -> None:
     assert verdict.reason == 'the stalest reads were at least 2 writes old, on key "x"'
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_linearizable_histories_have_no_stale_reads() -> None:
     for choose, shape in shapes("fresh", 3_000, wrong=0):
         shape.size = choose.randint(2, 14)
@@ -183,7 +183,7 @@ def test_linearizable_histories_have_no_stale_reads() -> None:
             assert measured.unexplained == 0
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_long_histories() -> None:
     history = made(random.Random(1), Shape(size=20_000, processes=10, crash=0.001, cas=False, wrong=0.0))
     (measured,) = measure(register(), history)

@@ -6,7 +6,7 @@ from samples.parts import parts
 
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.checker import judge
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.counterexample.find import from_conflicts, from_failing_prefix, from_stale_read
 from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
 from splitbrain.checkers.linearizability.counterexample.stale_read import first_stale_read
@@ -52,7 +52,7 @@ def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) 
             if omissions_are_sound(model, operations, evidence):
                 passed += 1
                 assert maker.is_linearizable(list(evidence.constraints)), (operations, evidence)
-                assert not is_evidence(model, operations, evidence)
+                assert not is_counterexample(model, operations, evidence)
     assert passed > 20_000 * share
 
 
@@ -66,7 +66,7 @@ def test_evidence_is_always_found(name: str, share: float) -> None:
             continue
         verdict = linearizable(model).check(History(tuple(operations)), UNLIMITED)
         (evidence,) = verdict.evidence
-        assert is_evidence(model, operations, evidence), (operations, evidence)
+        assert is_counterexample(model, operations, evidence), (operations, evidence)
         assert not maker.is_linearizable(list(evidence.constraints))
         assert evidence.culprit in {operation.index for operation in evidence.constraints if operation.return_}
         assert evidence.anomaly

@@ -21,7 +21,7 @@ from splitbrain.histories.operation import Operation
 pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="native code only")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", KINDS)
 def test_programs_do_what_steps_do(name: str) -> None:
     model = KINDS[name].model
@@ -37,7 +37,7 @@ def test_programs_do_what_steps_do(name: str) -> None:
     assert said > 750
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_parts_of_a_history_show_that_there_is_no_order() -> None:
     """From any state: of what came before, nothing is known."""
     found = 0
@@ -45,9 +45,9 @@ def test_parts_of_a_history_show_that_there_is_no_order() -> None:
         for operations in histories(name, 150, most=40):
             columns = cell_columns(kind.model, relevant(kind.model, operations))
             if columns is not None:
-                answer = kernel.search(columns, patience=1)
-                assert answer.valid is kernel.search(columns, way=SearchMethod.BREADTH).valid, operations
-                found += answer.way is SearchMethod.SEGMENT and answer.since != 0
+                answer = kernel.search(columns, stall_threshold=1)
+                assert answer.valid is kernel.search(columns, method=SearchMethod.BREADTH).valid, operations
+                found += answer.method is SearchMethod.SEGMENT and answer.since != 0
     assert found > 40
 
 

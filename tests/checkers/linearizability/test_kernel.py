@@ -60,7 +60,7 @@ def test_what_a_segment_shows_holds_of_the_whole() -> None:
     partial = 0
     for columns in histories("segment", 1_500):
         if is_linearizable(columns):
-            events = configurations.in_order(columns.times)
+            events = configurations.ordered_events(columns.times)
             part = segment(columns, events, choose.randrange(len(events)), choose.randint(0, len(events)))
             assert any(is_linearizable(replace(part.columns, initial=start)) for start in part.starts), columns
             partial += part.begin > 0
@@ -72,7 +72,7 @@ def test_segments_find_what_is_wrong() -> None:
     for columns in histories("stuck", 1_000, medium):
         for search in found:
             answer = search(columns, patience=1)
-            if answer.way is SearchMethod.SEGMENT:
+            if answer.method is SearchMethod.SEGMENT:
                 assert answer.valid is False
                 assert answer.operation is not None
                 assert answer.since is not None
@@ -140,8 +140,8 @@ def test_every_set_of_rules() -> None:
         expected = is_linearizable(columns)
         rules = PruningRule(number % 32)
         for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
-            check(columns, kernel.search(columns, rules=rules, way=way), expected)
-            check(columns, wgl.search(columns, rules=rules, way=way), expected)
+            check(columns, kernel.search(columns, rules=rules, method=way), expected)
+            check(columns, wgl.search(columns, rules=rules, method=way), expected)
 
 
 def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
@@ -149,7 +149,7 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
     for columns in histories("prefix", 2_000):
         if is_linearizable(columns):
             continue
-        events = configurations.in_order(columns.times)
+        events = configurations.ordered_events(columns.times)
         ends = (end for end, event in enumerate(events) if event < 0)
         end = next(end for end in ends if not is_linearizable(prefix(columns, events[: end + 1])))
         possible = final_states(prefix(columns, events[:end]))
@@ -158,20 +158,20 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
                 answer = search(columns, rules=ALL_RULES & ~PruningRule.LIVE, way=way, patience=1)
                 assert answer.valid is False
                 assert answer.operation == ~events[end]
-                if answer.way is SearchMethod.BREADTH:
+                if answer.method is SearchMethod.BREADTH:
                     assert answer.states
                     assert set(answer.states) <= possible
         found += 1
     assert found > 400
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_more_open_operations_and_more_crashed_ones_than_a_word_has_bits() -> None:
     wide = Shape(size=400, values=0, clients=150, crash=0.5, wrong=0, unique=True, cas=False, ties=False)
     decided = {True: 0, False: 0}
     for wrong in (0, 0.01):
         for columns in histories(f"wide {wrong}", 4, lambda _, wrong=wrong: replace(wide, wrong=wrong)):
-            window = configurations.Window(columns, configurations.in_order(columns.times), ALL_RULES)
+            window = configurations.Window(columns, configurations.ordered_events(columns.times), ALL_RULES)
             assert max(window.bit).bit_length() > 64
             assert len(window.members) > 64
             expected = kernel.zones(columns)

@@ -23,7 +23,7 @@ Patch = pytest.MonkeyPatch
 
 
 def by_search(columns: RegisterColumns, way: SearchMethod) -> bool | None:
-    return wgl.search(columns, way=way).valid
+    return wgl.search(columns, method=way).valid
 
 
 def by_zones(columns: RegisterColumns) -> bool | None:
@@ -53,7 +53,7 @@ def is_ever_wrong(decide: Callable[[RegisterColumns], bool | None], count: int =
     return False
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_unbroken() -> None:
     for way in (SearchMethod.ALL, SearchMethod.DEPTH, SearchMethod.BREADTH):
         assert not is_ever_wrong(partial(by_search, way=way), 500)
@@ -148,12 +148,12 @@ def dominance_reversed(patch: Patch) -> None:
 
 
 def pending_operations_never_wanted(patch: Patch) -> None:
-    patch.setattr(Window, "is_wanted", lambda self, waits, value: False)
+    patch.setattr(Window, "is_observable", lambda self, waits, value: False)
 
 
 def pending_operations_not_wanted_by_open_ones(patch: Patch) -> None:
-    original = Window.is_wanted
-    patch.setattr(Window, "is_wanted", lambda self, waits, value: original(self, (), value))
+    original = Window.is_observable
+    patch.setattr(Window, "is_observable", lambda self, waits, value: original(self, (), value))
 
 
 def just_the_one_that_returns(patch: Patch) -> None:
@@ -280,7 +280,7 @@ def order_in_blocks_ignored(patch: Patch) -> None:
 
 
 def false_answers_ignored(patch: Patch) -> None:
-    patch.setattr(zones, "_with_differing", lambda columns, order: None)
+    patch.setattr(zones, "_insert_rejected_cas", lambda columns, order: None)
 
 
 @pytest.mark.parametrize(
@@ -300,7 +300,7 @@ def test_broken_zones_are_noticed(breaking: Callable[[Patch], None], monkeypatch
 
 
 def by_segments(columns: RegisterColumns) -> bool | None:
-    return wgl.search(columns, patience=1).valid
+    return wgl.search(columns, stall_threshold=1).valid
 
 
 def open_operations_must_return(patch: Patch) -> None:
@@ -320,7 +320,7 @@ def open_operations_must_return(patch: Patch) -> None:
 
 
 def open_operations_left_out(patch: Patch) -> None:
-    patch.setattr(segments, "_changes", lambda columns, operation: False)
+    patch.setattr(segments, "_is_update", lambda columns, operation: False)
 
 
 def started_from_the_initial_value(patch: Patch) -> None:
@@ -331,7 +331,7 @@ def started_from_the_initial_value(patch: Patch) -> None:
     patch.setattr(wgl, "segment", segment)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     "breaking", [open_operations_must_return, open_operations_left_out, started_from_the_initial_value]
 )

@@ -14,7 +14,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.counterexample import excerpt as part
 from splitbrain.checkers.linearizability.counterexample import find
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.verdict import Evidence, Validity
 from splitbrain.histories.history import History
@@ -31,7 +31,7 @@ def evidence_in(model: Model, operations: list[Operation]) -> Evidence:
     assert verdict.validity is Validity.INVALID
     assert verdict == linearizable(model).check(History(tuple(operations)), BUDGET)
     (evidence,) = verdict.evidence
-    assert is_evidence(model, operations, evidence)
+    assert is_counterexample(model, operations, evidence)
     return evidence
 
 
@@ -83,15 +83,15 @@ def with_a_value_that_is_gone(operations: list[Operation]) -> list[Operation]:
     return [*changed[:late], replace(changed[late], output=9), *changed[late + 1 :]]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", ["register", "cas-register", "kv"])
 def test_what_finds_evidence_in_large_objects_finds_it_in_small_ones(
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Where it can be compared with every order."""
-    monkeypatch.setattr(find, "LARGE", 1)
-    monkeypatch.setattr(find, "SMALL", 1)
-    monkeypatch.setattr(part, "SIZES", (1, 2, 4))
+    monkeypatch.setattr(find, "LARGE_OBJECT_OPERATIONS", 1)
+    monkeypatch.setattr(find, "SMALL_OBJECT_OPERATIONS", 1)
+    monkeypatch.setattr(part, "WINDOW_SIZES", (1, 2, 4))
     model, found, missed = by_name(name), 0, 0
     for maker in makers(name, 2_000):
         operations = maker.corrupted(maker.random.randint(4, 8))
@@ -100,7 +100,7 @@ def test_what_finds_evidence_in_large_objects_finds_it_in_small_ones(
         verdict = linearizable(model).check(History(tuple(operations)), BUDGET)
         assert verdict.validity is Validity.INVALID
         for evidence in verdict.evidence:
-            assert is_evidence(model, operations, evidence)
+            assert is_counterexample(model, operations, evidence)
             assert not maker.is_linearizable(list(evidence.constraints))
             assert name != "register" or not maker.unique or len(evidence.operations) <= 6
         found += bool(verdict.evidence)
@@ -125,7 +125,7 @@ def test_a_stale_read_among_more_clients_than_can_be_searched() -> None:
     verdict = linearizable(by_name("cas-register")).check(History(tuple(operations)), Budget(None, 10_000))
     (evidence,) = verdict.evidence
     assert (evidence.anomaly, len(evidence.operations)) == ("stale read or lost write", 3)
-    assert is_evidence(by_name("cas-register"), operations, evidence)
+    assert is_counterexample(by_name("cas-register"), operations, evidence)
 
 
 def test_a_long_chain_of_compare_and_sets_is_entered_near_its_end() -> None:
@@ -154,7 +154,7 @@ def objects(model: Model, size: int, crash: float = 0.0) -> list[Operation]:
     return Maker(model, random.Random(model.name), shape).history()
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     ("name", "f", "distance", "anomalies", "largest"),
     [

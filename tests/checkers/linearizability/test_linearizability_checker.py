@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.engines import choose, kernel
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns
 from splitbrain.checkers.linearizability.engines.meter import Limits
@@ -286,7 +286,7 @@ def test_a_model_that_is_no_more_than_a_step_is_enough(rows: list[Row], valid: b
     operations = history(*rows)
     verdict = linearizable(BAG).check(History(tuple(operations)), BUDGET)
     assert verdict.validity is (Validity.VALID if valid else Validity.INVALID)
-    assert [is_evidence(BAG, operations, evidence) for evidence in verdict.evidence] == [True] * (not valid)
+    assert [is_counterexample(BAG, operations, evidence) for evidence in verdict.evidence] == [True] * (not valid)
 
 
 def test_an_object_on_which_nothing_happened_is_valid() -> None:

@@ -9,7 +9,7 @@ from samples.register_histories import Shape, made
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.counterexample import find, local_search
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.columns import Columns
@@ -44,9 +44,9 @@ def judged(history: History) -> Verdict:
     return linearizable(by_name("register")).check(history, Budget(seconds=None))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(local_search, "NEAR", 40)
+    monkeypatch.setattr(local_search, "NEARBY_OPERATIONS", 40)
     looked_at: list[int] = []
     evidence_for = find.evidence_for
 
@@ -60,14 +60,14 @@ def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> No
         operations = spoilt(seed)
         history = History.from_columns(Columns.of(operations))
         for evidence in judged(history).evidence:
-            assert is_evidence(by_name("register"), operations, evidence), seed
+            assert is_counterexample(by_name("register"), operations, evidence), seed
             assert "operations" not in vars(history), "all were made"
             found += 1
     assert found > 40
     assert min(looked_at) < 100
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_it_is_explained_as_if_all_operations_were_at_hand(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in range(60):
         history = History(tuple(spoilt(seed)))
@@ -82,7 +82,7 @@ def test_it_is_explained_as_if_all_operations_were_at_hand(monkeypatch: pytest.M
 def test_a_null_counts_as_written_whatever_the_write_answered(
     answer: str | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(local_search, "NEAR", 40)
+    monkeypatch.setattr(local_search, "NEARBY_OPERATIONS", 40)
     done = [("write", None, answer), *(("write", value, None) for value in range(1, 200)), ("read", None, None)]
     events: list[Event] = []
     for number, (f, given, found) in enumerate(done):
@@ -90,5 +90,5 @@ def test_a_null_counts_as_written_whatever_the_write_answered(
         events.append(Completion(operation=number, process=0, outcome="ok", output=found, time=number))
     history = History.from_events(events)
     (evidence,) = linearizable("register:0").check(history, Budget()).evidence
-    assert is_evidence(by_name("register:0"), history.operations, evidence)
+    assert is_counterexample(by_name("register:0"), history.operations, evidence)
     assert evidence.operations[0].index == 0

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain import Budget, History, check
 from splitbrain.checkers.linearizability.checker import decide, linearizable
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.models import by_name
 from splitbrain.histories.operation import Operation
@@ -103,7 +103,7 @@ def test_counterexamples_are_short(name: str) -> None:
     history = History(recorded(name, Random(1), 500, 3, 0, 0.2))
     (evidence,) = linearizable(name).check(history, Budget(seconds=None)).evidence
     assert len(evidence.operations) <= 10
-    assert is_evidence(by_name(name), history.operations, evidence)
+    assert is_counterexample(by_name(name), history.operations, evidence)
     assert not has_linearization(name, evidence.constraints)
 
 

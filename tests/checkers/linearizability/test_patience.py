@@ -7,7 +7,7 @@ from samples import busy_clients
 
 from splitbrain.checkers.checker import Budget, stages
 from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
@@ -29,7 +29,7 @@ def test_evidence_takes_few_steps_and_few_operations(kind: busy_clients.Kind, mo
 
     monkeypatch.setattr(type(kind.model), "after", counted)
     (evidence,) = next(judged).evidence
-    assert is_evidence(kind.model, operations, evidence)
+    assert is_counterexample(kind.model, operations, evidence)
     assert len(evidence.operations) <= 40
     assert asked < 50_000
 
@@ -46,7 +46,7 @@ def test_no_step_of_the_search_for_evidence_goes_on_when_the_time_is_up(monkeypa
 
 
 def test_a_larger_budget_is_more_patience() -> None:
-    assert checker._patience(Budget(seconds=5), 1_000) == 2
-    assert checker._patience(Budget(seconds=600), 1_000) == 20
-    assert checker._patience(Budget(seconds=60), 1_000_000) == 100
+    assert checker._explain_seconds(Budget(seconds=5), 1_000) == 2
+    assert checker._explain_seconds(Budget(seconds=600), 1_000) == 20
+    assert checker._explain_seconds(Budget(seconds=60), 1_000_000) == 100
     assert Deadline(Budget(seconds=1)).share(100).left().seconds <= 1  # type: ignore[operator]

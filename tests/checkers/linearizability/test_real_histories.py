@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.models import Model, by_name, infer
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import Completion, Event, Invocation
@@ -38,7 +38,7 @@ def judged(model: Model, history: History) -> Verdict:
     verdict = linearizable(model).check(history, BUDGET)
     assert bool(verdict.evidence) == (verdict.validity is Validity.INVALID), verdict.reason
     for evidence in verdict.evidence:
-        assert is_evidence(model, history.by_key()[evidence.key], evidence)
+        assert is_counterexample(model, history.by_key()[evidence.key], evidence)
     return verdict
 
 
@@ -69,7 +69,7 @@ def test_refused_writes_of_which_nobody_knows_whether_they_took_effect(real_data
     assert list(verdict.details["engines"]) == ["zones"]  # type: ignore[call-overload]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_porcupine_logs(real_data: Path) -> None:
     for file, expected in rows(real_data / "porcupine"):
         text = (real_data / "porcupine" / file).read_text()
@@ -78,7 +78,7 @@ def test_porcupine_logs(real_data: Path) -> None:
         assert verdict.validity is (Validity.VALID if expected == "Ok" else Validity.INVALID), file
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_knossos_histories(real_data: Path) -> None:
     for file, model, *_, expected in rows(real_data / "knossos"):
         if model.startswith("cas-register"):

@@ -51,7 +51,7 @@ def test_crashed_operations_are_taken_where_they_help() -> None:
     shape = Shape(300, values=4, clients=20, crash=0.2, wrong=0, unique=False, cas=True, ties=True)
     for seed in range(20):
         columns = random_columns(random.Random(seed), shape)
-        answer = kernel.search(columns, limited(1_000_000), way=SearchMethod.REPAIR)
+        answer = kernel.search(columns, limited(1_000_000), method=SearchMethod.REPAIR)
         assert answer.valid
         assert is_linearization(columns, answer.order)
 
@@ -66,4 +66,4 @@ def test_an_impossible_history_uses_up_its_limit() -> None:
 
 def test_ways_that_do_not_search_alone() -> None:
     with pytest.raises(ValueError, match="SEGMENT alone"):
-        kernel.search(busy(0, 10), way=SearchMethod.SEGMENT)
+        kernel.search(busy(0, 10), method=SearchMethod.SEGMENT)

@@ -13,7 +13,7 @@ from samples.parts import parts
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import judge
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
 from splitbrain.checkers.linearizability.engines.choose import decide
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
@@ -96,7 +96,7 @@ def test_evidence_is_always_found(name: str, share: float) -> None:
         (judgement,) = judge(model, History(tuple(operations)), UNLIMITED)
         if judgement.validity is Validity.INVALID:
             assert judgement.evidence is not None, operations
-            assert is_evidence(model, operations, judgement.evidence)
+            assert is_counterexample(model, operations, judgement.evidence)
             assert not is_linearizable(model, list(judgement.evidence.constraints))
             found += 1
     assert found > 80 * share

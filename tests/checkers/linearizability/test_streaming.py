@@ -111,7 +111,7 @@ def in_own_processes(all_operations: Iterator[list[Operation]]) -> Iterator[list
             yield operations
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("unique", [True, False])
 def test_longer_ones_with_lost_operations(unique: bool) -> None:
     model = by_name("cas-register")
@@ -125,7 +125,7 @@ def test_longer_ones_with_lost_operations(unique: bool) -> None:
     assert min(seen.values()) > 10
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_memory_is_that_of_what_is_open_and_what_was_lost() -> None:
     """Two thousand reads and writes by five processes of which a few crash."""
     model = by_name("register")
@@ -153,7 +153,7 @@ def test_a_key_with_too_many_configurations_is_given_up() -> None:
 
 def test_a_key_is_given_up_when_its_reserve_of_work_is_used(monkeypatch) -> None:
     def events_followed(reserve: int) -> int:
-        monkeypatch.setattr("splitbrain.checkers.linearizability.streaming.RESERVE", reserve)
+        monkeypatch.setattr("splitbrain.checkers.linearizability.streaming.MAX_CREDIT_OPERATIONS", reserve)
         streaming = Streaming(by_name("cas-register"))
         events = made(random.Random(1), RegisterShape(size=300, processes=6, crash=0.3, unique=False)).events()
         return sum(streaming.feed(event) is None and not streaming.given_up for event in events)

@@ -9,7 +9,7 @@ from samples.parts import parts
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.verdict import Validity
@@ -31,7 +31,7 @@ def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) 
     assert sound > 2_000 * share
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", ["bank", "bank:3"])
 def test_what_is_invalid_comes_with_evidence(name: str) -> None:
     model, found = KINDS[name].model, 0
@@ -40,7 +40,7 @@ def test_what_is_invalid_comes_with_evidence(name: str) -> None:
         assert (verdict.validity is Validity.VALID) == is_linearizable(model, operations)
         if verdict.validity is Validity.INVALID:
             (evidence,) = verdict.evidence
-            assert is_evidence(model, operations, evidence)
+            assert is_counterexample(model, operations, evidence)
             found += 1
     assert found > 40
 

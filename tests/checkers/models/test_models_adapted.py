@@ -11,7 +11,7 @@ from oracles.small import UNLIMITED
 from oracles.small_objects import is_linearizable
 
 from splitbrain.checkers.linearizability import judge
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.models.model import ANY, State
 from splitbrain.checkers.models.store import store
@@ -77,7 +77,7 @@ def agreed(model: Model, exact: Model, history: History) -> bool:
         if each.validity is Validity.INVALID:
             own = [one for one in adapted.history.operations if adapted.model.partition(one) == each.key]
             assert each.evidence is not None
-            assert is_evidence(adapted.model, own, each.evidence)
+            assert is_counterexample(adapted.model, own, each.evidence)
             assert not is_linearizable(adapted.model, list(each.evidence.constraints))
     return expected
 

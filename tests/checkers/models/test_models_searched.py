@@ -10,7 +10,7 @@ from oracles.small_objects import histories, is_linearizable
 from samples.handmade import build
 
 from splitbrain.checkers.linearizability import judge
-from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.verdict import Validity
@@ -32,12 +32,12 @@ def compared(model: Model, operations: list[Operation]) -> bool:
     for each in judgements:
         if each.validity is Validity.INVALID:
             assert each.evidence is not None
-            assert is_evidence(adapted.model, operations, each.evidence)
+            assert is_counterexample(adapted.model, operations, each.evidence)
             assert not is_linearizable(model, list(each.evidence.constraints))
     return expected
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", LOCKS)
 def test_locks(name: str) -> None:
     model = by_name(name)
@@ -71,7 +71,7 @@ def transfers(count: int) -> Iterator[list[Operation]]:
         yield list(build(rows).operations)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_banks_of_which_nobody_says_what_they_held_at_first() -> None:
     """Some first balances explain the history exactly if the model says so."""
     unknown = by_name("bank")

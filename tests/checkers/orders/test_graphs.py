@@ -102,7 +102,7 @@ def test_an_order_that_is_kept_up_refuses_exactly_the_edges_that_close_a_cycle()
                 assert (path[0], path[-1], nx.is_path(graph, path)) == (b, a, True)
             else:
                 graph.add_edge(a, b)
-            assert all(order.place[one] < order.place[other] for one, other in graph.edges)
+            assert all(order.position[one] < order.position[other] for one, other in graph.edges)
 
 
 @pytest.mark.usefixtures("code")

@@ -14,7 +14,7 @@ from splitbrain.checkers.transactions import Anomaly, judge, transactions_of
 from splitbrain.checkers.transactions.anomalies import Reason
 from splitbrain.checkers.transactions.levels import MONOTONIC
 from splitbrain.checkers.transactions.refutation import is_refuted
-from splitbrain.checkers.transactions.verification import _forbids, _Steps, is_confirmed
+from splitbrain.checkers.transactions.verification import _forbids, _RecordedSteps, is_confirmed
 from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.histories.transactions.problems import Problem
 
@@ -95,9 +95,9 @@ def test_the_level_must_forbid_the_cycle(kinds: str, forbidding: str, allowing: 
     ],
 )
 def test_a_dependency_must_be_recorded(history: str, reason: Reason, changes: list[dict[str, Any]]) -> None:
-    steps = _Steps(parse(history))
-    assert steps.shows(reason)
-    assert not [change for change in changes if steps.shows(replace(reason, **change))]
+    steps = _RecordedSteps(parse(history))
+    assert steps.proves(reason)
+    assert not [change for change in changes if steps.proves(replace(reason, **change))]
 
 
 def test_a_cycle_must_be_closed_and_committed() -> None:
@@ -113,9 +113,9 @@ def test_a_cycle_must_be_closed_and_committed() -> None:
     assert not confirms(history, reasons=())
     assert not confirms(history, reasons=earlier(0, 1) + earlier(1, 2))
     assert not confirms(f"fail: {history}", seen=((0, 2),))
-    assert _Steps(parse(f"info: {history}")).happened(0, {0: 2})
-    assert not _Steps(parse(f"info: {history}")).happened(0, {0: 1})
-    assert not _Steps(parse(f"info: {history}")).happened(0, {})
+    assert _RecordedSteps(parse(f"info: {history}")).happened(0, {0: 2})
+    assert not _RecordedSteps(parse(f"info: {history}")).happened(0, {0: 1})
+    assert not _RecordedSteps(parse(f"info: {history}")).happened(0, {})
 
 
 def test_a_monotonic_view_is_violated_only_after_the_writer_was_seen() -> None:
@@ -128,7 +128,7 @@ def test_each_delete_that_explains_a_read_must_be_ruled_out() -> None:
     given = parse("delete x nil | w x 5 | r x nil | delete x nil")
     (anomaly,) = judge(given).anomalies.values()
     (reason,) = (each for each in anomaly.reasons if each.rivals)
-    shows = _Steps(given).shows
+    shows = _RecordedSteps(given).proves
     assert shows(replace(reason, rivals=(earlier(0, 1), earlier(2, 3))))
     assert not shows(replace(reason, rivals=(earlier(0, 2), earlier(2, 3))))
     assert not shows(replace(reason, rivals=(earlier(0, 1), earlier(1, 3))))

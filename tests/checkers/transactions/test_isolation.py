@@ -7,7 +7,7 @@ from samples.handmade import Step, build
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.transactions import EVERY, isolation
-from splitbrain.checkers.transactions.levels import OF_ITEMS
+from splitbrain.checkers.transactions.levels import ITEM_LEVELS
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Outcome, Value
 
@@ -21,7 +21,7 @@ def txn(process: int, *found: tuple[str, Value, Value], outcome: Outcome = "ok")
 def forbidden(*steps: Step) -> str:
     """The weakest level that forbids the history, and why."""
     history = build(steps)
-    for level in (each for each in EVERY if each not in OF_ITEMS):
+    for level in (each for each in EVERY if each not in ITEM_LEVELS):
         verdict = isolation(level).check(history, Budget())
         if verdict.validity is Validity.INVALID:
             return f"{level}: {verdict.reason.rpartition('violated ')[2]}"

@@ -36,7 +36,7 @@ def test_orders_near_real_time_are_the_same() -> None:
     for _ in range(40):
         given = transactions_of(history_of(tiny(random, most=30)))
         judged = IsolationAnalysis(given)
-        judged.judge(["read-committed"])
+        judged.check(["read-committed"])
         if judged.holds["read-committed"]:
             graph = judged.graph("read-committed")
             both(lambda graph=graph, given=given: kernel.chronological(graph, given.return_))  # type: ignore[misc]

@@ -14,7 +14,7 @@ from oracles.every_scan import is_serializable, shuffled
 from splitbrain import check
 from splitbrain.checkers.transactions import EVERY, IsolationVerdict, judge, scans, transactions_of
 from splitbrain.checkers.transactions.verification import is_confirmed
-from splitbrain.errors import AnswerError, OperationError
+from splitbrain.errors import InvalidResponseError, OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.store import save
 from splitbrain.histories.transactions.predicates import meets, parse
@@ -171,7 +171,7 @@ def test_predicates_mean_what_they_do_in_sql(text: str, matching: list[int]) -> 
 
 
 def test_too_many_scanned_keys_are_named_and_no_pass(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(scans, "MOST", 1)
+    monkeypatch.setattr(scans, "MAX_COVERED_KEYS", 1)
     verdict = check(serial([EMPTY], [EMPTY], [("w", 1, 1)]))
     assert (verdict.validity, "absent keys are not checked" in verdict.reason) == ("unknown", True)
 
@@ -179,8 +179,8 @@ def test_too_many_scanned_keys_are_named_and_no_pass(monkeypatch: pytest.MonkeyP
 @pytest.mark.parametrize(
     ("steps", "error", "words"),
     [
-        ([("scan", (0, 10), ((10, 1),))], AnswerError, "outside its range"),
-        ([("scan", (0, 10), (1, 2))], AnswerError, r"\[key, value\] pairs"),
+        ([("scan", (0, 10), ((10, 1),))], InvalidResponseError, "outside its range"),
+        ([("scan", (0, 10), (1, 2))], InvalidResponseError, r"\[key, value\] pairs"),
         ([("scan", 3, ())], OperationError, "a scan is"),
         ([("w-if-empty", 1, 1)], OperationError, "must follow a scan"),
         ([EMPTY, ("w-if-empty", 1, 1), ("w", 2, 1)], OperationError, "the only write"),

@@ -83,7 +83,7 @@ def test_a_violation_that_needs_both_orders_of_two_writes_is_found() -> None:
 
 
 def test_shuffled_transactions_are_judged_as_every_order_says(share: float, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(refutation, "STEPS", 200)  # where there is an order, it uses all its steps
+    monkeypatch.setattr(refutation, "MAX_STEPS", 200)  # where there is an order, it uses all its steps
     random, verdicts = Random(1), set[str]()
     for _ in range(round(600 * share)):
         values: dict[str, list[int | None]] = {key: [None] for key in "abcd"}

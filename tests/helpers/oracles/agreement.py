@@ -9,7 +9,7 @@ from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.columns import NEVER, NOWHERE, RegisterColumns
 from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Meter
 from splitbrain.checkers.linearizability.engines.python import tighten, wgl, zones
-from splitbrain.checkers.linearizability.engines.search_result import PATIENCE, SearchMethod, SearchResult
+from splitbrain.checkers.linearizability.engines.search_result import STALL_CONFIGURATIONS, SearchMethod, SearchResult
 
 
 def check(columns: RegisterColumns, answer: SearchResult, expected: bool) -> None:
@@ -70,7 +70,7 @@ def check_search(columns: RegisterColumns, expected: bool, search: Callable[...,
     """Each way to search gives the expected verdict."""
     for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
         check(columns, search(columns, way=way), expected)
-    for patience in (1, PATIENCE):
+    for patience in (1, STALL_CONFIGURATIONS):
         check(columns, search(columns, patience=patience), expected)
 
 

@@ -39,7 +39,7 @@ def _identity(event: Event) -> tuple[object, ...]:
 
 
 def _recorded(played: FinishedRun) -> Iterator[tuple[object, ...]]:
-    world = played.world
+    world = played.runtime
     for each in played.history.operations:
         yield from (("invoke", each.invoked, each.index), ("complete", each.completed, each.index))
     for each in world.trace.transfers:

@@ -31,8 +31,8 @@ def compared(name: str, count: int) -> Iterator[tuple[bool, str]]:
     model, parts = by_name("kv" if name == "strings" else name), _objects(name, count)
     for three in zip(parts, parts, parts, strict=False):
         history = _interleaved(three)
-        with patch.object(columnar_pass, "LONG", 0), patch.multiple(objects, REPEATED=0):
-            known = columnar_pass.from_columns(model, history, UNLIMITED)
+        with patch.object(columnar_pass, "MIN_OPERATIONS", 0), patch.multiple(objects, REPEATED=0):
+            known = columnar_pass.check_columns(model, history, UNLIMITED)
         for key, operations in history.by_key().items():
             present = relevant(model, operations)
             valid = search(model, present, small.UNLIMITED).validity is Validity.VALID

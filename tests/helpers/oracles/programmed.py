@@ -161,7 +161,7 @@ def disagreement(model: Model, operations: list[Operation]) -> tuple[bool, str]:
     if columns is None:
         return bool(expected.valid), ""
     for way in (SearchMethod.DEPTH, SearchMethod.BREADTH, SearchMethod.ALL):
-        answer = kernel.search(columns, rules=ALL_RULES & ~PruningRule.LIVE, way=way, patience=1)
+        answer = kernel.search(columns, rules=ALL_RULES & ~PruningRule.LIVE, method=way, stall_threshold=1)
         order = [present[number].index for number in answer.order]
         if answer.valid is not expected.valid or (answer.valid and not is_linearization(model, operations, order)):
             return bool(expected.valid), f"{way.name}: {answer}, but the table: {expected}"

@@ -67,12 +67,12 @@ class MadeRun:
             len(history), None, made.ended_at, tuple(self.units), made.findings, made.liveness, changes=changes
         )
         played = FinishedRun(history, summary, [each.fault for each in self.units], world)
-        return FailedRun(played=played, record=made, verdicts=verdicts, minimal=minimal, blamed=blamed)
+        return FailedRun(finished=played, record=made, verdicts=verdicts, minimal=minimal, required_fault_count=blamed)
 
     def rows(self, *kinds: str, **options: Any) -> list[str]:
         """The rows of its key events of these kinds, or of all. Also sets `trace`, `story`, `excerpt` and `fields`."""
         failed = self.failed(**options)
-        self.trace, self.story, self.excerpt = failed.explained()
+        self.trace, self.story, self.excerpt = failed.build_trace()
         self.fields = dict(self.story.conclusions)
-        assert not (wrong := mismatches(self.trace, failed.played)), wrong
+        assert not (wrong := mismatches(self.trace, failed.finished)), wrong
         return [row_of(event).text for event in self.trace.key_events if event.kind in kinds or not kinds]

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from samples.handmade import build
 from splitbrain import History, Test, run
-from splitbrain.bench.definition.catalogue import SYSTEMS, served, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, supported_workloads, system
 from splitbrain.histories.event import NemesisEvent
 
 ENTRIES = ((0, "a"), (1, "b"))
@@ -121,5 +121,5 @@ def of_workload(name: str) -> History:
         return build(steps, nemesis=[NemesisEvent(what="heal", time=10**9)])
     if name in LIKE:
         return of_workload(LIKE[name])
-    tested = next(each for each in SYSTEMS if name in served(system(each)))
+    tested = next(each for each in SYSTEMS if name in supported_workloads(system(each)))
     return run(Test(system=tested, workload=name, seed=1, faults="none", operations=20, clients=2)).history

@@ -105,7 +105,7 @@ def is_read_alike(data: bytes, options: Options = NO_OPTIONS) -> bool:
         format = detect("file", data)
     except HistoryError:
         return False
-    sampled = reader.try_reading("file", data, format, options)
+    sampled = reader.try_read("file", data, format, options)
     if sampled is not None:
         table = records_in("file", data, format, options, native=False)
         assert facts(sampled) == facts(apply(infer(table, options), table))
@@ -149,7 +149,7 @@ def surprise(random: Random, rows: list[dict]) -> None:
             record[field] = odd
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_random_late_surprises(layout: Callable, small_samples: None, share: float) -> None:
     count, taken = round(300 * share), 0
@@ -164,7 +164,7 @@ def test_random_late_surprises(layout: Callable, small_samples: None, share: flo
     assert taken > count / 5
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_other_recorders_and_the_examples_of_all_rules(share: float) -> None:
     files = [path.read_bytes() for path in sorted((Path(__file__).parents[1] / "rules").glob("*/*"))]
     files += [written(f"sampled.{number}").text.encode() for number in range(round(2_000 * share))]
@@ -178,7 +178,7 @@ def loaded(path: Path) -> object:
         return str(error)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     ("change", "expected"),
     [

@@ -17,7 +17,7 @@ NAMES = ("n1", "n2", "n3")
 def aimer_of(seed, kill=1, **aim):
     model = FaultModel(groups={"servers": Tolerance(kill=kill)}, liveness=None, note="")
     aimer = CrashPointSelector(Aim((), "kill", None, **{"most": 100, **aim}), model, count(), seed)
-    aimer.see({name: SimpleNamespace(up=True, tries=0) for name in NAMES}, dict.fromkeys(NAMES, "servers"))
+    aimer.register_servers({name: SimpleNamespace(up=True, tries=0) for name in NAMES}, dict.fromkeys(NAMES, "servers"))
     return aimer
 
 
@@ -53,5 +53,5 @@ def test_fewer_faults_are_the_first_ones_of_the_whole_run(most):
 
 def test_only_the_server_that_recovers_is_stopped_again():
     aimer = aimer_of(0)
-    aimer.level, aimer.servers["n2"].tries = 2, 1
+    aimer.level, aimer.servers["n2"].start_attempts = 2, 1
     assert {each.node for each in hits(aimer, 0)} == {"n2"}

@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.injection.expected_exits import excuse_of
+from splitbrain.nemesis.injection.expected_exits import fault_explaining_exit
 from splitbrain.support.units import SECOND
 
 
@@ -25,4 +25,4 @@ def test_the_excuse_of_a_crash_just_after_these_faults(families, unpromised, exc
         Effect(unit=unit, family=family, started=unit * SECOND, stopped=unit * SECOND + 1, targets=("n1",))
         for unit, family in enumerate(families)
     ]
-    assert excuse_of("n1", effects, unpromised, (len(families) - 1) * SECOND + 2) == excuse
+    assert fault_explaining_exit("n1", effects, unpromised, (len(families) - 1) * SECOND + 2) == excuse

@@ -2,12 +2,12 @@
 
 import pytest
 
-from splitbrain.nemesis.injection.file_points import FileStep, Sites, is_at_sync, rank, without_numbers
+from splitbrain.nemesis.injection.file_points import FileSiteNamer, FileStep, is_at_sync, rank, without_numbers
 from splitbrain.support.units import MILLISECOND, SECOND
 
 
 def points(*steps, gap=MILLISECOND):
-    sites = Sites()
+    sites = FileSiteNamer()
     return [sites.point(step, number * gap) for number, step in enumerate(steps)]
 
 

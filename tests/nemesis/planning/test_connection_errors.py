@@ -14,7 +14,7 @@ from splitbrain.bench.runner.preparation import plan_of, prepare
 from splitbrain.bench.shrinking.rejections import without_rejections
 from splitbrain.bench.shrinking.resets import FREQUENT_RATE, with_frequent_resets
 from splitbrain.nemesis.display import format_fault_detail
-from splitbrain.nemesis.effects import detail
+from splitbrain.nemesis.effects import describe_targets
 
 REJECTING = Fault(unit=0, family="partition", shape="isolate", on="one", at="1s", lasts="1s", reject=True)
 
@@ -59,7 +59,8 @@ def test_an_impossible_rejection_is_refused(fault: Fault) -> None:
 
 def test_reports_name_the_choice() -> None:
     assert (
-        format_fault_detail(detail(Unit(fault=REJECTING, grudge=(("a", "b"), ("b", "a"))))) == "{a} / {b} (rejecting)"
+        format_fault_detail(describe_targets(Unit(fault=REJECTING, grudge=(("a", "b"), ("b", "a")))))
+        == "{a} / {b} (rejecting)"
     )
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.bench.definition import catalogue
 from splitbrain.nemesis.fault import Trigger
-from splitbrain.nemesis.planning.schedule import DISK_MOMENTS, plan
+from splitbrain.nemesis.planning.schedule import DISK_EVENT_WEIGHTS, plan
 from splitbrain.support.units import SECOND
 
 MODEL = catalogue.system("maelstrom_restarts").fault_model
@@ -27,7 +27,7 @@ def test_some_kills_wait_for_the_disk_and_all_other_faults_stay() -> None:
                 assert isinstance(fault.at, Trigger)
                 assert (fault.unit, fault.begins) == (before.unit, before.begins)
                 moments[fault.at.moment, fault.at.type] += 1
-    assert moments.keys() == DISK_MOMENTS.keys()
+    assert moments.keys() == DISK_EVENT_WEIGHTS.keys()
     assert moments.most_common()[0][0] == ("writes", "after_send")
     assert kills / 4 < moments.total() < kills / 2
 

@@ -16,7 +16,7 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.injection.cluster_state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.planning.schedule import plan
-from splitbrain.nemesis.schedule_validation import require_sense
+from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.systems.raft.bugs import PLANTED
 from splitbrain.systems.raft.forwarding import Forwarder
 
@@ -38,7 +38,7 @@ def test_links_by_role(on: str, links: str) -> None:
 
 def test_the_old_leader_hears_its_successor_last() -> None:
     test = Test(system="raft", seed=3, servers=3, faults="late-answers")
-    require_sense(plan_of(test).faults, None, "the pattern")
+    validate_schedule(plan_of(test).faults, None, "the pattern")
     result = run(test)
     _, pause, timeout, answers, last, silence, _, next_pause, *_ = result.record.effects
     times = [answers.started, pause.started, pause.stopped, answers.stopped, last.stopped, silence.stopped]

@@ -8,15 +8,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.effects import begin, inert
-from splitbrain.nemesis.family import BY_NAME, CLASSIC, FAMILIES
+from splitbrain.nemesis.effects import new_effect, none_had_effect
+from splitbrain.nemesis.family import BASIC_FAULTS, FAMILIES, OPT_IN_FAULTS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.nemesis.injection.cluster_state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.planning.schedule import LONGER, OVERTIME, SECTION, plan
+from splitbrain.nemesis.planning.schedule import LONGER, OVERTIME, SCHEDULE_LENGTH_NS, plan
 from splitbrain.nemesis.sampling import log_uniform
-from splitbrain.nemesis.schedule_validation import AMOUNTS
+from splitbrain.nemesis.schedule_validation import FAMILIES_BY_FIELD
 from splitbrain.nemesis.selection import DEMANDS, allowed, limit, parse
 from splitbrain.systems.system import FaultModel, Tolerance, everyone, minority, one_or_minority
 
@@ -30,7 +30,7 @@ EVERYTHING = FaultModel(
     leaders=True,
     admin={"add": lambda nodes, random: "s4"},
 )
-EPISODES = ",".join(CLASSIC)
+EPISODES = ",".join(BASIC_FAULTS)
 SEEDS = st.integers(0, 2**32)
 
 
@@ -57,7 +57,7 @@ def test_faults_are_numbered_in_order_and_begin_within_the_duration(seed: int, d
     times = [fault.begins for fault in faults]
     assert times == sorted(times)
     assert 0 <= times[0] <= OVERTIME * duration / 10
-    assert times[-1] < (OVERTIME * duration if duration < 1.5 * SECTION else (LONGER + 1) * duration)
+    assert times[-1] < (OVERTIME * duration if duration < 1.5 * SCHEDULE_LENGTH_NS else (LONGER + 1) * duration)
     assert all(fault.lasts > 0 for fault in faults)
 
 
@@ -74,7 +74,7 @@ def test_faults_of_one_family_do_not_overlap(seed: int) -> None:
         ends[fault.family] = over(fault)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @given(SEEDS)
 def test_there_are_quiet_gaps_between_episodes(seed: int) -> None:
     end, gaps = 0, 0
@@ -85,19 +85,19 @@ def test_there_are_quiet_gaps_between_episodes(seed: int) -> None:
     assert gaps >= len(faults) / 2 - 1
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_every_run_draws_other_families_and_all_parts_of_them_come_up() -> None:
     parts = Counter(
-        frozenset(fault.family for fault in draw(seed, duration=SECTION) if fault.family in CLASSIC)
+        frozenset(fault.family for fault in draw(seed, duration=SCHEDULE_LENGTH_NS) if fault.family in BASIC_FAULTS)
         for seed in range(1000)
     )
-    assert len(parts) == 2 ** len(CLASSIC) - 1
+    assert len(parts) == 2 ** len(BASIC_FAULTS) - 1
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_plans_grow_with_the_run_and_fill_it() -> None:
     """Patterns too, and each part of a long run has families of its own."""
-    duration = 30 * SECTION
+    duration = 30 * SCHEDULE_LENGTH_NS
     for seed in range(20):
         faults = draw(seed, model=EVERYTHING, duration=duration)
         in_each = Counter(fault.begins * 10 // duration for fault in faults)
@@ -108,11 +108,11 @@ def test_plans_grow_with_the_run_and_fill_it() -> None:
     assert [fault.unit for fault in leaders] == list(range(len(leaders)))
 
 
-@pytest.mark.slow
-@given(SEEDS, st.sampled_from([2 * SECOND, 3 * SECTION]))
+@pytest.mark.throttle
+@given(SEEDS, st.sampled_from([2 * SECOND, 3 * SCHEDULE_LENGTH_NS]))
 def test_every_fault_is_over_when_its_schedule_is(seed: int, duration: int) -> None:
     """So clients are served after it, however little they were before."""
-    expected = OVERTIME * duration if duration < SECTION else SECTION
+    expected = OVERTIME * duration if duration < SCHEDULE_LENGTH_NS else SCHEDULE_LENGTH_NS
     for fault in draw(seed, model=EVERYTHING, duration=duration):
         assert over(fault) <= (fault.begins // expected + 1) * expected
 
@@ -126,20 +126,20 @@ def test_faults_leave_out_the_time_that_a_system_asks_for(seed: int) -> None:
 def test_no_more_servers_are_to_stop_for_good_than_may() -> None:
     """What came after that would only be kills, of a system that has no server to spare any more."""
     crashes = [
-        sum(fault.family == "crash" for fault in draw(seed, "kill,crash", EVERYTHING, 5 * SECTION))
+        sum(fault.family == "crash" for fault in draw(seed, "kill,crash", EVERYTHING, 5 * SCHEDULE_LENGTH_NS))
         for seed in range(20)
     ]
     assert crashes == [1] * 20
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_fixed_families_are_all_used() -> None:
     for seed in range(50):
         assert {fault.family for fault in draw(seed, "partition,kill", duration=60 * SECOND)} == {"partition", "kill"}
 
 
 def test_about_a_third_waits_for_an_event() -> None:
-    faults = [fault for seed in range(500) for fault in draw(seed, "swarm", replace(MODEL, swarm=CLASSIC))]
+    faults = [fault for seed in range(500) for fault in draw(seed, "swarm", replace(MODEL, swarm=BASIC_FAULTS))]
     triggered = [fault for fault in faults if isinstance(fault.at, Trigger)]
     assert 0.3 < len(triggered) / len(faults) < 0.37
     assert all(fault.on != "trigger" for fault in faults if not isinstance(fault.at, Trigger))
@@ -172,7 +172,7 @@ def test_kills_and_pauses_meet_where_two_servers_may_be_away() -> None:
     assert any(second.begins < first.begins + first.lasts for first, second in itertools.pairwise(faults))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @given(SEEDS)
 def test_parameters_belong_to_their_families(seed: int) -> None:
     for fault in draw(seed, ",".join(allowed(EVERYTHING)), EVERYTHING):
@@ -180,11 +180,13 @@ def test_parameters_belong_to_their_families(seed: int) -> None:
         if fault.family == "links.hold":  # of all connections, with or without a pace
             assert (fault.rate, fault.delay, fault.jitter, len(fault.ends)) == (0, 0, 0, 2)
             continue
-        assert (0 < fault.rate <= 1) == (fault.family.startswith("messages.") or fault.family in AMOUNTS["rate"])
-        assert (fault.delay > 0) == (fault.family in AMOUNTS["delay"])
-        assert (fault.bandwidth > 0) == (fault.family in AMOUNTS["bandwidth"])
+        assert (0 < fault.rate <= 1) == (
+            fault.family.startswith("messages.") or fault.family in FAMILIES_BY_FIELD["rate"]
+        )
+        assert (fault.delay > 0) == (fault.family in FAMILIES_BY_FIELD["delay"])
+        assert (fault.bandwidth > 0) == (fault.family in FAMILIES_BY_FIELD["bandwidth"])
         assert 0 <= fault.jitter <= fault.delay
-        assert fault.jitter == 0 or fault.family in AMOUNTS["jitter"]
+        assert fault.jitter == 0 or fault.family in FAMILIES_BY_FIELD["jitter"]
 
 
 def test_shapes_that_need_more_servers_are_not_drawn() -> None:
@@ -244,7 +246,7 @@ def test_beyond_tolerance_draws_every_family() -> None:
             beyond_tolerance=True,
         )
     }
-    assert drawn == set(FAMILIES) - {"admin", *BY_NAME, *DEMANDS}, "nobody can say what to administer"
+    assert drawn == set(FAMILIES) - {"admin", *OPT_IN_FAULTS, *DEMANDS}, "nobody can say what to administer"
 
 
 def test_a_prefix_names_all_its_families() -> None:
@@ -307,7 +309,7 @@ def effect(fault: Fault, duration: int, source: random.Random) -> Effect | None:
     if start >= duration:
         return None
     unit = resolve(fault, CLUSTER, MODEL, source)
-    done = begin(unit, start)
+    done = new_effect(unit, start)
     lasts = min(fault.lasts, duration - start)
     for link in unit.grudge:
         messages = lasts // (TRAFFIC.get(link) or TRAFFIC.get((link[1], link[0])) or lasts + 1)
@@ -316,14 +318,14 @@ def effect(fault: Fault, duration: int, source: random.Random) -> Effect | None:
     return done
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_hardly_any_run_is_inert() -> None:
     silent = 0
     for seed in range(2000):
         faults = draw(seed)
         source = random.Random(seed)
         effects = [done for fault in faults if (done := effect(fault, 2 * SECOND, source)) is not None]
-        silent += inert(faults, effects)
+        silent += none_had_effect(faults, effects)
     assert silent < 0.01 * 2000
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.transactions import anomalies
-from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
+from splitbrain.checkers.transactions.levels import DEFINITIONS as LEVELS
 from splitbrain.histories.transactions.problems import NAMES
-from splitbrain.reports.counterexample.glossary import MEANINGS, OF_TRANSACTIONS, about
+from splitbrain.reports.counterexample.glossary import MEANINGS, TRANSACTION_MEANINGS, meaning_of
 
 ROOT = Path(__file__).parents[3]
 
@@ -29,20 +29,20 @@ def test_every_name_that_engines_and_models_give_has_a_meaning() -> None:
 def test_the_manual_says_the_same(name: str) -> None:
     meaning = MEANINGS[name]
     assert f"| {anomaly_name(name)} | {meaning} |" in (ROOT / "docs/reference/models.md").read_text()
-    assert about(name) == meaning
+    assert meaning_of(name) == meaning
 
 
 def test_names_of_somebody_elses_model_are_left_alone() -> None:
-    assert about("half a sandwich") == ""
+    assert meaning_of("half a sandwich") == ""
 
 
 def test_the_manual_says_the_same_of_transactions() -> None:
     text = (ROOT / "docs/reference/models.md").read_text()
-    for name, meaning in OF_TRANSACTIONS.items():
+    for name, meaning in TRANSACTION_MEANINGS.items():
         assert f"| {anomaly_name(name)} | {meaning} |" in text
-        assert about(name) == meaning
+        assert meaning_of(name) == meaning
     for level, promise in LEVELS.items():
         assert f"| `{level}` | {promise} |" in text
     names = {*NAMES.values(), *re.findall(r'"(G[\w-]+|PMP|cyclic versions|no order)', inspect.getsource(anomalies))}
-    assert all(about(name) for name in names if name != "value written twice")
-    assert about("G-single-realtime (stale read)") == about("G-single")
+    assert all(meaning_of(name) for name in names if name != "value written twice")
+    assert meaning_of("G-single-realtime (stale read)") == meaning_of("G-single")

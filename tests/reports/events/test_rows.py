@@ -4,8 +4,8 @@ import pytest
 from msgspec import UNSET, Struct, json
 
 from splitbrain.bench.campaign.output.terminal import fault_list
-from splitbrain.bench.runtimes.simulated.changes import changed, frozen
-from splitbrain.nemesis.effects import begin
+from splitbrain.bench.runtimes.simulated.changes import differences, snapshot_of
+from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.events.rows import Row, change_text, row_of
 from splitbrain.reports.events.schema import Change, Event, Message
@@ -53,15 +53,15 @@ def test_a_mutable_struct_in_a_state_is_copied():
         value: str
 
     entry = Entry("nothing")
-    before = frozen(entry, set())
+    before = snapshot_of(entry, set())
     entry.value = "a"
-    (change,) = changed((), before, frozen(entry, set()))
+    (change,) = differences((), before, snapshot_of(entry, set()))
     assert (change.path, change.before, change.after) == (("value",), "nothing", "a")
 
 
 def test_required_faults_distinguish_rejecting_partitions():
     faults = [Fault(unit=unit, family="partition", at=0, lasts=1, reject=bool(unit)) for unit in (0, 1)]
-    effects = tuple(begin(Unit(fault=fault, grudge=(("a", "b"),)), fault.unit * 10**6) for fault in faults)
+    effects = tuple(new_effect(Unit(fault=fault, grudge=(("a", "b"),)), fault.unit * 10**6) for fault in faults)
     assert faults_field(effects, 0).value == "partition at 0.0 ms, partition (rejecting) at 1.0 ms"
     assert fault_list(effects) == "partition, partition (rejecting)"
 

@@ -1,7 +1,7 @@
 """One name for each client."""
 
 from splitbrain.histories.operation import Operation
-from splitbrain.reports.formatting.clients import client_names, renamed
+from splitbrain.reports.formatting.clients import client_names, with_client_names
 
 
 def names(*pairs: tuple[int, str]) -> list[str]:
@@ -19,4 +19,4 @@ def test_servers_with_similar_names_are_not_taken_for_clients() -> None:
 
 
 def test_values_stay_as_they_are() -> None:
-    assert renamed('process 14 read "process 14"', {14: "c4"}) == 'c4 read "process 14"'
+    assert with_client_names('process 14 read "process 14"', {14: "c4"}) == 'c4 read "process 14"'

@@ -8,7 +8,7 @@ from samples.handmade import MS
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.formatting import fault_spans
-from splitbrain.reports.formatting.fault_spans import active, in_words, spans
+from splitbrain.reports.formatting.fault_spans import active, describe_span, spans
 from splitbrain.reports.formatting.times import TimeFormat
 
 
@@ -34,7 +34,7 @@ def test_heal_ends_what_is_active_and_nothing_else() -> None:
         ]
     )
     assert [span.stop for span in found] == [2 * MS, 5 * MS, None]
-    assert in_words(found[2], TimeFormat()) == "pause s1 (from 0.006 s on)"
+    assert describe_span(found[2], TimeFormat()) == "pause s1 (from 0.006 s on)"
 
 
 def test_a_stop_is_compared_only_with_what_is_active(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import Operation
-from splitbrain.reports.formatting.named_values import named_by
+from splitbrain.reports.formatting.named_values import operations_by_mentioned_value
 
 ORDERS = [Operation(process=0, f="order", key="shop", input=number, call=number, index=number) for number in range(30)]
 
@@ -19,4 +19,4 @@ ORDERS = [Operation(process=0, f="order", key="shop", input=number, call=number,
     ],
 )
 def test_values_are_found_and_other_numbers_are_not(output: str, values: list[str]) -> None:
-    assert named_by(output, ORDERS) == {value: [ORDERS[int(value)]] for value in values}
+    assert operations_by_mentioned_value(output, ORDERS) == {value: [ORDERS[int(value)]] for value in values}

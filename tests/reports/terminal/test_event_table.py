@@ -21,7 +21,7 @@ from splitbrain.reports.events.schema import (
     Window,
 )
 from splitbrain.reports.model.trace_summary import KeyEventRow, TraceSummary
-from splitbrain.reports.terminal.event_table import story_text
+from splitbrain.reports.terminal.event_table import summary_text
 from splitbrain.reports.trace.summarize import summarize_trace
 
 NOW = 5_000_000
@@ -90,7 +90,7 @@ def test_essential_rows_are_never_omitted_and_minor_rows_need_verbose_output():
 def test_a_field_is_whole_or_absent_at_every_width(values, width):
     fields = {f"field{number}": value for number, value in enumerate(values)}
     delivery = event("deliver", sender="s2", message=Message("Copy", fields), previous_role="idle", role="backup")
-    text = "\n".join(story_text(story(delivery), 0, width))
+    text = "\n".join(summary_text(story(delivery), 0, width))
     shown = {word for word in text.split() if word.startswith("f")}
     assert shown <= {f"{name}={value}" for name, value in fields.items()}
     assert "idle → backup" in text
@@ -99,7 +99,7 @@ def test_a_field_is_whole_or_absent_at_every_width(values, width):
 @given(st.text(), st.text(), st.integers(40, 120))
 def test_a_row_fits_its_width_and_cannot_steer_a_terminal(data, value, width):
     changes = (Change(("memory", ".x"), "set", after=value),)
-    lines = story_text(story(event("deliver", sender="c0", message=Message(data=data), changes=changes)), 0, width)
+    lines = summary_text(story(event("deliver", sender="c0", message=Message(data=data), changes=changes)), 0, width)
     assert all(len(line) <= width and line.isprintable() for line in lines)
 
 

@@ -180,6 +180,6 @@ def test_the_read_whose_thread_stood_is_shown_although_no_evidence_has_it() -> N
     reads = [(1, "read", None, 1, "ok", 10, 41), (0, "read", None, 1, "ok", 50, 51)]
     history = build([writes[0], reads[0], writes[1], reads[1]], nemesis=during("stall", 11, 40, "n1"))
     run = CheckedRun(record(findings=()), history, [judge(history, "stale read", [0, 2, 3])])
-    faults = injected_faults(history, [Effect(unit=0, family="stall")], blamed=[0])
+    faults = injected_faults(history, [Effect(unit=0, family="stall")], localized_ids=[0])
     trace = trace_of_programs(ExternalTimeline(run, faults), {}, is_application=False).trace
     assert [each.operation for each in trace.key_events] == [0, 0, 1, None, 2, 2, None, 1, 3, 3]

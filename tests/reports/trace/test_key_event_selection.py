@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from samples.handmade import MS, build, judge, record
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.findings import about
+from splitbrain.checkers.findings import anomaly_details
 from splitbrain.checkers.linearizability.checker import linearizable
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.reports.events.schema import ESSENTIAL, IMPORTANT, Call, Change, Event, Message, Node, Trace
@@ -73,5 +73,5 @@ def test_an_external_trace_has_an_expected_write_that_is_still_pending():
 def test_a_checkers_reason_is_not_cut_at_a_semicolon():
     history = build([(0, "read", None, 1, "ok", 0, 1)])
     reason = "the order is correct; the total is not"
-    verdict = Verdict("totals", Validity.INVALID, reason, details=about("wrong total", history.operations[0]))
+    verdict = Verdict("totals", Validity.INVALID, reason, details=anomaly_details("wrong total", history.operations[0]))
     assert reason in CheckedRun(record(findings=()), history, [verdict]).violation.sentence

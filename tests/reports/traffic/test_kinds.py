@@ -26,8 +26,8 @@ def test_kinds_have_no_values_and_a_commit_is_named_after_its_write() -> None:
 def test_a_poll_does_not_crowd_out_a_rare_request() -> None:
     kinds, link, random = RequestKinds(), ("api1", "db1"), Random(1)
     for name in ["poll"] * 1000 + ["pay"] * 3:
-        kinds.see(InFlightMessage(name), link)
-    kinds.see(InFlightMessage("spared"), ("api1", "bank1"))
+        kinds.record(InFlightMessage(name), link)
+    kinds.record(InFlightMessage("spared"), ("api1", "bank1"))
     chosen = [kinds.choose(Fault(family="requests.loss", at=0, lasts="1s"), [link], random) for _ in range(2000)]
     assert {*chosen} == {"poll", "pay"}
     assert 990 < chosen.count("pay") < 1010

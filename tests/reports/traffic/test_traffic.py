@@ -8,9 +8,9 @@ import pytest
 from samples.handmade import MS, build
 
 from splitbrain.reports.traffic.observations import FileCall, Traffic
-from splitbrain.reports.traffic.payloads import as_integers, shown
+from splitbrain.reports.traffic.payloads import as_integers, format_payload
 from splitbrain.reports.traffic.transfer import Transfer
-from splitbrain.reports.traffic.value_flow import Follower
+from splitbrain.reports.traffic.value_flow import ValueTracker
 
 
 def sent(src: str, dst: str, time: int, data: bytes, takes: int = 0) -> Transfer:
@@ -26,7 +26,7 @@ def trail(traffic: Traffic, value: int | str = 157, kills: tuple[int, ...] = ())
     (write,) = build([(0, "write", value, None, "ok", 10, 20)]).operations
     killed = {"n1": [each * MS for each in kills], "n2": [], "n3": []}
     traffic = traffic._replace(transfers=[sent("c0", "n1", 10, b"put 157"), *traffic.transfers])
-    found = Follower(traffic, killed, 100 * MS).follow(write, "c0")
+    found = ValueTracker(traffic, killed, 100 * MS).follow(write, "c0")
     return () if found is None else found[0].lines
 
 
@@ -39,7 +39,7 @@ def trail(traffic: Traffic, value: int | str = 157, kills: tuple[int, ...] = ())
     ],
 )
 def test_a_payload_is_text_or_hex(data: bytes, text: str) -> None:
-    assert shown(data, 30) == text
+    assert format_payload(data, 30) == text
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,7 @@ def test_a_struct_of_small_numbers_is_shown_as_integers(data: bytes, text: str) 
 
 def test_a_long_payload_shows_the_place_of_the_value() -> None:
     for place in range(200):
-        assert "157" in shown(b"." * place + b"157" + b"." * (200 - place), 60, place)
+        assert "157" in format_payload(b"." * place + b"157" + b"." * (200 - place), 60, place)
         assert str(place) in as_integers(struct.pack("<200i", *range(200)), 150, 4 * place).split()
 
 
@@ -65,8 +65,8 @@ def test_short_text_can_be_read_back_and_cannot_steer_a_terminal() -> None:
     random = Random(1)
     for _ in range(200):
         data = b"plain text, and more of it `" + random.randbytes(3)
-        assert shown(data, 100).isprintable()
-        assert codecs.decode(shown(data, 100), "unicode_escape").encode("latin-1") == data
+        assert format_payload(data, 100).isprintable()
+        assert codecs.decode(format_payload(data, 100), "unicode_escape").encode("latin-1") == data
 
 
 def test_a_trail_says_where_the_value_went_and_where_it_did_not() -> None:

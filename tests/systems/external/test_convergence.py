@@ -18,7 +18,7 @@ def test_a_replica_may_lag_for_the_whole_timeout(monkeypatch, lag, sentence):
     waits = []
     monkeypatch.setattr(declare, "time", SimpleNamespace(monotonic=lambda: sum(waits), sleep=waits.append))
     sites = Site("n1", {"n1": "", "n2": ""}, Path(), {}, {}, dial, 30.0).servers()
-    assert declare.unequal(sites, lambda site: site.first or sum(waits) > lag) == sentence
+    assert declare.describe_divergence(sites, lambda site: site.first or sum(waits) > lag) == sentence
 
 
 @pytest.mark.parametrize(("messages", "differ"), [(9, False), (8, True)])

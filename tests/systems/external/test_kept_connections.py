@@ -6,7 +6,7 @@ import pytest
 
 from splitbrain.systems.database import Site, dial
 from splitbrain.systems.external import kept_connections
-from splitbrain.systems.external.kept_connections import ask_kept
+from splitbrain.systems.external.kept_connections import query_on_cached_connection
 
 SITE = Site("n1", {"n1": "127.0.0.1"}, Path("n1"), {}, {}, dial, timeout=1.0)
 
@@ -31,7 +31,7 @@ def new_worker(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def look(port: int = 7000) -> Connection:
-    return ask_kept(SITE, port, Connection, Connection.ask)
+    return query_on_cached_connection(SITE, port, Connection, Connection.ask)
 
 
 def test_each_port_keeps_its_connection() -> None:

@@ -13,7 +13,7 @@ from nats.js.errors import APIError
 
 from splitbrain import Invocation, Site
 from splitbrain.systems.database import Refused, Unknown, dial
-from splitbrain.systems.external.nats.connection import LARGE, Bucket
+from splitbrain.systems.external.nats.connection import LARGE_VALUE_BYTES, Bucket
 
 HOST, PORT = own_address(21), 17000
 
@@ -58,7 +58,7 @@ def test_large_values_are_read_back_and_cannot_be_compressed(site: Site) -> None
         assert bucket.invoke(op("cas", (7, 8))) is True
         assert bucket.invoke(op("read")) == 8
         stored = bucket.run(bucket.streams.get_last_msg(bucket.stream, "$KV.bench.register.x"))
-    assert len(zlib.compress(stored.data or b"")) > LARGE
+    assert len(zlib.compress(stored.data or b"")) > LARGE_VALUE_BYTES
 
 
 def test_other_errors_of_jetstream_say_nothing_certain(site: Site) -> None:

@@ -10,7 +10,7 @@ from canned import Canned
 
 from splitbrain import Invocation
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.ovsdb import CLIENTS, Session
+from splitbrain.systems.external.ovsdb import CLIENT_PORT, Session
 
 Make = Callable[..., tuple[Session, Canned]]
 LATE = {"error": "timed out", "details": '"where" clause test failed'}
@@ -37,7 +37,7 @@ def session() -> Iterator[Make]:
         def make(*results: list[Any]) -> tuple[Session, Canned]:
             said = (json.dumps({"id": number, "result": result}) for number, result in enumerate(results, 1))
             answers = iter(["".join(said).encode()])
-            server = stack.enter_context(Canned(**{f"port{CLIENTS}": answers}))
+            server = stack.enter_context(Canned(**{f"port{CLIENT_PORT}": answers}))
             return stack.enter_context(closing(Session(server.site({})))), server
 
         yield make

@@ -9,9 +9,9 @@ import pytest
 
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.runtimes.adapters.programs import find
-from splitbrain.bench.runtimes.processes.workspace import marked
+from splitbrain.bench.runtimes.processes.workspace import marked_pids
 from splitbrain.errors import UsageError
-from splitbrain.systems.external.commands import unprivileged
+from splitbrain.systems.external.commands import unprivileged_prefix
 from splitbrain.systems.external.postgres.server import Postgres
 from splitbrain.systems.temporary import root
 
@@ -21,13 +21,13 @@ def installed() -> None:
     """Skip where the programs are missing, or may not run."""
     try:
         find(Postgres.programs, {})
-        unprivileged()
+        unprivileged_prefix()
     except UsageError as error:
         pytest.skip(str(error))
 
 
 @pytest.mark.usefixtures("installed")
-@pytest.mark.parametrize("workload", ["bank", pytest.param("ranges", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("workload", ["bank", pytest.param("ranges", marks=pytest.mark.throttle)])
 def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path: Path) -> None:
     arguments = [
         "run",
@@ -44,10 +44,10 @@ def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path:
         "1",
     ]
     assert run([*arguments, "--runs-dir", str(tmp_path)]) == 0
-    assert not list(marked(f"{root()}/{os.getpid()}-"))
+    assert not list(marked_pids(f"{root()}/{os.getpid()}-"))
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.usefixtures("installed")
 def test_an_ordinary_user_runs_it(tmp_path: Path) -> None:
     """Such a user is root in the namespaces of the run, and PostgreSQL refuses root."""

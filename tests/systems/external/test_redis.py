@@ -17,9 +17,9 @@ from compose_project import own_address, until
 from splitbrain import Invocation, Site
 from splitbrain.systems.database import Refused, Unknown, dial
 from splitbrain.systems.external.redis import server
-from splitbrain.systems.external.redis.connection import Client, ask_once
-from splitbrain.systems.external.redis.link import link
-from splitbrain.systems.external.redis.server import Redis, _id
+from splitbrain.systems.external.redis.connection import Client, call_on_new_connection
+from splitbrain.systems.external.redis.link import open_driver
+from splitbrain.systems.external.redis.server import Redis, _sentinel_id
 
 HOST, PORT = own_address(22), 17000
 
@@ -116,15 +116,15 @@ def test_servers_know_each_other_before_they_start(tmp_path: Path) -> None:
     server, sentinel = (tmp_path / "redis.conf").read_text(), (tmp_path / "sentinel.conf").read_text()
     assert "replicaof" not in server
     assert "min-replicas-to-write 1\n" in server
-    assert f"sentinel known-sentinel splitbrain 127.0.0.3 26379 {_id(site.others[1])}\n" in sentinel
+    assert f"sentinel known-sentinel splitbrain 127.0.0.3 26379 {_sentinel_id(site.others[1])}\n" in sentinel
     assert sentinel.count("known-replica") == 2
 
 
 def compared(monkeypatch: pytest.MonkeyPatch, *links: Scripted) -> str:
     """The differences of three servers, of which the first is the primary."""
     left = list(links)
-    monkeypatch.setattr(server, "link", lambda site, port: left.pop(0))
-    monkeypatch.setattr(server, "_look", lambda *_: ["master"])
+    monkeypatch.setattr(server, "open_driver", lambda site, port: left.pop(0))
+    monkeypatch.setattr(server, "_call", lambda *_: ["master"])
     return Redis().differences(replace(Canned().site({}), keys=["x"]).servers())
 
 
@@ -166,7 +166,7 @@ def site(installed: Callable[[str], dict[str, str]], tmp_path: Path) -> Iterator
 
     def answers() -> bool:
         with suppress(OSError):
-            return bool(ask_once(site, PORT, "ping"))
+            return bool(call_on_new_connection(site, PORT, "ping"))
         return False
 
     site = Site("n1", {"n1": HOST}, tmp_path, {}, {}, lossy, 30.0, ports={"n1": PORT})
@@ -180,7 +180,7 @@ def site(installed: Callable[[str], dict[str, str]], tmp_path: Path) -> Iterator
 
 @pytest.mark.servers
 def test_a_strict_driver_sends_a_command_once(site: Site) -> None:
-    with closing(Client(site, link)) as asked, pytest.raises(Unknown):
+    with closing(Client(site, open_driver)) as asked, pytest.raises(Unknown):
         asked.invoke(op("cas", (None, 1)))
 
 
@@ -188,11 +188,11 @@ def test_a_strict_driver_sends_a_command_once(site: Site) -> None:
 def test_an_error_after_a_retry_is_no_refusal(site: Site) -> None:
     def refusing_later(host: str, port: int, timeout: float) -> socket.socket:
         """The server takes no more writes once the driver connects again."""
-        if ask_once(site, PORT, "exists", "elements"):
-            ask_once(site, PORT, "config_set", "min-replicas-to-write", 1)
+        if call_on_new_connection(site, PORT, "exists", "elements"):
+            call_on_new_connection(site, PORT, "config_set", "min-replicas-to-write", 1)
         return site.dial(host, port, timeout)
 
-    with closing(Client(replace(site, dial=refusing_later), lambda site: link(site, strict=False))) as asked:
+    with closing(Client(replace(site, dial=refusing_later), lambda site: open_driver(site, strict=False))) as asked:
         with pytest.raises(Unknown, match="after a retry"):
             asked.invoke(op("add", 1, None))
         assert asked.invoke(op("read", None, None)) == (1,)
@@ -202,6 +202,6 @@ def test_an_error_after_a_retry_is_no_refusal(site: Site) -> None:
 
 @pytest.mark.servers
 def test_with_its_defaults_the_driver_sends_it_again_and_denies_what_it_has_done(site: Site) -> None:
-    with closing(Client(site, lambda site: link(site, strict=False))) as asked:
+    with closing(Client(site, lambda site: open_driver(site, strict=False))) as asked:
         assert asked.invoke(op("cas", (None, 1))) is False
         assert asked.invoke(op("read")) == 1

@@ -15,16 +15,16 @@ import pytest
 from compose_project import own_address, until
 
 from splitbrain import Invocation, Site, Test, UsageError, Value, run
-from splitbrain.bench.runtimes.processes.server_processes import Processes
+from splitbrain.bench.runtimes.processes.server_processes import ServerProcesses
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.commands import unprivileged
+from splitbrain.systems.external.commands import unprivileged_prefix
 from splitbrain.systems.external.etcd import connection as etcd
 from splitbrain.systems.external.galera import session as galera
 from splitbrain.systems.external.nats import connection as nats
 from splitbrain.systems.external.postgres import session as postgres
 from splitbrain.systems.external.rabbitmq.channel import Channel, Closed
-from splitbrain.systems.external.redis.link import link
+from splitbrain.systems.external.redis.link import open_driver
 from splitbrain.systems.external.zookeeper import session as zookeeper
 from splitbrain.systems.running.clients import client_named, sites_of
 from splitbrain.systems.running.description import cluster_of
@@ -48,7 +48,7 @@ def etcd_keys(site: Site) -> object:
 
 
 def redis_keys(site: Site, database: int = 3) -> object:
-    with closing(link(site, password=PASSWORD, db=database)) as opened:
+    with closing(open_driver(site, password=PASSWORD, db=database)) as opened:
         return opened.keys()
 
 
@@ -177,11 +177,11 @@ SERVERS = {
 @pytest.fixture
 def process(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, installed: Callable[[str], dict[str, str]]
-) -> Iterator[Processes]:
+) -> Iterator[ServerProcesses]:
     programs = installed(client_named(kind).system.name)
     variables = {"HOST": HOST, "PORT": str(PORT), "PASSWORD": PASSWORD, "PYTHON": sys.executable}
     try:
-        variables["AS"] = shlex.join(unprivileged())
+        variables["AS"] = shlex.join(unprivileged_prefix())
     except UsageError as error:
         pytest.skip(str(error))
     if not (shutil.which("openssl") and shutil.which("curl")):
@@ -192,7 +192,7 @@ def process(
     )
     subprocess.run(make.split(), check=True, capture_output=True)
     script = SERVERS[kind].script.format(**{name.removesuffix(".jar"): path for name, path in programs.items()})
-    processes = Processes(f"{tmp_path}/", tmp_path / "log")
+    processes = ServerProcesses(f"{tmp_path}/", tmp_path / "log")
     processes.start([["sh", "-c", script]], variables, tmp_path)
     yield processes
     processes.kill()
@@ -205,15 +205,15 @@ def invoke(kind: str, site: Site, f: str, value: Value = None) -> Value:
 
 
 @pytest.mark.parametrize("kind", SERVERS)
-def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processes) -> None:
+def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: ServerProcesses) -> None:
     server = SERVERS[kind]
     url = server.url.format(f"{quote(PASSWORD, safe='')}@{HOST}:{PORT}") + "?ca=cert&cert=cert&key=key"
     (team,) = sites_of(cluster_of(url), "team", 30.0, {})
 
     def is_set_up() -> bool:
-        if process.ended is not None and "tls-port" in Path("log").read_text():
+        if process.exit_code is not None and "tls-port" in Path("log").read_text():
             pytest.skip("this Redis was built without TLS")
-        assert process.ended is None, Path("log").read_text()
+        assert process.exit_code is None, Path("log").read_text()
         with suppress(OSError, Refused, Unknown):
             client_named(kind).set_up(team)
             return True
@@ -243,7 +243,7 @@ def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processe
 
 
 @pytest.mark.parametrize("kind", ["mariadb"])
-def test_the_defaults_of_a_server_do_not_decide_the_verdict(kind: str, process: Processes) -> None:
+def test_the_defaults_of_a_server_do_not_decide_the_verdict(kind: str, process: ServerProcesses) -> None:
     """The server reads uncommitted data, chains transactions, and makes tables that have none."""
     url = SERVERS[kind].url.format(f"{quote(PASSWORD, safe='')}@{HOST}:{PORT}") + "?ca=cert&cert=cert&key=key"
     (site,) = sites_of(cluster_of(url), "team", 30.0, {})

@@ -6,7 +6,7 @@ import pytest
 from clusters.cluster import Cluster
 from samples.handmade import build
 
-from splitbrain.bench.workloads.snapshot import ConsistentCut, mistake
+from splitbrain.bench.workloads.snapshot import ConsistentCut, find_inconsistency
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation, Value
@@ -43,7 +43,7 @@ def test_every_picture_has_all_tokens_and_is_consistent(topology: str, at_once: 
         for output in taken(made, at_once):
             assert isinstance(output, tuple)
             assert len(output) == len(TOPOLOGIES[topology])
-            assert mistake(picture(output)) == ("", "")
+            assert find_inconsistency(picture(output)) == ("", "")
 
 
 def test_tokens_are_on_their_way_in_some_pictures() -> None:
@@ -63,7 +63,7 @@ def _on_the_way(part: tuple[Value, ...]) -> bool:
 def test_without_order_the_pictures_are_wrong() -> None:
     unordered = dataclasses.replace(system, fault_model=dataclasses.replace(system.fault_model, fifo=False))
     made = Cluster(unordered)
-    assert any(mistake(picture(output))[1] for _ in range(30) for output in taken(made, 2))
+    assert any(find_inconsistency(picture(output))[1] for _ in range(30) for output in taken(made, 2))
 
 
 def test_a_paused_node_holds_a_snapshot_up_and_does_not_spoil_it() -> None:
@@ -74,17 +74,17 @@ def test_a_paused_node_holds_a_snapshot_up_and_does_not_spoil_it() -> None:
     assert operation not in made.answers
     made.undo(unit)
     made.run(1_000)
-    assert mistake(picture(made.answers[operation].output)) == ("", "")
+    assert find_inconsistency(picture(made.answers[operation].output)) == ("", "")
 
 
 def test_the_checker_counts_tokens_and_messages() -> None:
     one: Value = ("s1", 10, (("s2", 1),), (("s2", 0),), (("s2", ()),))
     two: Value = ("s2", 7, (("s1", 0),), (("s1", 0),), (("s1", (3,)),))
-    assert mistake(picture((one, two))) == ("", "")
+    assert find_inconsistency(picture((one, two))) == ("", "")
     lost: Value = ("s2", 7, (("s1", 0),), (("s1", 1),), (("s1", ()),))
-    assert mistake(picture((one, lost))) == ("tokens lost", "has 17 tokens, expected 20")
+    assert find_inconsistency(picture((one, lost))) == ("tokens lost", "has 17 tokens, expected 20")
     from_nowhere: Value = ("s2", 7, (("s1", 0),), (("s1", 1),), (("s1", (3,)),))
-    anomaly, sentence = mistake(picture((one, from_nowhere)))
+    anomaly, sentence = find_inconsistency(picture((one, from_nowhere)))
     assert anomaly == "message never sent"
     assert "has 2 messages from s1 to s2 received or in flight, but 1 sent" in sentence
     history = build([(0, "snapshot", None, (one, lost), "ok", 0, 1)])

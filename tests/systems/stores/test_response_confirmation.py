@@ -26,9 +26,9 @@ from splitbrain import (
     linearizable,
 )
 from splitbrain.bench.checking.finished_run import FinishedRun
-from splitbrain.bench.checking.responses.ambiguities import about_reads
+from splitbrain.bench.checking.responses.ambiguities import describe_unrecognized_reads
 from splitbrain.bench.checking.responses.confirmation import contested_guesses, unconfirmed_guesses
-from splitbrain.bench.checking.responses.review import reviewed
+from splitbrain.bench.checking.responses.review import review_responses
 from splitbrain.bench.checking.responses.suggestions import pattern_for
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.protocol import TcpProtocol
@@ -72,8 +72,8 @@ def test_a_write_that_was_retried_after_an_ambiguous_rejection_may_be_applied_tw
     request = {"operation": 0, "kind": "append", "key": "x", "server": "n1", "request": "append x 7_", "value": "7_"}
     rejection = Exchange(text="OK follower", meaning="not_leader", certainty="ambiguous", **request)
     played = FinishedRun(history, SimpleNamespace(exchanges=[rejection]), (), None)
-    revised = reviewed(played, Test("raft", seed=1), [linearizable(kv())], Budget())
-    assert revised.question.exchange == rejection
+    revised = review_responses(played, Test("raft", seed=1), [linearizable(kv())], Budget())
+    assert revised.ambiguous_response.exchange == rejection
     assert check(history, "kv").grade == "invalid" != check(revised.history, "kv").grade
 
 
@@ -86,7 +86,7 @@ def test_a_mismatch_is_confirmed_by_a_comparison_that_had_to_fail() -> None:
     assert unconfirmed_guesses(history_of(steps), exchanges) == [exchanges[1]]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("style", TCP_STYLES)
 def test_a_declined_request_is_never_confirmed(style: str, share: float) -> None:
     adapter = declared(style, "correct", 0).database
@@ -145,8 +145,8 @@ def test_an_error_is_not_confirmed_by_being_the_majority(error: str, is_blamed: 
         exchanges.append(write_with(text, value, len(steps)))
         steps += [("put", "x", str(value), None, "ok"), ("get", "x", None, str(stored), "ok")]
     played = FinishedRun(history_of(steps), SimpleNamespace(exchanges=exchanges), (), None)
-    revised = reviewed(played, Test("raft", seed=1), [linearizable(kv())], Budget())
-    assert (check(revised.history, "kv").grade == "invalid") == is_blamed == (revised.question is None)
+    revised = review_responses(played, Test("raft", seed=1), [linearizable(kv())], Budget())
+    assert (check(revised.history, "kv").grade == "invalid") == is_blamed == (revised.ambiguous_response is None)
 
 
 @pytest.mark.parametrize(
@@ -170,7 +170,7 @@ def test_advice_about_a_read_keeps_the_existing_declaration() -> None:
     request = {"operation": 0, "kind": "read", "key": "x", "server": "n1", "request": "", "status": 200}
     texts = {"missing": '{"code":4}', "value": '{"v":"7"}', "unrecognized": '{"v":""}'}
     exchanges = [Exchange(text=text, meaning=meaning, **request) for meaning, text in texts.items()]
-    sentence = about_reads(exchanges[-1:], exchanges).sentence
+    sentence = describe_unrecognized_reads(exchanges[-1:], exchanges).sentence
     assert "to `missing`" in sentence
     assert 'value="{value}"' not in sentence
 

@@ -12,7 +12,7 @@ from splitbrain import Group, Http, Lines, Redis, Test, UsageError, store
 from splitbrain.bench.definition.user_files import hashes
 from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.systems.stores.adapter import is_sans_io
-from splitbrain.systems.stores.command import words_of
+from splitbrain.systems.stores.command import split_command
 
 
 def adapter(command: Any = "kvd", **more: Any) -> Any:
@@ -70,7 +70,7 @@ def test_files_and_environment(tmp_path: Path) -> None:
 def test_scripts_are_found_next_to_the_declaration_but_data_is_not(tmp_path: Path) -> None:
     (tmp_path / "kv.js").touch()
     (tmp_path / "kv.db").touch()
-    assert words_of("node kv.js kv.db", tmp_path) == ["node", str(tmp_path / "kv.js"), "kv.db"]
+    assert split_command("node kv.js kv.db", tmp_path) == ["node", str(tmp_path / "kv.js"), "kv.db"]
 
 
 def test_a_program_on_the_path_does_not_replace_a_missing_local_one() -> None:

@@ -16,7 +16,7 @@ from splitbrain import SECOND, Fault, RunResult, System, UsageError, check, run,
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 
-pytestmark = [needs_tracer, pytest.mark.slow]
+pytestmark = [needs_tracer, pytest.mark.throttle]
 
 RESTART = Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND // 2)
 FAULT_FREE: dict[str, Any] = {"faults": "none", "operations": 60, "trials": False}
@@ -73,7 +73,7 @@ def test_a_campaign_does_not_allow_for_an_unrecognized_read(named: Name) -> None
     tally.add(
         ResultRow(number=20, seed=20, grade=record.grade, doubts=record.doubts, reason_code=record.reason_code, **test)
     )
-    assert [group.is_inconclusive for group in tally.groups.values()] == [False]
+    assert [group.is_inconclusive for group in tally.buckets.values()] == [False]
 
 
 def test_the_warm_up_waits_for_a_store_with_stale_reads(named: Name) -> None:

@@ -17,11 +17,11 @@ import struct
 import sys
 import time
 
-IPV4 = 0x0800
-ALL = 0x0003
+ETH_P_IP = 0x0800
+ETH_P_ALL = 0x0003
 """Only a socket for all protocols sees packets before the rules do."""
-CHECKSUM_AT = {socket.IPPROTO_TCP: 16, socket.IPPROTO_UDP: 6}
-BUFFER = 8 << 20
+CHECKSUM_OFFSETS = {socket.IPPROTO_TCP: 16, socket.IPPROTO_UDP: 6}
+RECEIVE_BUFFER_BYTES = 8 << 20
 SO_RCVBUFFORCE = 33
 SOURCE_ADDRESS = slice(12, 16)
 DESTINATION_ADDRESS = slice(16, 20)
@@ -29,9 +29,9 @@ DESTINATION_ADDRESS = slice(16, 20)
 
 def begin(name: str, delay: float, jitter: float, sources: "set[bytes]") -> None:
     """Start capturing, fork the background process, and return. Delayed packets keep their order."""
-    tap = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ALL))
+    tap = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_ALL))
     with contextlib.suppress(OSError):
-        tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER)
+        tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER_BYTES)
     sender = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
     control = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     control.bind(f"\0{name}")
@@ -47,7 +47,7 @@ def begin(name: str, delay: float, jitter: float, sources: "set[bytes]") -> None
         is_stopping = control in ready
         if tap in ready:
             packet, (interface, protocol, *_) = tap.recvfrom(1 << 16)
-            if protocol == IPV4 and interface != "lo" and packet[SOURCE_ADDRESS] in sources:
+            if protocol == ETH_P_IP and interface != "lo" and packet[SOURCE_ADDRESS] in sources:
                 waiting.append((time.monotonic() + delay + random.uniform(-jitter, jitter), packet))
         while waiting and (is_stopping or waiting[0][0] <= time.monotonic()):
             packet = with_checksum(waiting.popleft()[1])
@@ -68,11 +68,11 @@ def with_checksum(packet: bytes) -> bytes:
     total_length = int.from_bytes(packet[2:4], "big")
     is_fragment = int.from_bytes(packet[6:8], "big") & 0x3FFF
     protocol = packet[9]
-    if protocol not in CHECKSUM_AT or is_fragment:
+    if protocol not in CHECKSUM_OFFSETS or is_fragment:
         return packet
 
     packet = packet[:total_length]
-    offset = header_length + CHECKSUM_AT[protocol]
+    offset = header_length + CHECKSUM_OFFSETS[protocol]
     before, after = packet[:offset], packet[offset + 2 :]
     addresses = packet[SOURCE_ADDRESS] + packet[DESTINATION_ADDRESS]
     pseudo_header = addresses + struct.pack("!HH", protocol, len(packet) - header_length)

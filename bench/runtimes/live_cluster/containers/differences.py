@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import msgspec
 
 
-class State(msgspec.Struct, frozen=True, kw_only=True):
+class ContainerState(msgspec.Struct, frozen=True, kw_only=True):
     """A container at one time. `addresses` include published ports. `rules` is None if they cannot be seen.
 
     A pause or a start leaves a container's `health` stale until its next check. It `fails` only if a check has failed.
@@ -26,7 +26,9 @@ class Difference(msgspec.Struct, frozen=True):
     is_fault: bool = False
 
 
-def differences_of(name: str, before: State, after: State, *, is_server: bool) -> Iterator[Difference]:
+def differences_of(
+    name: str, before: ContainerState, after: ContainerState, *, is_server: bool
+) -> Iterator[Difference]:
     """Yield one container's differences. Status and health changes are faults only for a server, not for a job."""
     if after.status != before.status:
         yield Difference(f"{name} is {after.status}, but was {before.status}", is_server and after.status != "running")
@@ -46,6 +48,6 @@ def differences_of(name: str, before: State, after: State, *, is_server: bool) -
         yield from (Difference(f"{name} has lost the rule {rule}") for rule in before.rules if rule not in after.rules)
 
 
-def is_less_healthy(before: State, after: State) -> bool:
+def is_less_healthy(before: ContainerState, after: ContainerState) -> bool:
     """Whether a container that was healthy runs, and is not healthy."""
     return before.health == "healthy" and after.status == "running" and after.health not in ("healthy", "")

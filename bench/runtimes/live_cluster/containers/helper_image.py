@@ -14,36 +14,36 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.systems.running.engine import Engine, output_of
 
-NAME: Final = "splitbrain-helper"
+IMAGE_NAME: Final = "splitbrain-helper"
 """A user's image with this name is preferred. The image that Splitbrain builds has a hash as its tag."""
-ADVICE: Final = f"printf 'FROM alpine\\nRUN apk add nftables python3' | docker build -t {NAME} -"
-PYTHON: Final = ("-I", "-S", "-X", "utf8")
+BUILD_COMMAND: Final = f"printf 'FROM alpine\\nRUN apk add nftables python3' | docker build -t {IMAGE_NAME} -"
+PYTHON_OPTIONS: Final = ("-I", "-S", "-X", "utf8")
 """The options with which Python needs few files."""
-_MODULES: Final = """
+_LIST_MODULES_SCRIPT: Final = """
 import collections, contextlib, encodings.ascii, os, queue, random, select, signal, socket, struct, sys, threading
 print(*filter(None, (getattr(module, "__file__", "") for module in sys.modules.values())), sep="\\n")
 """
 """Prints the files of the modules that delay_line.py and relay.py need."""
-_MACHINES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
+_DOCKER_ARCHITECTURES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def helper_image(engine: Engine, *, with_nft: bool) -> str:
     """Return the helper image's name, building the image if needed. Raises UsageError if that is impossible."""
-    if engine.ask("images", "--quiet", f"{NAME}:latest"):
-        return NAME
+    if engine.ask("images", "--quiet", f"{IMAGE_NAME}:latest"):
+        return IMAGE_NAME
     nft = system_program("nft")
     machine = os.uname().machine
-    is_compatible = sys.platform == "linux" and engine.architecture() in (machine, _MACHINES.get(machine))
+    is_compatible = sys.platform == "linux" and engine.architecture() in (machine, _DOCKER_ARCHITECTURES.get(machine))
     if not is_compatible or (with_nft and not nft):
         either = "install nftables, or " if sys.platform == "linux" and not nft else ""
-        raise UsageError(f"a helper container is needed: {either}build its image with `{ADVICE}`")
+        raise UsageError(f"a helper container is needed: {either}build its image with `{BUILD_COMMAND}`")
 
     programs = {"python3": os.path.realpath(sys.executable)}
     if nft:
         programs["nft"] = nft
-    modules = output_of((programs["python3"], *PYTHON, "-c", _MODULES)).decode().splitlines()
+    modules = output_of((programs["python3"], *PYTHON_OPTIONS, "-c", _LIST_MODULES_SCRIPT)).decode().splitlines()
     versions = [(path, os.stat(path).st_mtime) for path in (*programs.values(), *modules)]
-    name = f"{NAME}:{hashlib.sha256(repr(versions).encode()).hexdigest()[:12]}"
+    name = f"{IMAGE_NAME}:{hashlib.sha256(repr(versions).encode()).hexdigest()[:12]}"
     if not engine.ask("images", "--quiet", name):
         import_programs(engine, name, programs, modules)
     return name

@@ -16,23 +16,23 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.running.engine import SHELL, Container, Engine
 
-from ..cleanup_client import GuardianLine
+from ..cleanup_client import GuardianClient
 from ..undo_log import UndoableCommand
 from . import delay_line
-from .helper_image import PYTHON, helper_image, system_program
-from .namespaces import beside, namespace, nsenter
-from .rules import dropping, outnumbered, removal
+from .helper_image import PYTHON_OPTIONS, helper_image, system_program
+from .namespaces import helper_options, namespace, nsenter
+from .rules import drop_table, minority_nodes, removal
 
-IDLE: Final = "import signal; signal.pause()"
+IDLE_SCRIPT: Final = "import signal; signal.pause()"
 
 
-class Links:
+class ContainerLinks:
     """The links of a cluster in containers, for the run with this name. Methods raise UsageError."""
 
-    def __init__(self, cluster: RunningCluster, run: str, guardian: GuardianLine) -> None:
+    def __init__(self, cluster: RunningCluster, run: str, guardian: GuardianClient) -> None:
         assert cluster.containers is not None
         self._containers = cluster.containers
-        self._run = run
+        self._run_name = run
         self._guardian = guardian
         self._engine = Engine(cluster.containers.engine)
         self._image = ""
@@ -41,16 +41,22 @@ class Links:
 
     def require(self, families: Sequence[Family]) -> None:
         """Check that these faults can be injected in every server's namespace, without affecting real traffic."""
-        servers = {node: server for node, server in self._running().items() if node in self._containers.servers}
+        servers = {
+            node: server for node, server in self._running_containers().items() if node in self._containers.servers
+        }
         try:
             self._start_helpers(servers)
-            steps = [self._rules(node, server, self._run, dropping(self._run, ())) for node, server in servers.items()]
+            steps = [
+                self._rules_step(node, server, self._run_name, drop_table(self._run_name, ()))
+                for node, server in servers.items()
+            ]
             if "packets.delay" in families:
                 steps += [
-                    self._delay(node, server, self._run, ("0", "0", "192.0.2.0")) for node, server in servers.items()
+                    self._delay_step(node, server, self._run_name, ("0", "0", "192.0.2.0"))
+                    for node, server in servers.items()
                 ]
-            self._do(steps)
-            self._guardian.ask("undo", steps).result()
+            self._execute(steps)
+            self._guardian.request("undo", steps).result()
         except UsageError as error:
             raise UsageError(
                 f"{' and '.join(families)} cannot be injected (choose others with --faults): {error}"
@@ -62,11 +68,11 @@ class Links:
         A server on the minority side is also cut off from auxiliary containers, such as Patroni's etcd. Proxies and
         clients still reach it.
         """
-        running = self._running()
+        running = self._running_containers()
         fault = unit.fault
-        table = f"{self._run}_{fault.unit}"
+        table = f"{self._run_name}_{fault.unit}"
         is_cut = fault.family == "partition"
-        minority = outnumbered(unit, list(self._containers.servers)) if is_cut else ()
+        minority = minority_nodes(unit, list(self._containers.servers)) if is_cut else ()
         auxiliaries = [name for name, member in self._containers.others.items() if not member.ports]
         targets = {node: running[node] for _, node in unit.grudge if node in running}
         self._start_helpers(targets)
@@ -78,39 +84,43 @@ class Links:
             cut_auxiliaries = addresses(auxiliaries) if node in minority else []
             sources = addresses(source for source, destination in unit.grudge if destination == node) + cut_auxiliaries
             if sources and not is_cut:
-                yield self._delay(
+                yield self._delay_step(
                     node, container, table, (f"{fault.delay / SECOND}", f"{fault.jitter / SECOND}", *sources)
                 )
             if sources:
-                yield self._rules(node, container, table, dropping(table, sources, cut_auxiliaries, delayed=not is_cut))
+                yield self._rules_step(
+                    node, container, table, drop_table(table, sources, cut_auxiliaries, delayed=not is_cut)
+                )
 
         return [step for node, container in targets.items() for step in steps_at(node, container)]
 
-    def _running(self) -> dict[str, Container]:
+    def _running_containers(self) -> dict[str, Container]:
         members = self._containers.servers | self._containers.others
         containers = self._engine.inspect(member.name for member in members.values())
         running = {container.name: container for container in containers if container.runs}
         return {node: running[member.name] for node, member in members.items() if member.name in running}
 
-    def _rules(self, node: str, container: Container, table: str, rules: str) -> UndoableCommand:
+    def _rules_step(self, node: str, container: Container, table: str, rules: str) -> UndoableCommand:
         if enter := nsenter(container):
             nft = (*enter, system_program("nft"))
             undo = self._unless_gone(container, (*nft, removal(table)))
         else:  # The rules persist even if the helper has been removed.
-            nft = self._docker("exec", self._helper(container), "nft")
+            nft = self._docker("exec", self._helper_name(container), "nft")
             remove_in_new_helper = self._docker(
-                "run", "--rm", *beside(container), "--entrypoint=nft", self._image, removal(table)
+                "run", "--rm", *helper_options(container), "--entrypoint=nft", self._image, removal(table)
             )
             list_container = self._docker("ps", "--quiet", f"--filter=id={container.id}")
             undo = f"{shlex.join((*nft, removal(table)))} || {{ {_if_listed(list_container, remove_in_new_helper)}; }}"
         return _step(f"rules {table}", node, shlex.join((*nft, rules)), undo)
 
-    def _delay(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> UndoableCommand:
+    def _delay_step(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> UndoableCommand:
         if enter := nsenter(container):
-            program = (*enter, sys.executable, *PYTHON, delay_line.__file__, table)
+            program = (*enter, sys.executable, *PYTHON_OPTIONS, delay_line.__file__, table)
             undo = self._unless_gone(container, program)
         else:  # the process ends with its helper at the latest
-            program = self._docker("exec", self._helper(container), "python3", *PYTHON, "/delay_line.py", table)
+            program = self._docker(
+                "exec", self._helper_name(container), "python3", *PYTHON_OPTIONS, "/delay_line.py", table
+            )
             undo = f"{shlex.join(program)} || true"
         return _step(f"delay {table}", node, shlex.join((*program, *arguments)), undo)
 
@@ -119,25 +129,25 @@ class Links:
             new = {
                 node: server
                 for node, server in servers.items()
-                if not nsenter(server) and self._helper(server) not in self._helpers
+                if not nsenter(server) and self._helper_name(server) not in self._helpers
             }
             if new:
                 self._image = self._image or helper_image(self._engine, with_nft=True)
-                self._do([self._helper_step(node, server) for node, server in new.items()])
-                self._helpers.update(map(self._helper, new.values()))
+                self._execute([self._helper_step(node, server) for node, server in new.items()])
+                self._helpers.update(map(self._helper_name, new.values()))
 
     def _helper_step(self, node: str, container: Container) -> UndoableCommand:
-        name = self._helper(container)
-        program = ("--entrypoint=python3", self._image, *PYTHON, "-c", IDLE)
-        start = self._docker("run", "--detach", f"--name={name}", *beside(container), *program)
+        name = self._helper_name(container)
+        program = ("--entrypoint=python3", self._image, *PYTHON_OPTIONS, "-c", IDLE_SCRIPT)
+        start = self._docker("run", "--detach", f"--name={name}", *helper_options(container), *program)
         copy = self._docker("cp", delay_line.__file__, f"{name}:/")
         listed = self._docker("ps", "--all", "--quiet", f"--filter=name={name}")
         undo = _if_listed(listed, self._docker("rm", "--force", name))
         return _step("helper", node, f"{shlex.join(start)} && {shlex.join(copy)}", undo)
 
-    def _helper(self, container: Container) -> str:
+    def _helper_name(self, container: Container) -> str:
         """The name of its helper. After each start a container has a new namespace, and needs a new helper."""
-        return f"{self._run}_{container.id}_{container.described['State']['Pid']}"
+        return f"{self._run_name}_{container.id}_{container.described['State']['Pid']}"
 
     def _unless_gone(self, container: Container, command: Sequence[str]) -> str:
         """Return a shell script that runs the command unless the container's namespace is gone.
@@ -155,8 +165,8 @@ class Links:
     def _docker(self, *words: str) -> tuple[str, ...]:
         return (*self._engine.command, *words)
 
-    def _do(self, steps: Sequence[UndoableCommand]) -> None:
-        if problems := self._guardian.ask("begin", steps).result().problems:
+    def _execute(self, steps: Sequence[UndoableCommand]) -> None:
+        if problems := self._guardian.request("begin", steps).result().problems:
             raise UsageError(problems[0])
 
 

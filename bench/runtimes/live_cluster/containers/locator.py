@@ -25,15 +25,15 @@ class Locator:
         servers = cluster.containers.servers if cluster.containers else {}
         self._servers = {node: member for node, member in servers.items() if member.ports}
         self._tunnels: dict[str, Tunnel] = {}
-        self._nowhere: socket.socket | None = None
+        self._closed_port: socket.socket | None = None
 
     def located(self) -> RunningCluster:
         """The cluster with the addresses that its servers have now."""
         return msgspec.structs.replace(self._cluster, nodes=self._cluster.nodes | self.addresses({}))
 
-    def addresses(self, further: Mapping[str, Member]) -> dict[str, Address]:
+    def addresses(self, extra_members: Mapping[str, Member]) -> dict[str, Address]:
         """The present addresses of the servers, and of the first ports of further containers."""
-        members = {**self._servers, **further}
+        members = {**self._servers, **extra_members}
         found = {
             container.name: container
             for container in self._engine.inspect({member.name for member in members.values()})
@@ -43,19 +43,19 @@ class Locator:
             if container.runs and container.network_owner:
                 found[name] = next((owner for owner in owners if owner.is_called(container.network_owner)), container)
         located = {name: self._address(found.get(member.name), member.ports[0]) for name, member in members.items()}
-        return located | self._followed()
+        return located | self._configured_addresses()
 
     def close(self) -> None:
         for tunnel in self._tunnels.values():
             tunnel.close()
-        if self._nowhere:
-            self._nowhere.close()
+        if self._closed_port:
+            self._closed_port.close()
 
     @cached_property
     def _is_local(self) -> bool:
         return self._engine.is_local()
 
-    def _followed(self) -> dict[str, Address]:
+    def _configured_addresses(self) -> dict[str, Address]:
         """Return the addresses from the cluster file, updated for containers that have restarted."""
         placements = self._cluster.placements if self._cluster.containers else {}
         node_by_container = {
@@ -69,7 +69,7 @@ class Locator:
 
     def _address(self, container: Container | None, port: int) -> Address:
         if container is None or not container.runs:
-            return self._refusing()
+            return self._refusing_address()
         networks = {name: settings for name, settings in container.networks.items() if settings.get("IPAddress")}
         if self._is_local:
             if container.on_host or port in container.published:
@@ -87,14 +87,14 @@ class Locator:
         if network not in self._tunnels:
             self._tunnels[network] = Tunnel(self._engine, network)
         target = Address(networks[network]["IPAddress"] if networks else "127.0.0.1", port)
-        return self._tunnels[network].entrance((container.name, port), target)
+        return self._tunnels[network].local_address((container.name, port), target)
 
-    def _refusing(self) -> Address:
+    def _refusing_address(self) -> Address:
         """Return an address that refuses connections. A stopped container's old address may have been reassigned."""
-        if self._nowhere is None:
-            self._nowhere = socket.socket()
-            self._nowhere.bind(("127.0.0.1", 0))
-        return Address(*self._nowhere.getsockname())
+        if self._closed_port is None:
+            self._closed_port = socket.socket()
+            self._closed_port.bind(("127.0.0.1", 0))
+        return Address(*self._closed_port.getsockname())
 
 
 def _moved(address: Address, before: Placement, now: Container) -> Address:

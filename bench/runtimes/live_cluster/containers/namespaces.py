@@ -7,7 +7,7 @@ from splitbrain.systems.running.engine import Container
 
 from .helper_image import system_program
 
-RIGHTS: Final = ("--user=0", "--cap-drop=ALL", "--cap-add=NET_ADMIN", "--cap-add=NET_RAW")
+HELPER_PRIVILEGES: Final = ("--user=0", "--cap-drop=ALL", "--cap-add=NET_ADMIN", "--cap-add=NET_RAW")
 
 
 def namespace(container: Container) -> str:
@@ -22,6 +22,6 @@ def nsenter(container: Container) -> tuple[str, ...]:
     return (program, f"--net={namespace(container)}") if program else ()
 
 
-def beside(container: Container) -> tuple[str, ...]:
+def helper_options(container: Container) -> tuple[str, ...]:
     """The options of `docker run` for a helper that may change the rules in the container's network."""
-    return (f"--network=container:{container.id}", *RIGHTS)
+    return (f"--network=container:{container.id}", *HELPER_PRIVILEGES)

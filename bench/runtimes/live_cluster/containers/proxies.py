@@ -12,9 +12,9 @@ from splitbrain.systems.running.clients import sites_of
 
 from .locator import Locator
 
-PATIENCE: Final = 3.0
+QUERY_TIMEOUT_SECONDS: Final = 3.0
 """The timeout of a status query, in seconds. A port with a different protocol may never respond."""
-READ_ONLY: Final = ("replica", "sentinel", "arbiter")
+READ_ONLY_ROLES: Final = ("replica", "sentinel", "arbiter")
 
 
 def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator) -> dict[str, Member]:
@@ -34,7 +34,7 @@ def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator)
             zip(candidates, pool.map(lambda key: _roles(cluster, client, addresses[key]), candidates), strict=True)
         )
 
-    usable = [key for key in candidates if roles[key] and roles[key].isdisjoint(READ_ONLY)]
+    usable = [key for key in candidates if roles[key] and roles[key].isdisjoint(READ_ONLY_ROLES)]
     # Of a proxy's ports, the last one in this order wins. Ties go to the lowest port.
     best_last = sorted(usable, key=lambda key: (roles[key] == {LEADER}, -candidates[key].ports[0]))
     return {key.rpartition(":")[0]: candidates[key] for key in best_last}
@@ -42,7 +42,9 @@ def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator)
 
 def _roles(cluster: RunningCluster, client: ClusterClient, address: Address) -> set[str]:
     """Return the roles that new connections to this address reach, or an empty set if any of them fails."""
-    (site,) = sites_of(msgspec.structs.replace(cluster, nodes={"proxy": address}), "splitbrain", PATIENCE, {})
+    (site,) = sites_of(
+        msgspec.structs.replace(cluster, nodes={"proxy": address}), "splitbrain", QUERY_TIMEOUT_SECONDS, {}
+    )
     roles = set()
     try:
         for _ in range(2 * len(cluster.nodes)):

@@ -12,7 +12,7 @@ import struct
 import threading
 
 HEADER = struct.Struct("!II")
-CONNECT = 5.0
+CONNECT_TIMEOUT_SECONDS = 5.0
 
 
 class Relay:
@@ -21,16 +21,16 @@ class Relay:
     def __init__(self, source: int, sink: int) -> None:
         self._source = os.fdopen(source, "rb")
         self._sink = os.fdopen(sink, "wb")
-        self._writing = threading.Lock()
-        self._waiting: dict[int, queue.SimpleQueue[bytes]] = {}
-        self._last = 0
+        self._write_lock = threading.Lock()
+        self._queues: dict[int, queue.SimpleQueue[bytes]] = {}
+        self._last_number = 0
         """The highest number of a connection so far."""
 
-    def carry(self, end: socket.socket, host: str, port: int) -> None:
+    def forward(self, end: socket.socket, host: str, port: int) -> None:
         """Connect the socket with this address at the far end."""
-        with self._writing:
-            number = self._last = self._last + 1
-            self._waiting[number] = queue.SimpleQueue()
+        with self._write_lock:
+            number = self._last_number = self._last_number + 1
+            self._queues[number] = queue.SimpleQueue()
             self._write(number, f"{host} {port}".encode())
         threading.Thread(target=self._serve, args=(number, end), daemon=True).start()
 
@@ -40,23 +40,23 @@ class Relay:
             while len(header := self._source.read(HEADER.size)) == HEADER.size:
                 number, length = HEADER.unpack(header)
                 data = self._source.read(length)
-                if number > self._last:
-                    self._last = number
-                    self._waiting[number] = queue.SimpleQueue()
+                if number > self._last_number:
+                    self._last_number = number
+                    self._queues[number] = queue.SimpleQueue()
                     threading.Thread(target=self._serve, args=(number, socket.socket(), data), daemon=True).start()
-                elif waiting := self._waiting.get(number):
+                elif waiting := self._queues.get(number):
                     waiting.put(data)
         self.close()
-        for waiting in list(self._waiting.values()):
+        for waiting in list(self._queues.values()):
             waiting.put(b"")
 
     def send(self, number: int, data: bytes) -> None:
-        with self._writing:
+        with self._write_lock:
             self._write(number, data)
 
     def close(self) -> None:
         """Close the outgoing pipe, which stops the other end."""
-        with self._writing, contextlib.suppress(OSError):
+        with self._write_lock, contextlib.suppress(OSError):
             self._sink.close()
 
     def _write(self, number: int, data: bytes) -> None:
@@ -64,7 +64,7 @@ class Relay:
             self._sink.write(HEADER.pack(number, len(data)) + data)
             self._sink.flush()
         except (OSError, ValueError):  # the other end is gone
-            if waiting := self._waiting.get(number):
+            if waiting := self._queues.get(number):
                 waiting.put(b"")
 
     def _serve(self, number: int, sock: socket.socket, destination: bytes = b"") -> None:
@@ -73,16 +73,16 @@ class Relay:
             with contextlib.suppress(OSError):
                 if destination:
                     host, port = destination.decode().split()
-                    sock.settimeout(CONNECT)
+                    sock.settimeout(CONNECT_TIMEOUT_SECONDS)
                     sock.connect((host, int(port)))
                 sock.settimeout(None)
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 threading.Thread(target=self._read, args=(number, sock), daemon=True).start()
-                while data := self._waiting[number].get():
+                while data := self._queues[number].get():
                     sock.sendall(data)
             with contextlib.suppress(OSError):
                 sock.shutdown(socket.SHUT_RDWR)
-        del self._waiting[number]
+        del self._queues[number]
         self.send(number, b"")
 
     def _read(self, number: int, sock: socket.socket) -> None:

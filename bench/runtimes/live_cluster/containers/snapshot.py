@@ -13,19 +13,19 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.running.engine import Container, Engine, output_of
 
-from .differences import Difference, State, differences_of, is_less_healthy
+from .differences import ContainerState, Difference, differences_of, is_less_healthy
 from .helper_image import helper_image, system_program
-from .namespaces import beside, nsenter
-from .rules import LISTING, listed
+from .namespaces import helper_options, nsenter
+from .rules import LIST_ARGUMENTS, parse_rules
 
-GONE: Final = State(id="", status="gone")
-GO_BACK: Final = "switch back to the run's engine (see `docker context ls`)"
+GONE: Final = ContainerState(id="", status="gone")
+SWITCH_ENGINE_ADVICE: Final = "switch back to the run's engine (see `docker context ls`)"
 
 
 class Snapshot(msgspec.Struct, frozen=True):
     """The state of each container. `image` is that of the helper that has listed rules, if one was needed."""
 
-    states: dict[str, State] = {}
+    states: dict[str, ContainerState] = {}
     image: str = ""
 
     def health(self, name: str) -> str:
@@ -61,7 +61,7 @@ class Inspector:
                 image = helper_image(self._engine, with_nft=True)
         return Snapshot(self._states(found, image), image)
 
-    def differences(self, before: Snapshot, patience: float) -> tuple[Difference, ...]:
+    def differences(self, before: Snapshot, timeout_seconds: float) -> tuple[Difference, ...]:
         """Return the differences from a snapshot. Wait up to the timeout for health checks to pass again."""
 
         def awaits_check(found: Mapping[str, Container]) -> bool:
@@ -69,7 +69,7 @@ class Inspector:
                 is_less_healthy(before.states.get(name, GONE), _state(container)) for name, container in found.items()
             )
 
-        end = time.monotonic() + patience
+        end = time.monotonic() + timeout_seconds
         while awaits_check(found := self._containers()) and time.monotonic() < end:
             time.sleep(0.5)
         after = self._states(found, before.image)
@@ -88,7 +88,7 @@ class Inspector:
             return found is None or _state(found).status != "running"
         return True
 
-    def other_engine(self) -> str:
+    def engine_mismatch(self) -> str:
         """Return a warning if an engine command now reaches a different engine than at the start, and otherwise "".
 
         If no identity is available, as in the records of earlier releases, the engine must know one of the containers.
@@ -98,10 +98,12 @@ class Inspector:
             with suppress(UsageError):
                 identity = self._identities.get(engine, "") and engine.identity()
             if identity and identity != self._identities[engine]:
-                return f"`{engine.line}` points to a different engine than at the start of the run: {GO_BACK}"
+                return (
+                    f"`{engine.line}` points to a different engine than at the start of the run: {SWITCH_ENGINE_ADVICE}"
+                )
             with suppress(UsageError):  # An unresponsive engine is reported when later commands fail.
                 if names and not identity and not engine.inspect(names.values()):
-                    return f"`{engine.line}` finds none of the run's containers: {GO_BACK}"
+                    return f"`{engine.line}` finds none of the run's containers: {SWITCH_ENGINE_ADVICE}"
         return ""
 
     def _containers(self) -> dict[str, Container]:
@@ -121,7 +123,7 @@ class Inspector:
             if name in self._cluster.nodes and container.runs and not container.on_host
         }
 
-    def _states(self, found: Mapping[str, Container], image: str) -> dict[str, State]:
+    def _states(self, found: Mapping[str, Container], image: str) -> dict[str, ContainerState]:
         servers = self._servers(found)
         with ThreadPoolExecutor(8) as pool:
             rules = dict(
@@ -132,15 +134,15 @@ class Inspector:
     def _rules(self, server: Container, image: str) -> tuple[str, ...] | None:
         with suppress(UsageError):  # the kernel may lack nftables
             if enter := nsenter(server):
-                return listed(output_of((*enter, system_program("nft"), *LISTING)).decode())
+                return parse_rules(output_of((*enter, system_program("nft"), *LIST_ARGUMENTS)).decode())
             if image and self._engine:
-                helper = ("run", "--rm", *beside(server), "--entrypoint=nft", image)
-                return listed(self._engine.ask(*helper, *LISTING).decode())
+                helper = ("run", "--rm", *helper_options(server), "--entrypoint=nft", image)
+                return parse_rules(self._engine.ask(*helper, *LIST_ARGUMENTS).decode())
         return None
 
 
-def _state(container: Container, rules: tuple[str, ...] | None = None) -> State:
-    return State(
+def _state(container: Container, rules: tuple[str, ...] | None = None) -> ContainerState:
+    return ContainerState(
         id=container.id,
         status=container.described["State"].get("Status", ""),
         addresses=(*container.addresses, *map(str, container.published.values())),

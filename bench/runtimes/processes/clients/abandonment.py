@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final
 
-PAUSES: Final = (0.001, 0.004, 0.01)
+CHECK_DELAYS_SECONDS: Final = (0.001, 0.004, 0.01)
 """Seconds between checks for leftovers. A driver may close its connection in a background thread."""
 
 
@@ -18,7 +18,7 @@ class Abandoned(BaseException):
     """Interrupts a blocked driver. It is not an `Exception`, so that the driver does not retry."""
 
 
-def on_interrupt(line: int, is_given_up: Callable[[], bool]) -> None:
+def on_interrupt(line: int, is_cancelled: Callable[[], bool]) -> None:
     """Make `interrupt` raise Abandoned if `is_cancelled()`. Must be called in the main thread.
 
     The handler first shuts down the process's network connections without a protocol goodbye, as if the process had
@@ -26,7 +26,7 @@ def on_interrupt(line: int, is_given_up: Callable[[], bool]) -> None:
     """
 
     def handle(*_: object) -> None:
-        if is_given_up():
+        if is_cancelled():
             _cut_connections(line)
             raise Abandoned
 
@@ -39,7 +39,7 @@ def interrupt(pid: int) -> None:
 
 def has_leftovers(line: int) -> bool:
     """Whether this process keeps another thread, a child, or a socket or pipe besides the descriptor `line`."""
-    for pause in PAUSES:
+    for pause in CHECK_DELAYS_SECONDS:
         if len(os.listdir("/proc/self/task")) == 1 and not _has_child():
             gc.collect()  # the traceback of the driver's error may hold a socket
             if not any(_channels(line)):

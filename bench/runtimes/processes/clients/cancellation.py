@@ -9,31 +9,31 @@ from splitbrain.support.units import MILLISECOND
 from ..timers import Timers
 from .launcher import Worker
 from .mailbox import Mailbox
-from .worker import GiveUp, Idle
+from .worker import Cancel, Idle
 
-GRACE: Final = 20 * MILLISECOND
+CANCEL_TIMEOUT_NS: Final = 20 * MILLISECOND
 """The time that a worker has to abandon its operation. A driver in C may not notice that it is interrupted."""
 
 
-class Recall:
+class Cancellation:
     """Discards the worker's responses until it reports `Idle`. `on_end` receives whether it did so in time."""
 
-    def __init__(self, worker: Worker, mailbox: Mailbox[Any], timers: Timers, ended: Callable[[bool], None]) -> None:
+    def __init__(self, worker: Worker, mailbox: Mailbox[Any], timers: Timers, on_end: Callable[[bool], None]) -> None:
         self._line = worker.line
-        self._ended: Callable[[bool], None] | None = ended
+        self._on_end: Callable[[bool], None] | None = on_end
         with suppress(OSError):  # `_read` finds the end of the worker
-            self._line.send(GiveUp())
+            self._line.send(Cancel())
         worker.interrupt()
-        mailbox.forget(self._line)
+        mailbox.unwatch(self._line)
         mailbox.watch(self._line, self._read)
-        timers.call(GRACE, self._end, False)
+        timers.call(CANCEL_TIMEOUT_NS, self._end, False)
 
-    def cancel(self) -> None:
+    def detach(self) -> None:
         """Do not call `on_end`."""
-        self._ended = None
+        self._on_end = None
 
     def _end(self, is_idle: bool) -> None:
-        ended, self._ended = self._ended, None
+        ended, self._on_end = self._on_end, None
         if ended is not None:
             ended(is_idle)
 

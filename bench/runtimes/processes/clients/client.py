@@ -9,18 +9,18 @@ from msgspec.structs import astuple
 
 from splitbrain.errors import ContractError, SplitbrainError
 from splitbrain.histories.event import Invocation
-from splitbrain.support.tracebacks import is_mistake
+from splitbrain.support.tracebacks import is_programming_error
 from splitbrain.systems.database import Site
 
 from ...actions import Completed
 from ...file_limit import out_of_files
 from ..recorder import Recorder
 from ..timers import Timers
-from .cancellation import Recall
+from .cancellation import Cancellation
 from .launcher import Launcher, Worker, error_of
 from .mailbox import Mailbox
 from .session import ProgramExited
-from .worker import Order, Raised, Sending, WorkerLocation, packed
+from .worker import OperationRequest, Raised, Sending, WorkerLocation, packed
 
 
 class Client:
@@ -29,20 +29,20 @@ class Client:
     With `timers`, a worker may survive the timeout of its operation. The next operation waits for the `Cancellation`.
     """
 
-    _open: int | None
+    _pending_operation: int | None
     """The number of the pending operation, if any."""
-    _recall: Recall | None
-    _waiting: Invocation | None
+    _cancellation: Cancellation | None
+    _queued: Invocation | None
     """The operation that was invoked during the cancellation."""
     _site: Site | None
     _server: str
-    _renew: bool
+    _must_reconnect: bool
 
     def __init__(
         self,
         name: str,
         launcher: Launcher,
-        place: WorkerLocation,
+        location: WorkerLocation,
         contact: Callable[[], Site],
         mailbox: Mailbox[Any],
         recorder: Recorder,
@@ -50,7 +50,7 @@ class Client:
     ) -> None:
         self.name = name
         self._launcher = launcher
-        self._place = place
+        self._location = location
         self._contact = contact
         self._mailbox = mailbox
         self._recorder = recorder
@@ -59,45 +59,45 @@ class Client:
 
     def invoke(self, op: Invocation) -> None:
         """Send an operation to the worker, or queue it until a cancellation has ended."""
-        if self._recall is not None:
-            self._waiting = op
+        if self._cancellation is not None:
+            self._queued = op
             self._recorder.sent(op.operation, "")
             return
         if self._worker.line.closed:  # the worker has died
             self._start()
         site = self._contact()
         changed_site = None if site is self._site else packed(site)
-        order: Order = astuple(op), changed_site, self._renew
-        self._open = op.operation
+        order: OperationRequest = astuple(op), changed_site, self._must_reconnect
+        self._pending_operation = op.operation
         self._site = site
-        self._renew = False
+        self._must_reconnect = False
         self._recorder.sent(op.operation, self._server)
         with suppress(OSError):  # `_read` reports the end of the worker
             self._worker.line.send_bytes(pickle.dumps(order))
 
     def discard(self) -> None:
         """Cancel the pending operation, or replace its worker. A worker that has responded is kept."""
-        if self._open is None:
+        if self._pending_operation is None:
             return
-        if self._timers is not None and self._recall is None:
-            self._recall = Recall(self._worker, self._mailbox, self._timers, self._end_recall)
+        if self._timers is not None and self._cancellation is None:
+            self._cancellation = Cancellation(self._worker, self._mailbox, self._timers, self._end_cancellation)
         else:
             self._end_worker()
             self._start()
 
     def reconnect(self) -> None:
         """Use a new connection from the next operation on."""
-        self._renew = True
+        self._must_reconnect = True
 
     def close(self) -> None:
         """End it. An idle worker closes its connection first."""
         self._end_worker()
 
-    def _end_recall(self, is_idle: bool) -> None:
-        waiting = self._waiting
+    def _end_cancellation(self, is_idle: bool) -> None:
+        waiting = self._queued
         if is_idle:
-            self._mailbox.forget(self._worker.line)
-            self._take(self._worker)
+            self._mailbox.unwatch(self._worker.line)
+            self._attach(self._worker)
         else:
             self._end_worker()
             self._start()
@@ -105,27 +105,27 @@ class Client:
             self.invoke(waiting)
 
     def _end_worker(self) -> None:
-        if self._recall is not None:
-            self._recall.cancel()
+        if self._cancellation is not None:
+            self._cancellation.detach()
         line = self._worker.line
         if not line.closed:
-            self._mailbox.forget(line)
-            if self._open is None:
+            self._mailbox.unwatch(line)
+            if self._pending_operation is None:
                 line.close()  # An idle worker then disconnects and exits.
             else:
                 self._worker.end()
 
     def _start(self) -> None:
-        self._take(self._launcher.start(self._place))
+        self._attach(self._launcher.start(self._location))
 
-    def _take(self, worker: Worker) -> None:
+    def _attach(self, worker: Worker) -> None:
         self._worker = worker
-        self._recall = None
-        self._waiting = None
-        self._open = None
+        self._cancellation = None
+        self._queued = None
+        self._pending_operation = None
         self._site = None
         self._server = ""
-        self._renew = False
+        self._must_reconnect = False
         self._mailbox.watch(self._worker.line, self._read)
 
     def _read(self) -> None:
@@ -134,29 +134,29 @@ class Client:
         except (EOFError, OSError):
             self._end_worker()
             self._recorder.died(self.name)
-            if self._open is not None:
-                self._mailbox.add(Completed(self._open, "info", error="the client's process has ended"))
-                self._open = None
+            if self._pending_operation is not None:
+                self._mailbox.add(Completed(self._pending_operation, "info", error="the client's process has ended"))
+                self._pending_operation = None
             return
         if isinstance(response, Raised):
             self._mailbox.add(self._explained(error_of(response)))
         elif isinstance(response, ProgramExited):
             self._recorder.program_exited(self.name, response.description)
-        elif isinstance(response, Sending) and self._open is not None:
+        elif isinstance(response, Sending) and self._pending_operation is not None:
             self._server = response.server
-            self._recorder.sent(self._open, self._server)
-        elif self._open is not None:
+            self._recorder.sent(self._pending_operation, self._server)
+        elif self._pending_operation is not None:
             outcome, output, error, self._server, span, exchanges = response
-            self._recorder.sent(self._open, self._server)
-            self._recorder.timed(self._open, *span)
-            self._mailbox.add(Completed(self._open, outcome, output, error, exchanges))
-            self._open = None
+            self._recorder.sent(self._pending_operation, self._server)
+            self._recorder.timed(self._pending_operation, *span)
+            self._mailbox.add(Completed(self._pending_operation, outcome, output, error, exchanges))
+            self._pending_operation = None
 
     def _explained(self, error: BaseException) -> BaseException:
         if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):
             return error
         advice = "raise Unknown if the operation may have taken effect, or list the exception class in `unknown`"
         message = f"client {self.name}: {type(error).__name__}: {error}"
-        explained = ContractError(message if is_mistake(error) else f"{message}; {advice}")
+        explained = ContractError(message if is_programming_error(error) else f"{message}; {advice}")
         explained.__cause__ = error
         return explained

@@ -15,18 +15,18 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 import cloudpickle  # type: ignore[import-untyped]
 
-from splitbrain.errors import ContractError, WorldError
+from splitbrain.errors import BenchError, ContractError
 from splitbrain.systems.database import Site
 
 from ..launch import search_path
 from . import worker
 from .pipe import MessagePipe
-from .session import ADVICE, Session
+from .session import SHARES_MEMORY_ADVICE, Session
 from .worker import Adapter, Call, Interrupt, Raised, WorkerLocation
 
 T = TypeVar("T")
 
-GRACE: Final = 10.0
+GRACE_SECONDS: Final = 10.0
 """Seconds that a call may take longer than its site allows, before its worker is ended."""
 PRELOADED: Final = ("splitbrain.bench.runtimes.processes.shims.seccomp", "encodings.idna")
 """The modules that a worker would otherwise import before its first connection.
@@ -48,7 +48,7 @@ class Worker(NamedTuple):
 
 
 class Launcher(Protocol):
-    def start(self, place: WorkerLocation) -> Worker:
+    def start(self, location: WorkerLocation) -> Worker:
         """Start a worker. Requests queue in its pipe until it runs. Thread-safe."""
 
     def close(self) -> None:
@@ -73,7 +73,11 @@ def launcher_of(adapter: Adapter, *by_name: Callable[[], Adapter], variables: Ma
 
     Workers that are processes have the `variables` in their environment.
     """
-    return Threads(adapter) if adapter.database.shares_memory else Processes(_Child(variables), adapter, *by_name)
+    return (
+        ThreadLauncher(adapter)
+        if adapter.database.shares_memory
+        else ProcessLauncher(_Child(variables), adapter, *by_name)
+    )
 
 
 class _Child:
@@ -99,13 +103,13 @@ class _Child:
 
     def wait(self) -> None:
         try:
-            self._process.wait(GRACE)
+            self._process.wait(GRACE_SECONDS)
         except subprocess.TimeoutExpired:  # it still loads the adapter
             self._process.kill()
             self._process.wait()
 
 
-class Processes:
+class ProcessLauncher:
     """Workers are processes, and end with the bench. Raises ContractError if they cannot load the adapter."""
 
     def __init__(self, process: LauncherProcess, adapter: Adapter, *by_name: Callable[[], Adapter]) -> None:
@@ -117,20 +121,22 @@ class Processes:
         try:
             problem = self._load(partial(Adapter, *adapter))
             if problem and all(self._load(fallback) != "" for fallback in by_name):
-                raise ContractError(f"{type(adapter.connector).__name__} cannot be loaded: {problem}: {ADVICE}")
+                raise ContractError(
+                    f"{type(adapter.connector).__name__} cannot be loaded: {problem}: {SHARES_MEMORY_ADVICE}"
+                )
         except BaseException:
             self.close()
             raise
 
-    def start(self, place: WorkerLocation) -> Worker:
+    def start(self, location: WorkerLocation) -> Worker:
         parent_end, worker_end = socket.socketpair()
         with parent_end, worker_end, self._lock:
             number = next(self._numbers)
             try:
-                self._control.send((number, place))
+                self._control.send((number, location))
                 socket.send_fds(self._descriptors, [b"."], [worker_end.fileno()])
             except OSError:
-                raise WorldError("the client launcher process exited") from None
+                raise BenchError("the client launcher process exited") from None
             line = self._process.line(parent_end)
         return Worker(line, partial(self._end, number, line), partial(self._request, Interrupt(number)))
 
@@ -157,16 +163,16 @@ class Processes:
             self._control.send(request)
 
 
-class Threads:
+class ThreadLauncher:
     """Workers are threads of the bench. One is ended by closing its connection, which its driver may not notice."""
 
     def __init__(self, adapter: Adapter) -> None:
         self._adapter = adapter
         self._sessions: dict[MessagePipe, Session] = {}
 
-    def start(self, place: WorkerLocation) -> Worker:
+    def start(self, location: WorkerLocation) -> Worker:
         parent_end, worker_end = (Connection(end.detach()) for end in socket.socketpair())
-        threading.Thread(target=self._serve, args=(place, parent_end, worker_end), daemon=True).start()
+        threading.Thread(target=self._serve, args=(location, parent_end, worker_end), daemon=True).start()
         return Worker(parent_end, partial(self._end, parent_end))
 
     def close(self) -> None:
@@ -175,10 +181,10 @@ class Threads:
     def _serve(self, location: WorkerLocation, parent_end: MessagePipe, worker_end: Connection) -> None:
         with worker_end:
             try:
-                worker.move(location)
+                worker.enter_network(location)
                 worker.serve(self._adapter, worker_end, partial(self._sessions.__setitem__, parent_end))
-            except WorldError as error:
-                worker.refuse(worker_end, error)
+            except BenchError as error:
+                worker.reply_with_error(worker_end, error)
 
     def _end(self, line: MessagePipe) -> None:
         line.close()
@@ -190,8 +196,8 @@ class Threads:
 class Caller:
     """Calls adapter functions in a worker at one location. Not thread-safe."""
 
-    def __init__(self, launcher: Launcher, place: WorkerLocation) -> None:
-        self._start = partial(launcher.start, place)
+    def __init__(self, launcher: Launcher, location: WorkerLocation) -> None:
+        self._start = partial(launcher.start, location)
         self._worker: Worker | None = None
         self._pickled: dict[Callable[..., Any], tuple[Site, bytes]] = {}
         """Caches each function's last single-site call, because pickling a site is slower than many calls."""
@@ -201,7 +207,7 @@ class Caller:
         first = sites[0][0] if isinstance(sites[0], list) else sites[0]
         self._worker = self._worker or self._start()
         compares = isinstance(sites[0], list)  # It may wait a whole timeout for the servers, and then ask them.
-        seconds = (2 if compares else 1) * first.timeout + GRACE
+        seconds = (2 if compares else 1) * first.timeout + GRACE_SECONDS
         try:
             self._worker.line.send_bytes(self._message(function, sites))
             if not self._worker.line.poll(seconds):

@@ -18,10 +18,10 @@ class Mailbox(Generic[T]):
 
     def __init__(self) -> None:
         self._events: deque[T] = deque()
-        self._bell, self._ear = socket.socketpair()
-        self._bell.setblocking(False)
+        self._wakeup_sender, self._wakeup_receiver = socket.socketpair()
+        self._wakeup_sender.setblocking(False)
         self._selector = selectors.DefaultSelector()
-        self._selector.register(self._ear, selectors.EVENT_READ, lambda: self._ear.recv(4096))
+        self._selector.register(self._wakeup_receiver, selectors.EVENT_READ, lambda: self._wakeup_receiver.recv(4096))
 
     def __len__(self) -> int:
         return len(self._events)
@@ -29,7 +29,7 @@ class Mailbox(Generic[T]):
     def put(self, event: T) -> None:
         self._events.append(event)
         with suppress(OSError):  # A wakeup is already pending, or the run is over.
-            self._bell.send(b".")
+            self._wakeup_sender.send(b".")
 
     def add(self, event: T) -> None:
         """`put` for the thread that waits, which needs no waking."""
@@ -39,7 +39,7 @@ class Mailbox(Generic[T]):
         """Call `read` during `get` whenever the line has data."""
         self._selector.register(line, selectors.EVENT_READ, read)
 
-    def forget(self, line: MessagePipe) -> None:
+    def unwatch(self, line: MessagePipe) -> None:
         self._selector.unregister(line)
 
     def get(self, timeout: float | None) -> T | None:
@@ -58,5 +58,5 @@ class Mailbox(Generic[T]):
         return self._events.popleft() if self._events else None
 
     def close(self) -> None:
-        for resource in (self._selector, self._bell, self._ear):
+        for resource in (self._selector, self._wakeup_sender, self._wakeup_receiver):
             resource.close()

@@ -20,7 +20,7 @@ from splitbrain.systems.database import (
     Site,
     Unknown,
     Unreachable,
-    end,
+    close_connection,
     outcome_of,
 )
 from splitbrain.systems.large_values import small_value, with_large_values
@@ -28,9 +28,9 @@ from splitbrain.systems.stores.exchange import Exchange
 
 from ...file_limit import out_of_files
 
-REST: Final = 0.05
+RECONNECT_DELAY_SECONDS: Final = 0.05
 """Seconds that a client sleeps after failing to reach a server, so that it does not use up the run's operations."""
-ADVICE: Final = (
+SHARES_MEMORY_ADVICE: Final = (
     "clients run in separate processes; to run them in Splitbrain's process, set `shares_memory = True` in the adapter"
 )
 
@@ -83,15 +83,15 @@ class Session:
         self._connection: Connection | None = None
         self._dialled: set[str] = set()
         """The servers that the connection has reached by `site.connect`."""
-        self._asked = 0.0
+        self._last_request_seconds = 0.0
 
-    def carry_out(self, op: Invocation) -> Result:
+    def execute(self, op: Invocation) -> Result:
         """Execute an operation. Adapter errors that do not map to an outcome propagate."""
         self.is_busy = True
         self.client_exit = ""
         self.exchanges = ()
         try:
-            return self._carry_out(op)
+            return self._execute(op)
         finally:
             self.is_busy = False
 
@@ -104,19 +104,19 @@ class Session:
         connection, self._connection = self._connection, None
         if connection is not None:
             try:
-                end(connection)
+                close_connection(connection)
             except Exception as error:
-                self._reason(error)
+                self._translate_error(error)
 
     @property
     def reconnects(self) -> bool:
         return bool(getattr(self._connection, "reconnects", False))
 
-    def _carry_out(self, op: Invocation) -> Result:
+    def _execute(self, op: Invocation) -> Result:
         monotonic_ns, sleep = self._clock.monotonic_ns, self._clock.sleep
         now = monotonic_ns() / SECOND
-        before = self._asked
-        self._asked = now
+        before = self._last_request_seconds
+        self._last_request_seconds = now
         if now - before > self._database.longest_silence:
             self.renew()
 
@@ -126,11 +126,11 @@ class Session:
                 self._connection = self._connect()
             connection = self._connection
         except Exception as error:
-            reason = self._reason(error)
+            reason = self._translate_error(error)
             self.server = self._server()
             self.span = (started, monotonic_ns())
-            sleep(REST)
-            return "fail", None, f"no connection: {_words(reason)}"
+            sleep(RECONNECT_DELAY_SECONDS)
+            return "fail", None, f"no connection: {_error_text(reason)}"
         self.server = "" if self.reconnects else self._server()
         self._sends_to(self.server)
         started = monotonic_ns()
@@ -138,7 +138,7 @@ class Session:
             output = self._invoke(connection, op)
         except Exception as error:
             self.span = started, monotonic_ns()
-            return self._handle_failure(op, self._reason(error))
+            return self._handle_failure(op, self._translate_error(error))
         self.span = (started, monotonic_ns())
         self.server = self._server()
         return "ok", output, None
@@ -153,8 +153,8 @@ class Session:
             self.client_exit = str(reason)
         if isinstance(reason, Unreachable):
             self.disconnect()
-            self._clock.sleep(REST)
-        return outcome_of(op, reason), None, _words(reason)
+            self._clock.sleep(RECONNECT_DELAY_SECONDS)
+        return outcome_of(op, reason), None, _error_text(reason)
 
     def _invoke(self, connection: Connection, op: Invocation) -> Value:
         assert self.site is not None
@@ -171,13 +171,13 @@ class Session:
         return self._connector.connect(replace(self.site, dial=partial(self._dial, self.site.dial)))
 
     def _dial(self, dial: Dial, address: str, port: int, timeout: float) -> socket.socket:
-        self._dialled.add(self._named((address, port)))
+        self._dialled.add(self._server_named((address, port)))
         return dial(address, port, timeout)
 
-    def _reason(self, error: Exception) -> Exception:
+    def _translate_error(self, error: Exception) -> Exception:
         """Translate an error to Refused, Unknown or OSError. Re-raise other errors, and descriptor exhaustion."""
         if isinstance(error, AttributeError) and error.obj is self._database and not self._database.shares_memory:
-            raise ContractError(f"{error}: {ADVICE}") from error
+            raise ContractError(f"{error}: {SHARES_MEMORY_ADVICE}") from error
         reason = self._database.translated(error)
         if out_of_files(error) or not isinstance(reason, Refused | Unknown | OSError):
             raise error
@@ -185,10 +185,10 @@ class Session:
 
     def _server(self) -> str:
         if responder := getattr(self._connection, "answered_by", ""):
-            return self._named(responder)
+            return self._server_named(responder)
         return next(iter(self._dialled)) if len(self._dialled) == 1 and not self.reconnects else ""
 
-    def _named(self, identifier: object) -> str:
+    def _server_named(self, identifier: object) -> str:
         """The server with this name, address, `address:port` or (address, port); "" if there is not exactly one."""
         assert self.site is not None
         text = ":".join(map(str, identifier)) if isinstance(identifier, tuple | list) else str(identifier)
@@ -209,5 +209,5 @@ class Session:
         return matches[0] if len(matches) == 1 else ""
 
 
-def _words(error: BaseException) -> str:
+def _error_text(error: BaseException) -> str:
     return str(error) or type(error).__name__

@@ -22,7 +22,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from tblib import Traceback
 
-from splitbrain.errors import ContractError, SplitbrainError, WorldError
+from splitbrain.errors import BenchError, ContractError, SplitbrainError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.loading import resolve
@@ -37,7 +37,7 @@ from .openssl import draw_from_kernel
 from .pipe import LineReader
 from .session import Connector, ProgramExited, Session
 
-FAREWELL: Final = 0.5
+EXIT_GRACE_SECONDS: Final = 0.5
 """Seconds that workers have to close their connections at the end of a run."""
 
 
@@ -59,12 +59,12 @@ class WorkerLocation(NamedTuple):
     """Its address under the tracer."""
 
 
-Order: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
+OperationRequest: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
 """An operation request: the `Invocation` fields, the site if it has changed, and whether to reconnect.
 
 Requests and responses are plain tuples, because pickling a class takes longer than pickling all their values.
 """
-Answer: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...]]
+OperationResponse: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...]]
 """The outcome, the output and the error of an operation, and its server, span and exchanges (`Session`)."""
 
 
@@ -81,7 +81,7 @@ class Sending(NamedTuple):
     server: str
 
 
-class GiveUp(NamedTuple):
+class Cancel(NamedTuple):
     """The bench waits no longer for the open operation, and asks the worker to drop its connection."""
 
 
@@ -146,7 +146,7 @@ def launch(requests: int, lines: int) -> None:
                 _, received_fds, _, _ = socket.recv_fds(descriptors, 1, 1)
                 with Line(received_fds[0]) as line:
                     workers[number] = _fork(adapter, location, line, (control, descriptors))
-    _dismiss(workers.values())
+    _end_workers(workers.values())
 
 
 def serve(
@@ -175,49 +175,49 @@ def serve(
             try:
                 if isinstance(request, Call):
                     data = pickle.dumps(_call(adapter.database, request))
-                elif isinstance(request, GiveUp):
+                elif isinstance(request, Cancel):
                     session.disconnect()
                     if has_leftovers(line.fileno()):
                         continue
                     data = pickle.dumps(Idle())
                     reported_server = ""
                 else:
-                    data = _obey(session, request)
+                    data = _pickled_response(session, request)
                     reported_server = session.server
                     if session.client_exit:
                         line.send(ProgramExited(session.client_exit))
             except BaseException as error:
-                data = _portable(error)
+                data = _pickled_error(error)
             line.send_bytes(data)
     with suppress(Exception):
         session.disconnect()
 
 
-def answer_to(order: Order, session: Session) -> Answer:
+def execute_request(request: OperationRequest, session: Session) -> OperationResponse:
     """Execute the requested operation, and return its response."""
-    (operation, process, f, key, op_input, time, node), site, renew = order
+    (operation, process, f, key, op_input, time, node), site, renew = request
     op = Invocation(operation=operation, process=process, f=f, key=key, input=op_input, time=time, node=node)
     if site is not None:
         session.site = _unpacked(site)
     if renew:
         session.renew()
-    outcome, output, error = session.carry_out(op)
+    outcome, output, error = session.execute(op)
     return outcome, output, error, session.server, session.span, session.exchanges
 
 
-def move(place: WorkerLocation) -> None:
+def enter_network(location: WorkerLocation) -> None:
     """Enter the worker's network. With namespaces, this must be the only thread. Raises WorldError on failure."""
     try:
-        enter(place.namespaces)
-        if place.address:
-            _ask_tracer_to_move(place.address)
+        enter(location.namespaces)
+        if location.address:
+            _ask_tracer_to_move(location.address)
             draw_from_kernel()
-        if place.interceptor:
+        if location.interceptor:
             from ..shims import seccomp  # The simulator does without it.
 
-            seccomp.install(place.interceptor, "connects")
+            seccomp.install(location.interceptor, "connects")
     except OSError as error:
-        raise WorldError(f"a client cannot enter its network: {error.strerror}") from None
+        raise BenchError(f"a client cannot enter its network: {error.strerror}") from None
 
 
 def _ask_tracer_to_move(address: str) -> None:
@@ -228,11 +228,11 @@ def _ask_tracer_to_move(address: str) -> None:
         os.chdir(f"/sys/hosts/{address}")
 
 
-def refuse(line: Line, error: BaseException) -> None:
+def reply_with_error(line: Line, error: BaseException) -> None:
     """Reply to the first request with this error."""
     with suppress(EOFError, OSError):
         line.recv_bytes()
-        line.send_bytes(_portable(error))
+        line.send_bytes(_pickled_error(error))
         line.recv_bytes()
 
 
@@ -264,11 +264,11 @@ def _fork(adapter: Adapter, location: WorkerLocation, line: Line, others: Iterab
             inherited.close()
         os.set_inheritable(line.fileno(), False)
         os.setpgid(0, 0)
-        move(location)
+        enter_network(location)
         die_with(launcher)  # after the move, because new credentials cancel it
         serve(adapter, line, is_traced=bool(location.address))
-    except WorldError as error:
-        refuse(line, error)
+    except BenchError as error:
+        reply_with_error(line, error)
     finally:
         os._exit(0)
 
@@ -292,8 +292,8 @@ def _kill(pid: int) -> None:
     os.waitpid(pid, 0)
 
 
-def _dismiss(workers: Iterable[int]) -> None:
-    end = time.monotonic() + FAREWELL
+def _end_workers(workers: Iterable[int]) -> None:
+    end = time.monotonic() + EXIT_GRACE_SECONDS
     for pid in workers:
         while sys.platform == "linux" and time.monotonic() < end:
             if os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
@@ -302,8 +302,8 @@ def _dismiss(workers: Iterable[int]) -> None:
         _kill(pid)
 
 
-def _obey(session: Session, order: Order) -> bytes:
-    response = answer_to(order, session)
+def _pickled_response(session: Session, order: OperationRequest) -> bytes:
+    response = execute_request(order, session)
     try:
         return pickle.dumps(response)
     except Exception:
@@ -322,7 +322,7 @@ def _call(database: Database, call: Call) -> Any:
         raise RuntimeError(f"the adapter raised {error!r}").with_traceback(error.__traceback__) from None
 
 
-def _portable(error: BaseException) -> bytes:
+def _pickled_error(error: BaseException) -> bytes:
     """Pickle an error with its traceback. Use a base class for the many driver errors that do not survive pickling."""
     trace = Traceback(error.__traceback__)
     try:

@@ -9,7 +9,7 @@ from random import Random
 
 from splitbrain.nemesis.fault import Fault
 
-from .segment import FIN, RST, SYN, WRAP, Segment, is_tcp
+from .segment import FIN, RST, SEQUENCE_MODULUS, SYN, Segment, is_tcp
 from .valve import Valve
 
 
@@ -42,11 +42,11 @@ class Backlog:
 
         # The sender retransmits held data, so queue only the bytes that are not queued yet.
         queued_until = self._ends.get(segment.connection, segment.sequence)
-        overlap = (queued_until - segment.sequence) % WRAP
-        follows_gap = overlap > WRAP // 2  # The difference was negative.
+        overlap = (queued_until - segment.sequence) % SEQUENCE_MODULUS
+        follows_gap = overlap > SEQUENCE_MODULUS // 2  # The difference was negative.
         if not size or overlap < size or follows_gap:
             self._waiting.append(segment.part(overlap, size) if 0 < overlap < size else segment)
-            self._ends[segment.connection] = (segment.sequence + size) % WRAP
+            self._ends[segment.connection] = (segment.sequence + size) % SEQUENCE_MODULUS
             self.valve.count(segment.connection)
         return segment.part(0, 0).frame if size else None
 
@@ -70,4 +70,4 @@ class Backlog:
     @property
     def due(self) -> int | None:
         """When to call `release` again, or None if every queued segment is held."""
-        return None if all(map(self.valve.holds, self._ends)) else self.valve.free
+        return None if all(map(self.valve.holds, self._ends)) else self.valve.next_send_at

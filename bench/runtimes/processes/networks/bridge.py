@@ -8,12 +8,12 @@ from collections.abc import Sequence
 
 from splitbrain.nemesis.fault import Fault
 
-from .helper_process import obey, opened
-from .namespaces import Spaces, ip
+from .helper_process import create_network, serve_command
+from .namespaces import NodeNamespaces, ip
 from .nft import Rules, counters, table
 
-_FRAME = 1514
-_PARTS = 10_000
+_MAX_FRAME_BYTES = 1514
+_RATE_RESOLUTION = 10_000
 """Rates are rounded to ten-thousandths, because nftables generates random integers."""
 
 
@@ -24,20 +24,20 @@ class Bridge:
     """
 
     def __init__(self, names: Sequence[str], seed: int, capture: str | None) -> None:
-        self._spaces = Spaces(names)
+        self._spaces = NodeNamespaces(names)
         self._rules = Rules()
         self._links: dict[int, set[tuple[str, str]]] = {}
-        self._seen: dict[int, int] = {}
-        self._gone: dict[int, int] = {}
+        self._last_counters: dict[int, int] = {}
+        self._unreported_counts: dict[int, int] = {}
         ip(
             "link add bridge0 type bridge mcast_snooping 0",
             *(f"link set {interface} master bridge0" for interface in self._spaces.interfaces.values()),
             "link set bridge0 up",
         )
 
-    def places(self) -> dict[str, tuple[str, str]]:
+    def locations(self) -> dict[str, tuple[str, str]]:
         """For each node its address, and the file that is its namespace."""
-        return self._spaces.places()
+        return self._spaces.locations()
 
     def new_socket(self, name: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
         """A socket in a node's namespace, for TCP or for UDP."""
@@ -49,32 +49,32 @@ class Bridge:
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         """Start applying the fault to packets from `src` to `dst`."""
-        self._add(src, dst, fault.unit, dropped(fault))
+        self._add(src, dst, fault.unit, packet_selector(fault))
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         """End a fault on this link."""
         links = self._links.get(unit, set())
         links.discard((src, dst))
         if links:
             self._rules.run(f"delete element bridge u{unit} links {{ {self._element(src, dst)} }}")
         elif unit in self._links:
-            self._gone = self.take_counts()
+            self._unreported_counts = self.take_counts()
             self._rules.run(f"delete table bridge u{unit}")
-            del self._links[unit], self._seen[unit]
+            del self._links[unit], self._last_counters[unit]
 
     def take_counts(self) -> dict[int, int]:
         """Return how many packets each fault has dropped since the last call."""
-        counts, self._gone = self._gone, {}
+        counts, self._unreported_counts = self._unreported_counts, {}
         for unit, packets in counters(self._rules.run("list counters")).items():
-            counts[unit] = counts.get(unit, 0) + packets - self._seen[unit]
-            self._seen[unit] = packets
+            counts[unit] = counts.get(unit, 0) + packets - self._last_counters[unit]
+            self._last_counters[unit] = packets
         return {unit: count for unit, count in counts.items() if count}
 
     def _add(self, src: str, dst: str, unit: int, selector: str) -> None:
         if unit not in self._links:
             self._rules.run(table(unit, selector))
             self._links[unit] = set()
-            self._seen[unit] = 0
+            self._last_counters[unit] = 0
         self._links[unit].add((src, dst))
         self._rules.run(f"add element bridge u{unit} links {{ {self._element(src, dst)} }}")
 
@@ -82,22 +82,22 @@ class Bridge:
         return f"{self._spaces.addresses[src]} . {self._spaces.addresses[dst]}"
 
 
-def dropped(fault: Fault) -> str:
+def packet_selector(fault: Fault) -> str:
     """Return the nft(8) expression that selects the packets that the fault drops."""
     if fault.family == "packets.bandwidth":
         # The kernel lets a second's worth pass at once, and `burst` comes on top of it.
-        limit = f"limit rate over {fault.bandwidth} bytes/second burst {_FRAME} bytes"
+        limit = f"limit rate over {fault.bandwidth} bytes/second burst {_MAX_FRAME_BYTES} bytes"
         return f"update @meters {{ ip saddr . ip daddr {limit} }}"
-    return f"numgen random mod {_PARTS} < {max(1, round(fault.rate * _PARTS))}"
+    return f"numgen random mod {_RATE_RESOLUTION} < {max(1, round(fault.rate * _RATE_RESOLUTION))}"
 
 
 def main() -> None:
     """Make the network that the bench asks for, and change its rules until the bench has ended."""
-    started = opened(Bridge)
+    started = create_network(Bridge)
     if started is None:
         return
     control, bridge = started
-    while obey(control, bridge):
+    while serve_command(control, bridge):
         pass
 
 

@@ -13,8 +13,8 @@ import msgspec
 T = TypeVar("T")
 
 _LENGTH: Final = struct.Struct(">I")
-LARGEST: Final = 1 << 16
-LONGEST: Final = 1 << 28
+MAX_READ_BYTES: Final = 1 << 16
+FRAME_LIMIT_BYTES: Final = 1 << 28
 """The exclusive limit on a frame's size, in bytes."""
 
 
@@ -22,15 +22,15 @@ class ClosedError(Exception):
     """The other end is gone."""
 
 
-class LostError(Exception):
+class HostLostError(Exception):
     """The machine at the other end is gone; the message says how that is known."""
 
 
-class GarbledError(Exception):
+class InvalidFrameError(Exception):
     """The other end sent an invalid frame."""
 
 
-class End(Protocol):
+class SocketLike(Protocol):
     """The socket methods that a channel uses."""
 
     def fileno(self) -> int: ...
@@ -42,9 +42,9 @@ class End(Protocol):
 class Channel(Generic[T]):
     """One end of a channel. Incoming frames are decoded, in order, as `frame_type`."""
 
-    def __init__(self, end: End, said: Any) -> None:
+    def __init__(self, end: SocketLike, frame_type: Any) -> None:
         self._socket = end
-        self._decoder: msgspec.json.Decoder[T] = msgspec.json.Decoder(said)
+        self._decoder: msgspec.json.Decoder[T] = msgspec.json.Decoder(frame_type)
         self._buffer = bytearray()
         self._frames: deque[T] = deque()
 
@@ -65,7 +65,7 @@ class Channel(Generic[T]):
             self._read()
         return self._frames.popleft()
 
-    def waits(self, seconds: float = 0) -> bool:
+    def poll(self, seconds: float = 0) -> bool:
         """Wait up to `seconds`, and return whether a frame is buffered or the socket is readable."""
         return bool(self._frames or select.select([self._socket], [], [], seconds)[0])
 
@@ -74,7 +74,7 @@ class Channel(Generic[T]):
 
     def _read(self) -> None:
         try:
-            data = self._socket.recv(LARGEST)
+            data = self._socket.recv(MAX_READ_BYTES)
         except OSError:
             data = b""
         if not data:
@@ -84,13 +84,13 @@ class Channel(Generic[T]):
         buffer += data
         while len(buffer) >= _LENGTH.size:
             length = _LENGTH.unpack_from(buffer)[0]
-            if length >= LONGEST:
-                raise GarbledError(f"a frame of {length:,} bytes")
+            if length >= FRAME_LIMIT_BYTES:
+                raise InvalidFrameError(f"a frame of {length:,} bytes")
             end = _LENGTH.size + length
             if len(buffer) < end:
                 break
             try:
                 self._frames.append(self._decoder.decode(buffer[_LENGTH.size : end]))
             except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-                raise GarbledError(str(error)) from None
+                raise InvalidFrameError(str(error)) from None
             del buffer[:end]

@@ -24,13 +24,13 @@ LOOPBACK: Final = "127.0.0.1"
 SocketAddress = tuple[str, int]
 """A node's address and port. Port 0 means that the node is not listening."""
 
-PATIENCE: Final = 0.5
+CONNECT_TIMEOUT_SECONDS: Final = 0.5
 """The timeout of a connection attempt, in seconds. The attempt is then repeated."""
-LONGEST: Final = 1 << 28
+MESSAGE_LIMIT_BYTES: Final = 1 << 28
 """The exclusive limit on a message's size, in bytes."""
-_CHALLENGE: Final = 32
-_LONGEST_HELLO: Final = 1 << 16
-CHALLENGED: Final = 2.0
+_CHALLENGE_BYTES: Final = 32
+_HELLO_LIMIT_BYTES: Final = 1 << 16
+CHALLENGE_TIMEOUT_SECONDS: Final = 2.0
 """Seconds to wait for the challenge on a new connection, before reconnecting."""
 _TCP_RTO_MAX_MS: Final = 44
 _LENGTH: Final = struct.Struct(">I")
@@ -44,8 +44,8 @@ class Incoming(asyncio.Protocol):
     ) -> None:
         self._dst = dst
         self._secret = secret
-        self._challenge = secrets.token_bytes(_CHALLENGE)
-        self._longest = _LONGEST_HELLO
+        self._challenge = secrets.token_bytes(_CHALLENGE_BYTES)
+        self._frame_limit = _HELLO_LIMIT_BYTES
         self._deliver = deliver
         self._connections = connections
         self._buffer = bytearray()
@@ -67,7 +67,7 @@ class Incoming(asyncio.Protocol):
         offset = 0
         while len(buffer) - offset >= _LENGTH.size:
             length = _LENGTH.unpack_from(buffer, offset)[0]
-            if length >= self._longest:
+            if length >= self._frame_limit:
                 self.close()
                 return
             end = offset + _LENGTH.size + length
@@ -82,7 +82,7 @@ class Incoming(asyncio.Protocol):
             if self._src is None:
                 self.close()
                 return
-            self._longest = LONGEST
+            self._frame_limit = MESSAGE_LIMIT_BYTES
         del buffer[:offset]
 
     def _sender(self, hello: bytes) -> str | None:
@@ -115,27 +115,27 @@ class Outgoing(asyncio.Protocol):
         self._src = src
         self._dst = dst
         self._secret = secret
-        self._place: SocketAddress = ("", 0)
+        self._address: SocketAddress = ("", 0)
         self._new_socket = new_socket
         self._transport: asyncio.Transport | None = None
         self._connecting: asyncio.Task[None] | None = None
         self._waiting: list[bytes] = []
 
-    def goes_to(self, place: SocketAddress) -> None:
+    def set_address(self, address: SocketAddress) -> None:
         """Set the peer's address. If it has changed, close the current connection."""
-        if place != self._place:
+        if address != self._address:
             self.close()
-            self._place = place
+            self._address = address
 
     def send(self, data: bytes) -> None:
         """Send a message. It is lost if the peer cannot be reached."""
         frame = _framed(data)
         if self._transport is not None and not self._transport.is_closing():
             self._transport.write(frame)
-        elif self._place[1]:
+        elif self._address[1]:
             self._waiting.append(frame)
             if self._connecting is None:
-                self._connecting = self._loop.create_task(self._connect(self._place))
+                self._connecting = self._loop.create_task(self._connect(self._address))
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._transport = None
@@ -152,7 +152,7 @@ class Outgoing(asyncio.Protocol):
 
     async def _connect(self, endpoint: SocketAddress) -> None:
         try:
-            sock, hello = await self._reach(endpoint)
+            sock, hello = await self._handshake(endpoint)
             self._transport, _ = await self._loop.create_connection(lambda: self, sock=sock)
             self._transport.write(b"".join((_framed(hello), *self._waiting)))
         except OSError as error:
@@ -162,7 +162,7 @@ class Outgoing(asyncio.Protocol):
         self._waiting.clear()
         self._connecting = None
 
-    async def _reach(self, endpoint: SocketAddress) -> tuple[socket.socket, bytes]:
+    async def _handshake(self, endpoint: SocketAddress) -> tuple[socket.socket, bytes]:
         """Connect, and return the socket and the hello frame.
 
         Attempts that time out are repeated. Meanwhile messages stay queued, as they would in a socket's buffer.
@@ -171,9 +171,9 @@ class Outgoing(asyncio.Protocol):
             sock = self._new_socket()
             sock.setblocking(False)
             try:
-                async with asyncio.timeout(PATIENCE):
+                async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                     await self._loop.sock_connect(sock, endpoint)
-                async with asyncio.timeout(CHALLENGED):
+                async with asyncio.timeout(CHALLENGE_TIMEOUT_SECONDS):
                     challenge = await self._challenge(sock)
             except TimeoutError as error:
                 sock.close()
@@ -188,8 +188,8 @@ class Outgoing(asyncio.Protocol):
 
     async def _challenge(self, end: socket.socket) -> bytes:
         challenge = b""
-        while len(challenge) < _CHALLENGE:
-            data = await self._loop.sock_recv(end, _CHALLENGE - len(challenge))
+        while len(challenge) < _CHALLENGE_BYTES:
+            data = await self._loop.sock_recv(end, _CHALLENGE_BYTES - len(challenge))
             if not data:
                 raise ConnectionResetError
             challenge += data

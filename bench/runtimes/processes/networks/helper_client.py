@@ -9,13 +9,13 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.errors import BenchError, UsageError
 
-from ..launch import PATIENCE, search_path
-from .channel import LARGEST
+from ..launch import RESPONSE_TIMEOUT_SECONDS, search_path
+from .channel import MAX_READ_BYTES
 
 
-class Between:
+class NetworkHelper:
     """The helper process of the network `name`. `locations` holds the nodes' addresses or ports.
 
     `prefix` precedes its command, `module` is the module to run, and `own` is called with its pid. Raises UsageError if
@@ -23,15 +23,15 @@ class Between:
     """
 
     def __init__(
-        self, name: str, way: Sequence[str], module: str, own: Callable[[int], None], *arguments: object
+        self, name: str, prefix: Sequence[str], module: str, own: Callable[[int], None], *arguments: object
     ) -> None:
         self._name = name
         self._lock = threading.Lock()  # interceptors ask from their own threads
         self._control, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        self._control.settimeout(PATIENCE)
+        self._control.settimeout(RESPONSE_TIMEOUT_SECONDS)
         with child_end:
             self.process = subprocess.Popen(
-                [*way, sys.executable, "-m", module, str(child_end.fileno())],
+                [*prefix, sys.executable, "-m", module, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 pass_fds=[child_end.fileno()],
@@ -41,23 +41,23 @@ class Between:
 
         own(self.process.pid)
         try:
-            status, self.ready = self.ask(os.getpid(), *arguments)
+            status, self.locations = self.request(os.getpid(), *arguments)
             if status != "ready":
-                raise UsageError(f"--network {name} is unavailable: {self.ready}: use --network loopback")
+                raise UsageError(f"--network {name} is unavailable: {self.locations}: use --network loopback")
         except BaseException:
             self.close()
             raise
 
-    def ask(self, *command: Any) -> Any:
+    def request(self, *command: Any) -> Any:
         """Send a command, and return its result."""
         try:
             with self._lock:
                 self._control.send(pickle.dumps(command))
-                data = self._control.recv(LARGEST)
+                data = self._control.recv(MAX_READ_BYTES)
         except OSError:
             data = b""
         if not data:
-            raise self._ended()
+            raise self._exited_error()
         return pickle.loads(data)
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
@@ -65,11 +65,11 @@ class Between:
         try:
             with self._lock:
                 self._control.send(pickle.dumps(("new_socket", node, kind)))
-                _, descriptors, _, _ = socket.recv_fds(self._control, LARGEST, 1)
+                _, descriptors, _, _ = socket.recv_fds(self._control, MAX_READ_BYTES, 1)
         except OSError:
             descriptors = []
         if not descriptors:
-            raise self._ended()
+            raise self._exited_error()
         os.set_inheritable(descriptors[0], False)
         return socket.socket(fileno=descriptors[0])
 
@@ -79,5 +79,5 @@ class Between:
         self.process.wait()
         self._control.close()
 
-    def _ended(self) -> WorldError:
-        return WorldError(f"the network helper process (--network {self._name}) exited or is not responding")
+    def _exited_error(self) -> BenchError:
+        return BenchError(f"the network helper process (--network {self._name}) exited or is not responding")

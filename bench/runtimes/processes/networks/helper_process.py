@@ -12,13 +12,13 @@ from typing import Any, Protocol
 from splitbrain.nemesis.fault import Fault
 
 from ..workspace import die_with
-from .channel import LARGEST
+from .channel import MAX_READ_BYTES
 
 
-class Middle(Protocol):
+class NetworkImplementation(Protocol):
     """A network implementation in the helper process. See `Network` (network.py) for the commands."""
 
-    def places(self) -> Any:
+    def locations(self) -> Any:
         """Return the addresses or ports at which Splitbrain reaches the nodes."""
         ...
 
@@ -28,14 +28,14 @@ class Middle(Protocol):
 
     def cut(self, src: str, dst: str, unit: int) -> None: ...
     def disturb(self, src: str, dst: str, fault: Fault) -> None: ...
-    def mend(self, src: str, dst: str, unit: int) -> None: ...
+    def restore(self, src: str, dst: str, unit: int) -> None: ...
     def take_counts(self) -> dict[int, int]: ...
 
 
-def opened(make: Callable[..., Middle]) -> tuple[socket.socket, Middle] | None:
+def create_network(make: Callable[..., NetworkImplementation]) -> tuple[socket.socket, NetworkImplementation] | None:
     """Create the requested network, and tie this process's life to its parent. Return None on failure."""
     control = socket.socket(fileno=int(sys.argv[1]))
-    data = control.recv(LARGEST)
+    data = control.recv(MAX_READ_BYTES)
     if not data:
         return None
     parent, *arguments = pickle.loads(data)
@@ -45,19 +45,19 @@ def opened(make: Callable[..., Middle]) -> tuple[socket.socket, Middle] | None:
     except OSError as error:
         control.send(pickle.dumps(("failed", error.strerror or str(error))))
         return None
-    control.send(pickle.dumps(("ready", network.places())))
+    control.send(pickle.dumps(("ready", network.locations())))
     return control, network
 
 
-def obey(control: socket.socket, middle: Middle) -> bool:
+def serve_command(control: socket.socket, network: NetworkImplementation) -> bool:
     """Wait for one command and execute it. Return False if the control socket is closed."""
-    data = control.recv(LARGEST)
+    data = control.recv(MAX_READ_BYTES)
     if not data:
         return False
     verb, *arguments = pickle.loads(data)
     if verb == "new_socket":
-        with middle.new_socket(*arguments) as made:
+        with network.new_socket(*arguments) as made:
             socket.send_fds(control, [b"socket"], [made.fileno()])
     else:
-        control.send(pickle.dumps(getattr(middle, verb)(*arguments)))
+        control.send(pickle.dumps(getattr(network, verb)(*arguments)))
     return True

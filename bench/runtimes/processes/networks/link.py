@@ -15,9 +15,9 @@ from splitbrain.support.units import SECOND
 from .packets import Rule
 from .valve import Valve
 
-CHUNK: Final = 1 << 16
+MAX_PACKET_BYTES: Final = 1 << 16
 """The largest packet, in bytes."""
-AGAIN: Final = SECOND // 5
+INITIAL_RTO_NS: Final = SECOND // 5
 """TCP's first retransmission timeout, in nanoseconds. It doubles with each further loss."""
 
 
@@ -32,7 +32,7 @@ class FaultyNetwork(Protocol):
         """Start applying the fault to packets from `src` to `dst`."""
         ...
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         """End a fault on this link."""
         ...
 
@@ -53,7 +53,7 @@ class Link:
         self._rejecting: set[int] = set()
         self.valve = Valve()
         self._rules: dict[int, Rule] = {}
-        self._gone: Counter[int] = Counter()
+        self._unreported_counts: Counter[int] = Counter()
 
     def cut(self, unit: int) -> None:
         """Hold all data until the partition ends, because TCP would retransmit the lost packets."""
@@ -69,12 +69,12 @@ class Link:
         else:
             self._rules[fault.unit] = Rule(fault, random)
 
-    def mend(self, unit: int, now: int) -> None:
+    def restore(self, unit: int, now: int) -> None:
         """End the fault with this id."""
         rule = self._rules.pop(unit, None)
-        self._gone[unit] += self.cuts.pop(unit, 0) + (rule.count if rule else 0)
+        self._unreported_counts[unit] += self.cuts.pop(unit, 0) + (rule.count if rule else 0)
         self._rejecting.discard(unit)
-        self.valve.mend(unit, now)
+        self.valve.restore(unit, now)
 
     def rejects(self) -> bool:
         """Whether a partition rejects a TCP packet that is here now. If so, the packet is counted."""
@@ -91,7 +91,7 @@ class Link:
 
     def take_counts(self) -> Counter[int]:
         """Return how many packets each fault has affected since the last call."""
-        counts, self._gone = self._gone, Counter()
+        counts, self._unreported_counts = self._unreported_counts, Counter()
         for unit, rule in self._rules.items():
             counts[unit] += rule.count
             rule.count = 0
@@ -115,14 +115,14 @@ class Link:
                 rule.count += 1
                 return None
             else:
-                due += _retransmissions(fault.rate, random)
+                due += _retransmission_delay(fault.rate, random)
             rule.count += 1
         return due
 
 
-def _retransmissions(rate: float, random: Random) -> int:
+def _retransmission_delay(rate: float, random: Random) -> int:
     """How long it takes until a packet that was lost gets through, if each further attempt is lost at this rate."""
-    total = wait = AGAIN
+    total = wait = INITIAL_RTO_NS
     while wait < SECOND and random.random() < rate:
         wait *= 2
         total += wait

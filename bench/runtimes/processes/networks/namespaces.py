@@ -33,7 +33,7 @@ With timestamps, TCP would discard held data as too old, because later acknowled
 """
 
 
-class Spaces:
+class NodeNamespaces:
     """The namespaces of these nodes. Raises OSError if they cannot be made."""
 
     def __init__(self, names: Sequence[str]) -> None:
@@ -43,7 +43,7 @@ class Spaces:
         """The other ends of the nodes' interfaces, by node. They are up."""
         self._spaces = {name: self._make(name) for name in names}
 
-    def places(self) -> dict[str, tuple[str, str]]:
+    def locations(self) -> dict[str, tuple[str, str]]:
         """For each node its address, and the file that is its namespace."""
         return {
             name: (str(self.addresses[name]), f"/proc/{os.getpid()}/fd/{space}") for name, space in self._spaces.items()
@@ -57,9 +57,9 @@ class Spaces:
     def _make(self, name: str) -> int:
         """Create a node's namespace, with a veth interface and static neighbor entries. Return its descriptor."""
         interface = self.interfaces[name]
-        _call("unshare", _CLONE_NEWNET)
+        _call_libc("unshare", _CLONE_NEWNET)
         space = os.open("/proc/self/ns/net", os.O_RDONLY)
-        own = hardware(self.addresses[name])
+        own = mac_address(self.addresses[name])
         home = f"/proc/{os.getpid()}/fd/{self._home}"
         ip(
             f"link add eth0 address {own} type veth peer name {interface} netns {home}",
@@ -67,17 +67,17 @@ class Spaces:
             "link set lo up",
             "link set eth0 up",
             *(
-                f"neighbor add {address} lladdr {hardware(address)} dev eth0 nud permanent"
+                f"neighbor add {address} lladdr {mac_address(address)} dev eth0 nud permanent"
                 for other, address in self.addresses.items()
                 if other != name
             ),
         )
-        _complete_frames("eth0")
+        _disable_offloads("eth0")
         for setting, value in _SETTINGS.items():
             with suppress(OSError):
                 Path("/proc/sys", setting).write_text(value)
 
-        _call("setns", self._home, _CLONE_NEWNET)
+        _call_libc("setns", self._home, _CLONE_NEWNET)
         with suppress(OSError):
             Path("/proc/sys/net/ipv6/conf", interface, "disable_ipv6").write_text("1")
         ip(f"link set {interface} up")
@@ -85,17 +85,17 @@ class Spaces:
 
     @contextmanager
     def _inside(self, name: str) -> Iterator[None]:
-        _call("setns", self._spaces[name], _CLONE_NEWNET)
+        _call_libc("setns", self._spaces[name], _CLONE_NEWNET)
         try:
             yield
         finally:
-            _call("setns", self._home, _CLONE_NEWNET)
+            _call_libc("setns", self._home, _CLONE_NEWNET)
 
 
 def enter(namespaces: Sequence[str]) -> None:
     """Move this process, which must have one thread, into the namespaces with these files. Raises OSError."""
     for file in [os.open(path, os.O_RDONLY) for path in namespaces]:
-        _call("setns", file, 0)
+        _call_libc("setns", file, 0)
         os.close(file)
 
 
@@ -106,19 +106,19 @@ def ip(*commands: str) -> None:
         raise OSError(0, f"ip: {done.stderr.strip().partition(chr(10))[0]}")
 
 
-def hardware(address: IPv4Address) -> str:
+def mac_address(address: IPv4Address) -> str:
     """The hardware address (MAC) for the node with this IP address."""
     return ":".join(f"{byte:02x}" for byte in (2, 0, *address.packed))
 
 
-def _call(function: str, *arguments: int) -> None:
+def _call_libc(function: str, *arguments: int) -> None:
     library = ctypes.CDLL(None, use_errno=True)
     if getattr(library, function)(*arguments) != 0:
         number = ctypes.get_errno()
         raise OSError(number, f"{function}: {os.strerror(number)}")
 
 
-def _complete_frames(interface: str) -> None:
+def _disable_offloads(interface: str) -> None:
     """Disable the interface's offloads, because there is no hardware to complete the frames."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         for command in _OFFLOADS:

@@ -13,12 +13,12 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 
-from ....definition.network_names import CARRIED
+from ....definition.network_names import FAULTS_BY_NETWORK
 from ...permission_hints import namespace_remedy, proxy_remedy
 from .framing import LOOPBACK, SocketAddress, new_socket
-from .helper_client import Between
+from .helper_client import NetworkHelper
 from .link import FaultyNetwork
-from .nft import TABLES
+from .nft import PROBE_RULESET
 from .proxy_probe import proxy_obstacle
 
 
@@ -48,15 +48,15 @@ BRIDGED: Final = NetworkKind(
     name="nftables",
     tools=("ip", "unshare", "nsenter", "nft"),
     packages="iproute2, util-linux, nftables",
-    probe=f"{SWITCHED.probe} && ip link add three type bridge && nft '{TABLES}'",
+    probe=f"{SWITCHED.probe} && ip link add three type bridge && nft '{PROBE_RULESET}'",
     module=f"{__package__}.bridge",
 )
 KINDS: Final = {kind.name: kind for kind in (SWITCHED, BRIDGED)}
-BEST: Final = ("namespaces", "nftables", "loopback")
+PREFERRED: Final = ("namespaces", "nftables", "loopback")
 """The candidates for `auto`, which selects the first one that works on this machine."""
-BEST_EXTERNAL: Final = ("namespaces", "nftables", "proxies", "loopback")
+PREFERRED_FOR_EXTERNAL: Final = ("namespaces", "nftables", "proxies", "loopback")
 """The same for external servers, which cannot be partitioned on the loopback interface."""
-WAYS: Sequence[Sequence[str]] = (("unshare", "--net"), ("unshare", "--user", "--map-root-user", "--net"))
+UNSHARE_PREFIXES: Sequence[Sequence[str]] = (("unshare", "--net"), ("unshare", "--user", "--map-root-user", "--net"))
 """Command prefixes that create a network namespace: as root, or unprivileged through a user namespace."""
 
 
@@ -66,7 +66,7 @@ class Network(FaultyNetwork, Protocol):
     The network applies the families in `packet_faults` to packets. The nodes apply other link faults to messages.
     """
 
-    wire: frozenset[Family]
+    packet_faults: frozenset[Family]
 
     def prefix(self, node: str) -> Sequence[str]:
         """Return the command prefix that runs a program in the node's network."""
@@ -76,7 +76,7 @@ class Network(FaultyNetwork, Protocol):
         """The address of a node."""
         ...
 
-    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+    def route(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
         """The address and port at which `src` reaches `dst`, which listens at `endpoint`."""
         ...
 
@@ -92,7 +92,7 @@ class Network(FaultyNetwork, Protocol):
 class Loopback:
     """This machine's loopback interface, which supports no faults."""
 
-    wire = CARRIED["loopback"]
+    packet_faults = FAULTS_BY_NETWORK["loopback"]
 
     def prefix(self, node: str) -> Sequence[str]:
         return ()
@@ -100,8 +100,8 @@ class Loopback:
     def address(self, node: str) -> str:
         return LOOPBACK
 
-    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
-        return place
+    def route(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
+        return endpoint
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
         return new_socket(kind)
@@ -115,7 +115,7 @@ class Loopback:
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         raise NotImplementedError("the loopback interface cannot be disturbed")
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         pass
 
     def take_counts(self) -> Mapping[int, int]:
@@ -128,27 +128,27 @@ class Loopback:
 class _HelperNetwork:
     """A network whose faults are applied by a helper process (helper_process.py)."""
 
-    def __init__(self, helper: Between) -> None:
-        self._between = helper
+    def __init__(self, helper: NetworkHelper) -> None:
+        self._helper = helper
 
     def carries(self, src: str, dst: str) -> bool:
         return True
 
     def cut(self, src: str, dst: str, unit: int) -> None:
-        self._between.ask("cut", src, dst, unit)
+        self._helper.request("cut", src, dst, unit)
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
-        self._between.ask("disturb", src, dst, fault)
+        self._helper.request("disturb", src, dst, fault)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
-        self._between.ask("mend", src, dst, unit)
+    def restore(self, src: str, dst: str, unit: int) -> None:
+        self._helper.request("restore", src, dst, unit)
 
     def take_counts(self) -> Mapping[int, int]:
-        counts: dict[int, int] = self._between.ask("take_counts")
+        counts: dict[int, int] = self._helper.request("take_counts")
         return counts
 
     def close(self) -> None:
-        self._between.close()
+        self._helper.close()
 
 
 class Namespaces(_HelperNetwork):
@@ -167,33 +167,33 @@ class Namespaces(_HelperNetwork):
         capture: Path | None = None,
         kind: NetworkKind = SWITCHED,
     ) -> None:
-        self.wire = CARRIED[kind.name]
-        self._way, reason = _way_in(kind)
+        self.packet_faults = FAULTS_BY_NETWORK[kind.name]
+        self._unshare_prefix, reason = _find_unshare_prefix(kind)
         if reason:
             raise _unavailable(kind.name, reason, external=False)
         file = None if capture is None else str(capture.absolute())
-        super().__init__(Between(kind.name, self._way, kind.module, own, tuple(nodes), seed, file))
-        self._places: dict[str, tuple[str, str]] = self._between.ready
+        super().__init__(NetworkHelper(kind.name, self._unshare_prefix, kind.module, own, tuple(nodes), seed, file))
+        self._locations: dict[str, tuple[str, str]] = self._helper.locations
         """Each node's address, and the path of its network namespace."""
 
     def prefix(self, node: str) -> Sequence[str]:
-        users = ["--preserve-credentials", f"--user=/proc/{self._between.process.pid}/ns/user"]
-        users = users if "--user" in self._way else []
-        return ("nsenter", *users, f"--net={self._places[node][1]}", "--")
+        users = ["--preserve-credentials", f"--user=/proc/{self._helper.process.pid}/ns/user"]
+        users = users if "--user" in self._unshare_prefix else []
+        return ("nsenter", *users, f"--net={self._locations[node][1]}", "--")
 
     def files(self, node: str) -> Sequence[str]:
         """The files of the namespaces that a process enters, in this order, to be where the node is."""
-        users = [f"/proc/{self._between.process.pid}/ns/user"] if "--user" in self._way else []
-        return (*users, self._places[node][1])
+        users = [f"/proc/{self._helper.process.pid}/ns/user"] if "--user" in self._unshare_prefix else []
+        return (*users, self._locations[node][1])
 
     def address(self, node: str) -> str:
-        return self._places[node][0]
+        return self._locations[node][0]
 
-    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
-        return place
+    def route(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
+        return endpoint
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
-        return self._between.new_socket(node, kind)
+        return self._helper.new_socket(node, kind)
 
 
 class Proxies(_HelperNetwork):
@@ -202,22 +202,22 @@ class Proxies(_HelperNetwork):
     `own` is called with the pid of the proxy process. `seed` seeds the faults.
     """
 
-    wire = CARRIED["proxies"]
+    packet_faults = FAULTS_BY_NETWORK["proxies"]
 
     def __init__(self, nodes: Sequence[str], own: Callable[[int], None], seed: int = 0) -> None:
-        super().__init__(Between("proxies", (), f"{__package__}.proxies", own, tuple(nodes), seed))
-        self._ports: dict[tuple[str, str], int] = self._between.ready
+        super().__init__(NetworkHelper("proxies", (), f"{__package__}.proxies", own, tuple(nodes), seed))
+        self._ports: dict[tuple[str, str], int] = self._helper.locations
         self._targets: dict[str, SocketAddress] = {}
         self._relays: dict[tuple[str, SocketAddress], SocketAddress] = {}
 
-    def relay(self, src: str, addresses: Mapping[str, str], place: SocketAddress) -> SocketAddress:
+    def relay(self, src: str, addresses: Mapping[str, str], endpoint: SocketAddress) -> SocketAddress:
         """Return the address that `src` must use to reach `endpoint`: a proxy if that is on another server."""
-        dst = next((name for name, address in addresses.items() if address == place[0]), src)
+        dst = next((name for name, address in addresses.items() if address == endpoint[0]), src)
         if dst == src or not src:
-            return place
-        if (src, place) not in self._relays:
-            self._relays[src, place] = self._between.ask("relay", src, dst, place)
-        return self._relays[src, place]
+            return endpoint
+        if (src, endpoint) not in self._relays:
+            self._relays[src, endpoint] = self._helper.request("relay", src, dst, endpoint)
+        return self._relays[src, endpoint]
 
     def prefix(self, node: str) -> Sequence[str]:
         return ()
@@ -225,12 +225,12 @@ class Proxies(_HelperNetwork):
     def address(self, node: str) -> str:
         return LOOPBACK
 
-    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
-        if src == dst or not place[1]:
-            return place
-        if self._targets.get(dst) != place:
-            self._targets[dst] = place
-            self._between.ask("target", dst, place)
+    def route(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
+        if src == dst or not endpoint[1]:
+            return endpoint
+        if self._targets.get(dst) != endpoint:
+            self._targets[dst] = endpoint
+            self._helper.request("target", dst, endpoint)
         return LOOPBACK, self._ports[src, dst]
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
@@ -244,12 +244,12 @@ def missing(name: str = SWITCHED.name, *, external: bool = False) -> str:
     """
     if name == "proxies" and external:
         return proxy_obstacle()
-    return _way_in(KINDS[name])[1] if name in KINDS else ""
+    return _find_unshare_prefix(KINDS[name])[1] if name in KINDS else ""
 
 
 def best(*, external: bool = False) -> str:
     """Probe this machine, and return the name of its best available network."""
-    candidates = BEST_EXTERNAL if external else BEST
+    candidates = PREFERRED_FOR_EXTERNAL if external else PREFERRED
     return next(name for name in candidates if not missing(name, external=external))
 
 
@@ -260,7 +260,7 @@ def enabling_step(name: str) -> str:
     kind = KINDS[name]
     if not all(map(shutil.which, kind.tools)):
         return f"install {kind.packages}"
-    has_namespaces = any(_probe(*prefix, "true").returncode == 0 for prefix in WAYS)
+    has_namespaces = any(_probe(*prefix, "true").returncode == 0 for prefix in UNSHARE_PREFIXES)
     return "use a kernel with veth, bridge and nftables support" if has_namespaces else namespace_remedy()
 
 
@@ -286,13 +286,13 @@ def _unavailable(name: str, reason: str, *, external: bool) -> UsageError:
     return UsageError(f"--network {name} is unavailable: {reason}: {advice}")
 
 
-def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:
+def _find_unshare_prefix(kind: NetworkKind) -> tuple[Sequence[str], str]:
     """Return (the first working one of `UNSHARE_PREFIXES`, ""), or ((), the reason why none works)."""
     absent = [tool for tool in kind.tools if shutil.which(tool) is None]
     if absent:
         return (), f"{', '.join(absent)} not found (Debian: {kind.packages})"
     reason = ""
-    for prefix in WAYS:
+    for prefix in UNSHARE_PREFIXES:
         result = _probe(*prefix, "sh", "-c", kind.probe)
         if result.returncode == 0:
             return prefix, ""

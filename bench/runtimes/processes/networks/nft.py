@@ -5,7 +5,7 @@ import re
 from typing import Final
 
 LIBRARY: Final = "libnftables.so.1"
-TABLES: Final = (
+PROBE_RULESET: Final = (
     "table bridge u0 { chain faults { type filter hook prerouting priority 0; numgen random mod 9 < 1 drop; }; }"
 )
 """A ruleset that probes for the kernel features that `table` needs."""

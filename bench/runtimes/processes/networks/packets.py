@@ -11,13 +11,13 @@ from typing import Final
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND
 
-LONGEST: Final = SECOND
+MAX_QUEUE_DELAY_NS: Final = SECOND
 """The longest time that a packet may queue for bandwidth before it is dropped (nanoseconds)."""
-DAMAGEABLE: Final = 34
+IP_PAYLOAD_OFFSET: Final = 34
 """The offset of the IP payload in a frame. The headers before it must stay intact for the frame to be delivered."""
 
-_FLAGS: Final = DAMAGEABLE + 12
-_CHECKSUM: Final = DAMAGEABLE + 16
+_TCP_FLAGS_OFFSET: Final = IP_PAYLOAD_OFFSET + 12
+_TCP_CHECKSUM_OFFSET: Final = IP_PAYLOAD_OFFSET + 16
 _RST_ACK: Final = 0x14
 
 Parcel = tuple[int, bytes]
@@ -39,13 +39,13 @@ class Rule:
     def queue(self, size: int, now: int) -> int | None:
         """Queue a packet, and return when its last byte passes. Return None if it would wait too long."""
         starts_at = max(self.free, now)
-        if starts_at - now > LONGEST:
+        if starts_at - now > MAX_QUEUE_DELAY_NS:
             return None
         self.free = starts_at + size * SECOND // self.fault.bandwidth
         return self.free
 
 
-class Way:
+class PacketLink:
     """One direction of a link. `cuts` maps the id of each active partition to its count of dropped packets.
 
     While `faulty` is false, packets may bypass `apply_faults`.
@@ -76,7 +76,7 @@ class Way:
             self._rules[fault.unit] = Rule(fault, random)
         self.faulty = True
 
-    def mend(self, unit: int) -> None:
+    def restore(self, unit: int) -> None:
         """End a fault. Packets that are already delayed stay delayed."""
         self.rejecting.discard(unit)
         rule = self._rules.pop(unit, None)
@@ -102,7 +102,7 @@ class Way:
             return True
         return False
 
-    def fates(self, frame: bytes, now: int) -> Sequence[Parcel]:
+    def apply_faults(self, frame: bytes, now: int) -> Sequence[Parcel]:
         """The frames to deliver instead: none, the original, an altered one, or two, each with its time.
 
         No frame overtakes another, unless that one was kept by `packets.reorder`.
@@ -128,9 +128,9 @@ class Way:
                 if fault.family == "packets.loss":
                     return ()
                 if fault.family == "packets.corrupt":
-                    frame = damaged(frame, random)
+                    frame = with_flipped_bit(frame, random)
                 elif fault.family == "packets.reset":
-                    frame = resetting(frame)
+                    frame = as_reset(frame)
                 elif fault.family == "packets.duplicate":
                     copies += 1
                 else:
@@ -143,25 +143,25 @@ class Way:
         return ((due + reorder_delay, frame),) * copies
 
 
-def resetting(frame: bytes) -> bytes:
+def as_reset(frame: bytes) -> bytes:
     """Turn a frame into one that ends its TCP connection (RST). The receiver obeys only if it expects this one next."""
-    if len(frame) < DAMAGEABLE + 20:
+    if len(frame) < IP_PAYLOAD_OFFSET + 20:
         return frame
     changed = bytearray(frame)
-    before, checksum = (int.from_bytes(frame[at : at + 2], "big") for at in (_FLAGS, _CHECKSUM))
+    before, checksum = (int.from_bytes(frame[at : at + 2], "big") for at in (_TCP_FLAGS_OFFSET, _TCP_CHECKSUM_OFFSET))
     after = (before & 0xF000) | _RST_ACK
     total = (checksum ^ 0xFFFF) + (before ^ 0xFFFF) + after  # RFC 1624
     while total > 0xFFFF:
         total = (total & 0xFFFF) + (total >> 16)
-    changed[_FLAGS : _FLAGS + 2] = after.to_bytes(2, "big")
-    changed[_CHECKSUM : _CHECKSUM + 2] = (total ^ 0xFFFF).to_bytes(2, "big")
+    changed[_TCP_FLAGS_OFFSET : _TCP_FLAGS_OFFSET + 2] = after.to_bytes(2, "big")
+    changed[_TCP_CHECKSUM_OFFSET : _TCP_CHECKSUM_OFFSET + 2] = (total ^ 0xFFFF).to_bytes(2, "big")
     return bytes(changed)
 
 
-def damaged(frame: bytes, random: Random) -> bytes:
+def with_flipped_bit(frame: bytes, random: Random) -> bytes:
     """Flip one bit of the IP payload. The frame still arrives, but with a wrong checksum."""
-    if len(frame) <= DAMAGEABLE:
+    if len(frame) <= IP_PAYLOAD_OFFSET:
         return frame
     changed = bytearray(frame)
-    changed[random.randrange(DAMAGEABLE, len(frame))] ^= 1 << random.randrange(8)
+    changed[random.randrange(IP_PAYLOAD_OFFSET, len(frame))] ^= 1 << random.randrange(8)
     return bytes(changed)

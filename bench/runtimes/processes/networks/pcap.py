@@ -6,9 +6,9 @@ from typing import Final
 
 from splitbrain.support.units import SECOND
 
-_NANOSECONDS: Final = 0xA1B23C4D
+_NANOSECOND_MAGIC: Final = 0xA1B23C4D
 _ETHERNET: Final = 1
-_LONGEST: Final = 1 << 18
+_SNAPSHOT_BYTES: Final = 1 << 18
 _HEADER: Final = struct.Struct("=IHHiIII")
 _PACKET: Final = struct.Struct("=IIII")
 
@@ -21,7 +21,7 @@ class Capture:
 
     def __init__(self, path: Path) -> None:
         self._file = path.open("wb", buffering=0)
-        self._file.write(_HEADER.pack(_NANOSECONDS, 2, 4, 0, 0, _LONGEST, _ETHERNET))
+        self._file.write(_HEADER.pack(_NANOSECOND_MAGIC, 2, 4, 0, 0, _SNAPSHOT_BYTES, _ETHERNET))
 
     def write(self, frame: bytes, time: int) -> None:
         """Add a frame; `time` is nanoseconds since 1970."""

@@ -21,14 +21,14 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import stream
 
 from .framing import LOOPBACK, SocketAddress, new_socket
-from .helper_process import obey, opened
-from .link import CHUNK, Link
+from .helper_process import create_network, serve_command
+from .link import MAX_PACKET_BYTES, Link
 
-DEPTH: Final = 64
+MAX_QUEUED_PACKETS: Final = 64
 """How many packets may be under way on a connection, before the sender has to wait."""
-_RESET: Final = struct.pack("ii", 1, 0)
+_LINGER_ZERO: Final = struct.pack("ii", 1, 0)
 
-Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class ProxiedLink(Link):
@@ -53,13 +53,13 @@ class ProxiedLink(Link):
             self.valve.count(connection, fault.unit)
         self._wake()
 
-    def mend(self, unit: int, now: int) -> None:
-        super().mend(unit, now)
+    def restore(self, unit: int, now: int) -> None:
+        super().restore(unit, now)
         self._wake()
         if not self.cuts:
             self._open.set()
 
-    async def opened(self) -> None:
+    async def wait_until_uncut(self) -> None:
         """Wait until no partition cuts this link."""
         if self.stops():
             await self._open.wait()
@@ -83,7 +83,7 @@ class ProxiedLink(Link):
                     connection.write(chunk[:size])
                 if not (chunk := chunk[size:]):
                     break
-            await asyncio.sleep(max(valve.free - now, MILLISECOND) / SECOND)
+            await asyncio.sleep(max(valve.next_send_at - now, MILLISECOND) / SECOND)
         self._waiting.remove(connection)
 
     def _wake(self) -> None:
@@ -91,16 +91,16 @@ class ProxiedLink(Link):
         self._changed.clear()
 
 
-class Mesh:
+class ProxyMesh:
     """Proxies between these nodes. Faults draw from `seed`. Raises OSError if there are no ports for them."""
 
     def __init__(self, names: Sequence[str], seed: int) -> None:
         self._seed = seed
         self._links = {(src, dst): ProxiedLink() for src in names for dst in names if src != dst}
-        self._sockets = {ends: listening() for ends in self._links}
+        self._sockets = {ends: bound_socket() for ends in self._links}
         self._relays: list[asyncio.Task[None]] = []
 
-    def places(self) -> dict[tuple[str, str], int]:
+    def locations(self) -> dict[tuple[str, str], int]:
         """The port of each direction."""
         return {direction: listener.getsockname()[1] for direction, listener in self._sockets.items()}
 
@@ -116,7 +116,7 @@ class Mesh:
 
     def relay(self, src: str, dst: str, endpoint: SocketAddress) -> SocketAddress:
         """Open one more proxy, for a server with several ports. On loopback it has the server's own address."""
-        end = listening(endpoint[0] if endpoint[0].startswith("127.") else LOOPBACK)
+        end = bound_socket(endpoint[0] if endpoint[0].startswith("127.") else LOOPBACK)
         end.listen()
         self._relays.append(asyncio.create_task(self._serve(src, dst, end, endpoint)))
         address, port = end.getsockname()
@@ -131,9 +131,9 @@ class Mesh:
         draws = stream(self._seed, "packets", str(fault.unit), src, dst)
         self._links[src, dst].disturb(fault, draws)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         """End a fault on this link."""
-        self._links[src, dst].mend(unit, time.monotonic_ns())
+        self._links[src, dst].restore(unit, time.monotonic_ns())
 
     def take_counts(self) -> dict[int, int]:
         """Return how many packets each fault has affected since the last call."""
@@ -154,7 +154,7 @@ class Mesh:
         await asyncio.start_server(accept, sock=end)
 
 
-def listening(address: str = LOOPBACK) -> socket.socket:
+def bound_socket(address: str = LOOPBACK) -> socket.socket:
     """A socket at a free port."""
     end = new_socket()
     end.bind((address, 0))
@@ -162,7 +162,7 @@ def listening(address: str = LOOPBACK) -> socket.socket:
 
 
 async def connect(
-    near: Ends, outbound: ProxiedLink, inbound: ProxiedLink, endpoint: SocketAddress | None = None
+    near: Streams, outbound: ProxiedLink, inbound: ProxiedLink, endpoint: SocketAddress | None = None
 ) -> None:
     """Connect an accepted connection to its target, and forward both directions until either side closes."""
     _, near_writer = near
@@ -170,7 +170,7 @@ async def connect(
         reset(near_writer)
         return
 
-    await outbound.opened()
+    await outbound.wait_until_uncut()
     try:
         target = endpoint or outbound.target
         if target is None:
@@ -181,17 +181,17 @@ async def connect(
         return
     for _, writer in (near, far):
         writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    await asyncio.gather(carry(near, far, outbound), carry(far, near, inbound))
+    await asyncio.gather(forward(near, far, outbound), forward(far, near, inbound))
 
 
-async def carry(source: Ends, sink: Ends, link: ProxiedLink) -> None:
+async def forward(source: Streams, sink: Streams, link: ProxiedLink) -> None:
     """Forward data from `source` to `sink`, applying the link's faults."""
     source_reader, source_writer = source
     _, sink_writer = sink
-    queue: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(DEPTH)
+    queue: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(MAX_QUEUED_PACKETS)
     delivery = asyncio.create_task(deliver(queue, sink_writer, link))
     with suppress(OSError):
-        while chunk := await source_reader.read(CHUNK):
+        while chunk := await source_reader.read(MAX_PACKET_BYTES):
             due = link.due(len(chunk), time.monotonic_ns())
             if due is None or link.rejects():
                 reset(source_writer)
@@ -216,7 +216,7 @@ async def deliver(queue: asyncio.Queue[tuple[int, bytes]], writer: asyncio.Strea
         wait = due - time.monotonic_ns()
         if wait > 0:
             await asyncio.sleep(wait / SECOND)
-        await link.opened()
+        await link.wait_until_uncut()
         await link.write(writer, chunk)
         with suppress(OSError):
             if not writer.is_closing():
@@ -226,22 +226,22 @@ async def deliver(queue: asyncio.Queue[tuple[int, bytes]], writer: asyncio.Strea
 def reset(writer: asyncio.StreamWriter) -> None:
     """Abort a connection with a TCP reset."""
     with suppress(OSError):
-        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_ZERO)
     writer.transport.abort()
 
 
 async def run() -> None:
     """Create the requested proxies, and serve commands until the control socket closes."""
-    made = opened(Mesh)
+    made = create_network(ProxyMesh)
     if made is None:
         return
     control, mesh = made
-    assert isinstance(mesh, Mesh)
+    assert isinstance(mesh, ProxyMesh)
     await mesh.serve()
     ended = asyncio.Event()
 
     def command() -> None:
-        if not obey(control, mesh):
+        if not serve_command(control, mesh):
             ended.set()
 
     asyncio.get_running_loop().add_reader(control.fileno(), command)

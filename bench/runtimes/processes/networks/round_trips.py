@@ -12,7 +12,7 @@ from splitbrain.nemesis.fault import Fault
 
 
 @dataclass
-class _Obstacle:
+class _LinkFault:
     unit: int
     delay: float
     start: int
@@ -24,7 +24,7 @@ class RoundTrips:
 
     def __init__(self, servers: Sequence[str]) -> None:
         self._servers = servers
-        self._obstacles: dict[tuple[str, str], list[_Obstacle]] = {}
+        self._faults: dict[tuple[str, str], list[_LinkFault]] = {}
         self.early: list[int] = []
         """The numbers of the reads that came too early."""
 
@@ -36,23 +36,23 @@ class RoundTrips:
             delay = fault.delay - fault.jitter
         else:
             return
-        self._obstacles.setdefault((src, dst), []).append(_Obstacle(unit, delay, now))
+        self._faults.setdefault((src, dst), []).append(_LinkFault(unit, delay, now))
 
     def end(self, src: str, dst: str, unit: int, now: int) -> None:
         """A fault is about to end."""
-        for obstacle in self._obstacles.get((src, dst), ()):
+        for obstacle in self._faults.get((src, dst), ()):
             if obstacle.unit == unit:
                 obstacle.stop = now
 
-    def read(self, operation: int, server: str, invoked: int, answered: int) -> None:
+    def check_read(self, operation: int, server: str, invoked: int, completed: int) -> None:
         """Add a quorum read to `early` if no round trip to a majority fits between its invocation and completion."""
-        request_arrivals = self._reached(server, invoked)
-        replies = sorted(self._reached(other, time)[server] for other, time in request_arrivals.items())
+        request_arrivals = self._earliest_arrivals(server, invoked)
+        replies = sorted(self._earliest_arrivals(other, time)[server] for other, time in request_arrivals.items())
         majority_replied_at = replies[len(replies) // 2]
-        if majority_replied_at > answered:
+        if majority_replied_at > completed:
             self.early.append(operation)
 
-    def _reached(self, source: str, time: float) -> Mapping[str, float]:
+    def _earliest_arrivals(self, source: str, time: float) -> Mapping[str, float]:
         """The earliest time at which each server can know what the source knows at `time` (Dijkstra)."""
         unvisited = {name: time if name == source else inf for name in self._servers}
         reached = {}
@@ -66,7 +66,7 @@ class RoundTrips:
 
     def _arrival(self, src: str, dst: str, sent: float) -> float:
         arrival = sent
-        for obstacle in self._obstacles.get((src, dst), ()):
+        for obstacle in self._faults.get((src, dst), ()):
             if obstacle.start <= sent < obstacle.stop:
                 arrival = max(arrival, min(sent + obstacle.delay, obstacle.stop))
                 sent = obstacle.stop if obstacle.delay == inf else sent

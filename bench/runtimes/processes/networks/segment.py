@@ -11,7 +11,7 @@ _TCP_SEQUENCE, _TCP_ACK_NUMBER, _TCP_FLAGS, _TCP_CHECKSUM, _TCP_END = (_TCP + of
 _IPV4_WITHOUT_OPTIONS: Final = 0x45
 _IPPROTO_TCP: Final = 6
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
-WRAP: Final = 1 << 32
+SEQUENCE_MODULUS: Final = 1 << 32
 _NO_OPTIONS: Final = 5 << 4
 """The data offset of a TCP header of five words."""
 
@@ -22,21 +22,21 @@ class Segment:
     def __init__(self, frame: bytes) -> None:
         self.frame = frame
         self.connection, self.sequence, offset, self.flags = struct.unpack_from("!4sI4xBB", frame, _TCP)
-        self._begin = _TCP + (offset >> 4) * 4
-        self.data = frame[self._begin : _IP + int.from_bytes(frame[_IP_LENGTH : _IP_LENGTH + 2])]
+        self._data_offset = _TCP + (offset >> 4) * 4
+        self.data = frame[self._data_offset : _IP + int.from_bytes(frame[_IP_LENGTH : _IP_LENGTH + 2])]
 
     def part(self, start: int, stop: int) -> "Segment":
         """The segment with a slice of its data. An empty slice is a bare acknowledgement."""
-        frame = bytearray(self.frame[: self._begin] + self.data[start:stop])
+        frame = bytearray(self.frame[: self._data_offset] + self.data[start:stop])
         frame[_TCP_FLAGS] = self.flags if start < stop == len(self.data) else ACK
-        struct.pack_into("!I", frame, _TCP_SEQUENCE, (self.sequence + start) % WRAP)
-        return Segment(_sealed(frame))
+        struct.pack_into("!I", frame, _TCP_SEQUENCE, (self.sequence + start) % SEQUENCE_MODULUS)
+        return Segment(_with_checksums(frame))
 
     def reset_for_receiver(self) -> bytes:
         """The frame of a reset that takes this segment's place."""
-        frame = bytearray(self.frame[: self._begin])
+        frame = bytearray(self.frame[: self._data_offset])
         frame[_TCP_FLAGS] = RST | ACK
-        return _sealed(frame)
+        return _with_checksums(frame)
 
     def reset_for_sender(self) -> bytes:
         """The frame of a reset that responds to this segment, as if its port were closed."""
@@ -47,15 +47,15 @@ class Segment:
             frame[start:stop] = frame[middle:stop] + frame[start:middle]
         expected = int.from_bytes(frame[_TCP_ACK_NUMBER : _TCP_ACK_NUMBER + 4]) if self.flags & ACK else 0
         end = self.sequence + len(self.data) + bool(self.flags & (SYN | FIN))
-        struct.pack_into("!IIBB", frame, _TCP_SEQUENCE, expected, end % WRAP, _NO_OPTIONS, RST | ACK)
-        return _sealed(frame)
+        struct.pack_into("!IIBB", frame, _TCP_SEQUENCE, expected, end % SEQUENCE_MODULUS, _NO_OPTIONS, RST | ACK)
+        return _with_checksums(frame)
 
 
 def is_tcp(frame: bytes) -> bool:
     return len(frame) >= _TCP_END and frame[_IP] == _IPV4_WITHOUT_OPTIONS and frame[_IP_PROTOCOL] == _IPPROTO_TCP
 
 
-def _sealed(frame: bytearray) -> bytes:
+def _with_checksums(frame: bytearray) -> bytes:
     """The frame with its length and checksums filled in."""
     struct.pack_into("!H", frame, _IP_LENGTH, len(frame) - _IP)
     frame[_IP_CHECKSUM : _IP_CHECKSUM + 2] = frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = bytes(2)

@@ -21,24 +21,24 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.random_streams import stream
 
 from .backlog import Backlog
-from .channel import LARGEST
-from .helper_process import obey, opened
-from .namespaces import Spaces
-from .packets import Way
+from .channel import MAX_READ_BYTES
+from .helper_process import create_network, serve_command
+from .namespaces import NodeNamespaces
+from .packets import PacketLink
 from .pcap import Capture
 from .segment import RST, Segment, is_tcp
 
 _SOL_PACKET: Final = 263
 _PACKET_IGNORE_OUTGOING: Final = 23
 _ETH_P_ALL: Final = 3
-_BUFFER: Final = 4 << 20
-_AT_ONCE: Final = 64
+_BUFFER_BYTES: Final = 4 << 20
+_MAX_FRAMES_PER_TURN: Final = 64
 
 
 class Route(NamedTuple):
     """One direction between two nodes: its faults, its output port, and its held segments."""
 
-    way: Way
+    link: PacketLink
     out: socket.socket
     backlog: Backlog
 
@@ -53,21 +53,25 @@ class Switch:
     def __init__(self, names: Sequence[str], seed: int, capture: str | None) -> None:
         self._seed = seed
         self._capture = None if capture is None else Capture(Path(capture))
-        self._spaces = Spaces(names)
-        ports = {name: listening(interface) for name, interface in self._spaces.interfaces.items()}
+        self._spaces = NodeNamespaces(names)
+        ports = {name: raw_socket(interface) for name, interface in self._spaces.interfaces.items()}
         self.ports = {port.fileno(): port for port in ports.values()}
-        self._ways = {(src, dst): Way() for src in names for dst in names if src != dst}
+        self._packet_links = {(src, dst): PacketLink() for src in names for dst in names if src != dst}
         addresses = {name: address.packed for name, address in self._spaces.addresses.items()}
-        self._links = {(src, dst): Route(link, ports[dst], Backlog()) for (src, dst), link in self._ways.items()}
-        self._routes = {addresses[src] + addresses[dst]: route for (src, dst), route in self._links.items()}
+        self._routes_by_name = {
+            (src, dst): Route(link, ports[dst], Backlog()) for (src, dst), link in self._packet_links.items()
+        }
+        self._routes_by_addresses = {
+            addresses[src] + addresses[dst]: route for (src, dst), route in self._routes_by_name.items()
+        }
         self._held: set[Route] = set()
-        self._late: list[tuple[int, int, bytes, Route]] = []
+        self._delayed: list[tuple[int, int, bytes, Route]] = []
         """A heap of (due time, sequence number, frame, route)."""
         self._sequence = 0
 
-    def places(self) -> dict[str, tuple[str, str]]:
+    def locations(self) -> dict[str, tuple[str, str]]:
         """For each node its address, and the file that is its namespace."""
-        return self._spaces.places()
+        return self._spaces.locations()
 
     def new_socket(self, name: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
         """A socket in a node's namespace, for TCP or for UDP."""
@@ -75,84 +79,84 @@ class Switch:
 
     def cut(self, src: str, dst: str, unit: int) -> None:
         """Drop every packet from one node to the other from now on."""
-        self._ways[src, dst].cut(unit)
+        self._packet_links[src, dst].cut(unit)
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         """Start applying the fault to packets from `src` to `dst`."""
-        route = self._links[src, dst]
+        route = self._routes_by_name[src, dst]
         random = stream(self._seed, "packets", str(fault.unit), src, dst)
         if fault.family == "links.hold":
             route.backlog.hold(fault, random)
             self._held.add(route)
         else:
-            route.way.disturb(fault, random)
+            route.link.disturb(fault, random)
 
-    def mend(self, src: str, dst: str, unit: int) -> None:
+    def restore(self, src: str, dst: str, unit: int) -> None:
         """End a fault on this link."""
-        self._ways[src, dst].mend(unit)
-        self._links[src, dst].backlog.valve.mend(unit, time.monotonic_ns())
+        self._packet_links[src, dst].restore(unit)
+        self._routes_by_name[src, dst].backlog.valve.restore(unit, time.monotonic_ns())
 
     def take_counts(self) -> dict[int, int]:
         """Return how many packets each fault has affected since the last call."""
         counts: Counter[int] = Counter()
-        for route in self._links.values():
-            counts.update(route.way.take_counts())
+        for route in self._routes_by_name.values():
+            counts.update(route.link.take_counts())
             counts.update(route.backlog.valve.take_counts())
         return dict(counts)
 
     def forward(self, port: socket.socket) -> None:
         """Forward a limited number of frames from a port, so that other ports get their turn."""
-        routes = self._routes
-        for _ in range(_AT_ONCE):
+        routes = self._routes_by_addresses
+        for _ in range(_MAX_FRAMES_PER_TURN):
             try:
-                frame = port.recv(LARGEST)
+                frame = port.recv(MAX_READ_BYTES)
             except OSError:
                 return
             route = routes.get(frame[26:34])  # The source and destination IP addresses.
             if route is None:
                 continue
-            if route.way.rejecting and is_tcp(frame):
+            if route.link.rejecting and is_tcp(frame):
                 self._reject(Segment(frame), port, route)
             elif route not in self._held:
-                self._pass(frame, route)
+                self._apply_faults_and_send(frame, route)
             elif passing := route.backlog.take(frame):
-                self._pass(passing, route)
+                self._apply_faults_and_send(passing, route)
 
     def release(self) -> float | None:
         """Deliver the packets that are due. Return the seconds until the next one, or None if none is scheduled."""
         now = time.monotonic_ns()
         for route in tuple(self._held):
             for frame in route.backlog.release(now):
-                self._pass(frame, route)
+                self._apply_faults_and_send(frame, route)
             if route.backlog.idle(now):
                 self._held.remove(route)
-        while self._late and self._late[0][0] <= now:
-            _, _, frame, route = heappop(self._late)
-            if not route.way.drops():
+        while self._delayed and self._delayed[0][0] <= now:
+            _, _, frame, route = heappop(self._delayed)
+            if not route.link.drops():
                 self._send(frame, route.out)
         times = [due for route in self._held if (due := route.backlog.due) is not None]
-        if self._late:
-            times.append(self._late[0][0])
+        if self._delayed:
+            times.append(self._delayed[0][0])
         return max(0, min(times) - now) / 1e9 if times else None
 
     def _reject(self, segment: Segment, source: socket.socket, route: Route) -> None:
         """Drop the segment, and reset both ends of its connection."""
-        route.way.cuts[min(route.way.rejecting)] += 1
+        route.link.cuts[min(route.link.rejecting)] += 1
         self._send(segment.reset_for_receiver(), route.out)
         if not segment.flags & RST:
             self._send(segment.reset_for_sender(), source)
 
-    def _pass(self, frame: bytes, route: Route) -> None:
-        if not route.way.faulty:
+    def _apply_faults_and_send(self, frame: bytes, route: Route) -> None:
+        if not route.link.faulty:
             self._send(frame, route.out)
             return
         now = time.monotonic_ns()
-        for due, outgoing in route.way.fates(frame, now):
+        for due, outgoing in route.link.apply_faults(frame, now):
             if due <= now:
                 self._send(outgoing, route.out)
             else:
                 self._sequence += 1
-                heappush(self._late, (due, self._sequence, outgoing, route))
+                heappush(self._delayed, (due, self._sequence, outgoing, route))
 
     def _send(self, frame: bytes, out: socket.socket) -> None:
         with suppress(OSError):  # where a queue is full packets are lost, as on any network
@@ -165,20 +169,20 @@ class Switch:
                 self._capture = None
 
 
-def listening(interface: str) -> socket.socket:
+def raw_socket(interface: str) -> socket.socket:
     """A socket for the raw frames of an interface."""
     port = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
     port.setblocking(False)
     port.setsockopt(_SOL_PACKET, _PACKET_IGNORE_OUTGOING, 1)
     for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
-        port.setsockopt(socket.SOL_SOCKET, option, _BUFFER)
+        port.setsockopt(socket.SOL_SOCKET, option, _BUFFER_BYTES)
     port.bind((interface, _ETH_P_ALL))
     return port
 
 
 def main() -> None:
     """Make the network that the bench asks for, and be its switch until the bench has ended."""
-    made = opened(Switch)
+    made = create_network(Switch)
     if made is None:
         return
     control, switch = made
@@ -190,7 +194,7 @@ def main() -> None:
         for number, _ in poll.poll(switch.release()):
             if number != control.fileno():
                 switch.forward(switch.ports[number])
-            elif not obey(control, switch):
+            elif not serve_command(control, switch):
                 return
 
 

@@ -9,7 +9,7 @@ from typing import Final
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND
 
-PACED: Final = SECOND
+PACING_DURATION_NS: Final = SECOND
 """How long a link stays rate-limited (*paced*) after a hold. Then the rest passes at once, so a busy link catches up.
 """
 
@@ -30,7 +30,7 @@ class Valve:
     """The holds on one direction between two nodes. Times are nanoseconds."""
 
     def __init__(self) -> None:
-        self.free = 0
+        self.next_send_at = 0
         """When the pace allows the next bytes."""
         self._holds: dict[int, _Hold] = {}
         self._counts: Counter[int] = Counter()
@@ -41,11 +41,11 @@ class Valve:
         """Begin a hold. If the fault has a rate, `random` chooses this share of the connections."""
         self._holds[fault.unit] = _Hold(fault, random)
 
-    def mend(self, unit: int, now: int) -> None:
+    def restore(self, unit: int, now: int) -> None:
         """End the unit's hold, if it has one here."""
         if hold := self._holds.pop(unit, None):
             self._bandwidth = hold.fault.bandwidth
-            self._paced_until = now + PACED if self._bandwidth else 0
+            self._paced_until = now + PACING_DURATION_NS if self._bandwidth else 0
 
     def idle(self, now: int) -> bool:
         """Whether all bytes pass at once."""
@@ -64,10 +64,10 @@ class Valve:
         """Return how many of `size` bytes may pass now. While paced, that is at most two milliseconds' worth."""
         if now >= self._paced_until:
             return size
-        if now < self.free:
+        if now < self.next_send_at:
             return 0
         size = min(size, max(1, self._bandwidth // 500))
-        self.free = min(now + size * SECOND // self._bandwidth, self._paced_until)
+        self.next_send_at = min(now + size * SECOND // self._bandwidth, self._paced_until)
         return size
 
     def take_counts(self) -> Counter[int]:

@@ -11,12 +11,12 @@ from .library import library, preloading
 from .shared_memory import WORD, Page
 
 PER_BILLION: Final = 1_000_000_000
-SLOWEST, FASTEST = 0.01, 100.0
+MIN_RATE, MAX_RATE = 0.01, 100.0
 VARIABLE: Final = "SPLITBRAIN_CLOCK"
 _CLOCKS: Final = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_MONOTONIC_RAW, time.CLOCK_BOOTTIME)
 _MONOTONIC: Final = 1
-_SEQUENCE, _ANSWERS, _ATTACHED, _STATES = range(4)
-_OFFSET, _RATE, _GAINED, _ANCHOR, _STATE = 0, 1, 2, 6, 10
+_SEQUENCE, _SKEWED_READS, _ATTACHED, _STATES = range(4)
+_OFFSET, _RATE, _GAINED, _ANCHOR, _STATE_WORDS = 0, 1, 2, 6, 10
 """Word indices in the control file and in each of its two states, as in clock.c.
 
 A change is written to the unused state. The sequence number is odd meanwhile, and then selects the new state.
@@ -36,7 +36,7 @@ class ClockShim:
 
     def __init__(self, control: Path) -> None:
         self._library = library("clock", control.parent)
-        self._page = Page(control, (_STATES + 2 * _STATE) * WORD)
+        self._page = Page(control, (_STATES + 2 * _STATE_WORDS) * WORD)
 
     def environment(self) -> Mapping[str, str]:
         """The variables to start a program with."""
@@ -47,8 +47,8 @@ class ClockShim:
 
         Drift that has already accumulated is kept. Raises UsageError if the rate is out of bounds.
         """
-        if not SLOWEST <= rate <= FASTEST:
-            raise UsageError(f"clock shim: a clock cannot run {rate:g} times as fast; use {SLOWEST:g} to {FASTEST:g}")
+        if not MIN_RATE <= rate <= MAX_RATE:
+            raise UsageError(f"clock shim: a clock cannot run {rate:g} times as fast; use {MIN_RATE:g} to {MAX_RATE:g}")
         self._change(offset, round((rate - 1) * PER_BILLION))
 
     def drift(self, gain: int) -> None:
@@ -61,12 +61,12 @@ class ClockShim:
 
     def _change(self, offset: int, rate: int) -> None:
         words, old = self._page.words, self._state
-        new = _STATES if old != _STATES else _STATES + _STATE
+        new = _STATES if old != _STATES else _STATES + _STATE_WORDS
         words[_SEQUENCE] += 1  # From here on, readers wait for the new state.
         for index, clock in enumerate(_CLOCKS):
             now = time.clock_gettime_ns(clock)
             elapsed = now - words[old + _ANCHOR + index]
-            words[new + _GAINED + index] = words[old + _GAINED + index] + _part(elapsed, words[old + _RATE])
+            words[new + _GAINED + index] = words[old + _GAINED + index] + _drift_over(elapsed, words[old + _RATE])
             words[new + _ANCHOR + index] = now
         words[new + _OFFSET] = offset
         words[new + _RATE] = rate
@@ -82,12 +82,12 @@ class ClockShim:
         """The accumulated drift of the monotonic clock, in nanoseconds."""
         words, state = self._page.words, self._state
         elapsed = time.monotonic_ns() - words[state + _ANCHOR + _MONOTONIC]
-        return words[state + _GAINED + _MONOTONIC] + _part(elapsed, words[state + _RATE])
+        return words[state + _GAINED + _MONOTONIC] + _drift_over(elapsed, words[state + _RATE])
 
     @property
     def count(self) -> int:
         """The number of clock reads that returned a wrong time."""
-        return self._page.words[_ANSWERS]
+        return self._page.words[_SKEWED_READS]
 
     @property
     def attached(self) -> int:
@@ -97,14 +97,14 @@ class ClockShim:
     @property
     def _state(self) -> int:
         """The index of the current state's first word."""
-        return _STATES + self._page.words[_SEQUENCE] // 2 % 2 * _STATE
+        return _STATES + self._page.words[_SEQUENCE] // 2 % 2 * _STATE_WORDS
 
     def close(self) -> None:
         """Unmap the control file. The clock settings stay in effect."""
         self._page.close()
 
 
-def _part(elapsed: int, rate: int) -> int:
+def _drift_over(elapsed: int, rate: int) -> int:
     """Return the drift over `elapsed`. It is truncated toward zero as in C, so that no clock steps."""
     gained = abs(elapsed * rate) // PER_BILLION
     return gained if rate >= 0 else -gained

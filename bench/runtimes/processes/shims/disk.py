@@ -16,12 +16,12 @@ Syncs = Literal["well", "fail", "lie"]
 Writes = Literal["well", "fail", "full", "short"]
 
 VARIABLE: Final = "SPLITBRAIN_DISK"
-_FATES: Final[Mapping[str, int]] = {"well": 0, "fail": 1, "lie": 2, "full": 3, "short": 4}
-_WHAT, _SYNCS_OFTEN, _WRITES_OFTEN, _SEED, _ASKED, _ATTACHED, _COUNTS = range(7)
-_BELOW: Final = _COUNTS + 5
+_FAULT_CODES: Final[Mapping[str, int]] = {"well": 0, "fail": 1, "lie": 2, "full": 3, "short": 4}
+_FAULTS, _SYNC_RATE, _WRITE_RATE, _SEED, _DRAWS, _ATTACHED, _COUNTS = range(7)
+_DIRECTORY: Final = _COUNTS + 5
 """The words of the control file, as in disk.c: after the counts comes the directory."""
-_LONGEST: Final = 4096
-_ALWAYS: Final = 1 << 32
+_PATH_LIMIT_BYTES: Final = 4096
+_RATE_SCALE: Final = 1 << 32
 
 
 @dataclass(frozen=True)
@@ -52,11 +52,11 @@ class DiskShim:
 
     def __init__(self, control: Path, below: Path, seed: int = 0) -> None:
         directory = os.fsencode(os.path.join(below.resolve(), ""))
-        if len(directory) >= _LONGEST:
-            raise UsageError(f"disk shim: the directory path is longer than {_LONGEST} bytes")
+        if len(directory) >= _PATH_LIMIT_BYTES:
+            raise UsageError(f"disk shim: the directory path is longer than {_PATH_LIMIT_BYTES} bytes")
         self._library = library("disk", control.parent)
-        self._page = Page(control, _BELOW * WORD + _LONGEST)
-        self._page.memory[_BELOW * WORD : _BELOW * WORD + len(directory)] = directory
+        self._page = Page(control, _DIRECTORY * WORD + _PATH_LIMIT_BYTES)
+        self._page.memory[_DIRECTORY * WORD : _DIRECTORY * WORD + len(directory)] = directory
         self._page.words[_SEED] = seed % (1 << 63)
 
     def environment(self) -> Mapping[str, str]:
@@ -71,18 +71,18 @@ class DiskShim:
         """
         if not 0 < rate <= 1:
             raise UsageError(f"disk shim: the rate must be above 0 and at most 1, not {rate:g}")
-        self._page.words[_SYNCS_OFTEN] = self._page.words[_WRITES_OFTEN] = round(rate * _ALWAYS)
-        (self._page.words[_WHAT],) = struct.unpack("q", struct.pack("II", _FATES[syncs], _FATES[writes]))
+        self._page.words[_SYNC_RATE] = self._page.words[_WRITE_RATE] = round(rate * _RATE_SCALE)
+        (self._page.words[_FAULTS],) = struct.unpack("q", struct.pack("II", _FAULT_CODES[syncs], _FAULT_CODES[writes]))
 
     @property
     def done(self) -> DiskCounts:
         """The faults injected so far, by kind."""
-        return DiskCounts(*self._page.words[_COUNTS:_BELOW])
+        return DiskCounts(*self._page.words[_COUNTS:_DIRECTORY])
 
     @property
     def count(self) -> int:
         """How many calls went wrong so far."""
-        return sum(self._page.words[_COUNTS:_BELOW])
+        return sum(self._page.words[_COUNTS:_DIRECTORY])
 
     @property
     def attached(self) -> int:

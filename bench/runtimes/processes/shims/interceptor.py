@@ -17,18 +17,18 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.errors import BenchError, UsageError
 from splitbrain.support.linux import pidfd_open
 
 from . import seccomp
 
-Place = tuple[str, int]
+Endpoint = tuple[str, int]
 
-_RECEIVE, _SEND = 0xC0502100, 0xC0182101
+_NOTIF_RECV, _NOTIF_SEND = 0xC0502100, 0xC0182101
 _CALL: Final = struct.Struct("=QI4xi12x6Q")
 _CONTINUE: Final = 1
 _PIDFD_GETFD: Final = 438
-_MAPPED: Final = bytes(10) + b"\xff\xff"
+_IPV4_MAPPED_PREFIX: Final = bytes(10) + b"\xff\xff"
 """The beginning of an IPv4 address on an IPv6 socket, which Java uses."""
 
 
@@ -39,18 +39,22 @@ class Interceptor:
     maps a requested endpoint to the actual one. Raises UsageError on an unsupported architecture.
     """
 
-    def __init__(self, control: Path, *, syncs: bool = False, route: Callable[[Place], Place] | None = None) -> None:
+    def __init__(
+        self, control: Path, *, syncs: bool = False, route: Callable[[Endpoint], Endpoint] | None = None
+    ) -> None:
         machine = os.uname().machine
-        if machine not in seccomp.MACHINES:
-            raise UsageError(f"power failures and proxies need {' or '.join(seccomp.MACHINES)}, but this is {machine}")
+        if machine not in seccomp.ARCHITECTURES:
+            raise UsageError(
+                f"power failures and proxies need {' or '.join(seccomp.ARCHITECTURES)}, but this is {machine}"
+            )
         self.stalled = False
         self._route = route
-        self._connect = seccomp.MACHINES[machine].connect
+        self._connect_syscall = seccomp.ARCHITECTURES[machine].connect
         self._libc = ctypes.CDLL(None, use_errno=True)
         self._folder = os.open(control.parent, os.O_RDONLY)
         self.path = f"/proc/{os.getpid()}/fd/{self._folder}/{control.name}"  # the path of a socket must be short
-        self._door = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self._door.bind(self.path)
+        self._control_socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self._control_socket.bind(self.path)
         kinds = ",".join(kind for kind, is_enabled in (("syncs", syncs), ("connects", route)) if is_enabled)
         self.prefix = (sys.executable, "-I", "-S", seccomp.__file__, self.path, kinds)
         self._thread = threading.Thread(target=self._serve, daemon=True)
@@ -59,16 +63,16 @@ class Interceptor:
     def close(self) -> None:
         """Stop handling calls. The programs must have exited."""
         if self._thread.is_alive():
-            self._door.shutdown(socket.SHUT_RDWR)
+            self._control_socket.shutdown(socket.SHUT_RDWR)
             self._thread.join()
-            self._door.close()
+            self._control_socket.close()
             os.close(self._folder)
 
     def _serve(self) -> None:
         """Receive each new program's seccomp listener on the control socket, and handle the calls on all listeners."""
         listeners: set[int] = set()
         poll = select.poll()
-        poll.register(self._door, select.POLLIN)
+        poll.register(self._control_socket, select.POLLIN)
         while True:
             for number, events in poll.poll():
                 if number in listeners and events & select.POLLHUP:
@@ -77,9 +81,9 @@ class Interceptor:
                     os.close(number)
                 elif number in listeners:
                     if events & select.POLLIN:
-                        with suppress(OSError, WorldError):  # the caller was killed or interrupted meanwhile
-                            self._answer(number)
-                elif received := socket.recv_fds(self._door, 16, 1)[1]:
+                        with suppress(OSError, BenchError):  # the caller was killed or interrupted meanwhile
+                            self._handle_call(number)
+                elif received := socket.recv_fds(self._control_socket, 16, 1)[1]:
                     listeners.add(received[0])
                     poll.register(received[0], select.POLLIN)
                 else:
@@ -87,10 +91,10 @@ class Interceptor:
                         os.close(listener)
                     return
 
-    def _answer(self, listener: int) -> None:
-        identity, thread, call, *arguments = _CALL.unpack(fcntl.ioctl(listener, _RECEIVE, bytes(_CALL.size)))
+    def _handle_call(self, listener: int) -> None:
+        identity, thread, call, *arguments = _CALL.unpack(fcntl.ioctl(listener, _NOTIF_RECV, bytes(_CALL.size)))
         error = None
-        if call == self._connect:
+        if call == self._connect_syscall:
             try:
                 error = self._redirect(thread, *arguments[:3])
             except OSError as failure:
@@ -98,7 +102,7 @@ class Interceptor:
         elif self.stalled:
             return  # Without a response, the sync never returns.
         flags = _CONTINUE if error is None else 0
-        fcntl.ioctl(listener, _SEND, struct.pack("=QqiI", identity, 0, -(error or 0), flags))
+        fcntl.ioctl(listener, _NOTIF_SEND, struct.pack("=QqiI", identity, 0, -(error or 0), flags))
 
     def _redirect(self, thread: int, descriptor: int, pointer: int, length: int) -> int | None:
         """Connect the caller's socket to the proxy. Return the errno, or None to let the original call proceed."""
@@ -107,7 +111,7 @@ class Interceptor:
             memory = stack.enter_context(Path(f"/proc/{thread}/mem").open("rb", buffering=0))
             address = bytearray(os.pread(memory.fileno(), length & 0xFF, pointer))
             family = int.from_bytes(address[:2], sys.byteorder)
-            if family != socket.AF_INET and (family != socket.AF_INET6 or address[8:20] != _MAPPED):
+            if family != socket.AF_INET and (family != socket.AF_INET6 or address[8:20] != _IPV4_MAPPED_PREFIX):
                 return None
             host = slice(4, 8) if family == socket.AF_INET else slice(20, 24)
             requested = socket.inet_ntoa(address[host]), int.from_bytes(address[2:4])

@@ -13,7 +13,7 @@ from splitbrain.errors import UsageError
 
 COMPILERS: Final = ("cc", "gcc", "clang")
 OPTIONS: Final = ("-shared", "-fPIC", "-O2", "-Wall", "-Wextra")
-APART: Final = " :"
+PRELOAD_SEPARATORS: Final = " :"
 """The separators in LD_PRELOAD, which a library's path must not contain."""
 
 
@@ -23,7 +23,7 @@ def library(name: str, directory: Path) -> Path:
     Raises UsageError if the compiler is missing or fails, or if the directory's path cannot be used in LD_PRELOAD.
     """
     directory = directory.resolve()
-    if any(separator in str(directory) for separator in APART):
+    if any(separator in str(directory) for separator in PRELOAD_SEPARATORS):
         raise UsageError(f"{directory}: a library cannot be loaded from here; use a path without spaces or colons")
     source = Path(__file__).with_name(f"{name}.c")
     text = b"".join(file.read_bytes() for file in (source, *sorted(source.parent.glob("*.h"))))

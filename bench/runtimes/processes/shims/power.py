@@ -30,7 +30,7 @@ class Outage:
         return changed
 
 
-def written_through(directory: Path, processes: Iterable[int]) -> Path | None:
+def synchronously_written_file(directory: Path, processes: Iterable[int]) -> Path | None:
     """A file below the directory that is open with O_SYNC or O_DSYNC. Its writes are durable without a sync."""
     for process in processes:
         for link in Path(f"/proc/{process}/fd").glob("*"):

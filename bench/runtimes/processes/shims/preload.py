@@ -13,10 +13,10 @@ from splitbrain.errors import UsageError
 
 _E_PHOFF, _E_SHOFF, _E_PHENTSIZE, _E_SHENTSIZE, _E_SHSTRNDX = 32, 40, 54, 58, 62
 """The offsets of fields in a 64-bit ELF header; see elf(5)."""
-_INTERPRETER: Final = 3
-_MOST: Final = 8
+_PT_INTERP: Final = 3
+_MAX_INTERPRETER_DEPTH: Final = 8
 """How many interpreters of scripts are followed."""
-_ORDER: Final = {1: "<", 2: ">"}
+_BYTE_ORDERS: Final = {1: "<", 2: ">"}
 
 
 def objection(program: str) -> str:
@@ -25,7 +25,7 @@ def objection(program: str) -> str:
     For a script, only its interpreter is examined. To see whether the programs that it starts load a shim, check the
     shim's `attached`. Raises UsageError if the program is missing or unreadable.
     """
-    for _ in range(_MOST):
+    for _ in range(_MAX_INTERPRETER_DEPTH):
         path = shutil.which(program)
         if path is None:
             raise UsageError(f"{program}: no such program")
@@ -33,7 +33,7 @@ def objection(program: str) -> str:
             with open(path, "rb") as file:
                 script = _interpreter_of_script(file)
                 if not script:
-                    return _of_binary(Path(path), file)
+                    return _why_binary_is_unsupported(Path(path), file)
         except OSError as error:
             raise UsageError(f"{error.filename or path}: cannot be read ({error.strerror})") from None
         program = script
@@ -57,10 +57,10 @@ def _interpreter_of_script(file: BinaryIO) -> str:
     return words[0] if words else "/bin/sh"
 
 
-def _of_binary(path: Path, file: BinaryIO) -> str:
-    kind = _identity(file)
+def _why_binary_is_unsupported(path: Path, file: BinaryIO) -> str:
+    kind = _architecture(file)
     with open(sys.executable, "rb") as own:
-        ours = _identity(own)
+        ours = _architecture(own)
     if kind is None:
         return f"{path} is not an ELF executable"
     if kind != ours:
@@ -79,20 +79,20 @@ def _of_binary(path: Path, file: BinaryIO) -> str:
     return ""
 
 
-def _identity(file: BinaryIO) -> tuple[int, int, int] | None:
+def _architecture(file: BinaryIO) -> tuple[int, int, int] | None:
     """Size of words, byte order and processor of an ELF file, None for any other file."""
     file.seek(0)
     head = file.read(64)
-    if len(head) < 64 or head[:4] != b"\x7fELF" or head[5] not in _ORDER:
+    if len(head) < 64 or head[:4] != b"\x7fELF" or head[5] not in _BYTE_ORDERS:
         return None
-    return head[4], head[5], struct.unpack_from(f"{_ORDER[head[5]]}H", head, 18)[0]
+    return head[4], head[5], struct.unpack_from(f"{_BYTE_ORDERS[head[5]]}H", head, 18)[0]
 
 
 def _loader(file: BinaryIO) -> bytes:
     """Return the path of the dynamic loader, or b"" if there is none. Like the shims, this supports only 64-bit ELF."""
     for entry in _table(file, _E_PHOFF, _E_PHENTSIZE):
         kind, _, offset, _, _, size = struct.unpack_from("=IIQQQQ", entry)
-        if kind == _INTERPRETER:
+        if kind == _PT_INTERP:
             file.seek(offset)
             return file.read(size)
     return b""

@@ -16,7 +16,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 
-class Machine(NamedTuple):
+class Architecture(NamedTuple):
     """The numbers of system calls on one architecture.
 
     `syncs` are fsync, fdatasync, sync, syncfs and msync. `flagged` are open, openat and pwritev2, which sync if an
@@ -31,11 +31,11 @@ class Machine(NamedTuple):
 
 
 _O_DSYNC, _RWF_SYNCS = 0o10000, 0x6
-MACHINES = {
-    "x86_64": Machine(
+ARCHITECTURES = {
+    "x86_64": Architecture(
         0xC000003E, 317, 42, (74, 75, 162, 306, 26), ((2, 1, _O_DSYNC), (257, 2, _O_DSYNC), (328, 5, _RWF_SYNCS))
     ),
-    "aarch64": Machine(0xC00000B7, 277, 203, (82, 83, 81, 267, 227), ((56, 2, _O_DSYNC), (287, 5, _RWF_SYNCS))),
+    "aarch64": Architecture(0xC00000B7, 277, 203, (82, 83, 81, 267, 227), ((56, 2, _O_DSYNC), (287, 5, _RWF_SYNCS))),
 }
 _LOAD, _IF_EQUAL, _IF_BITS = 0x20, 0x15, 0x45
 _ALLOW, _NOTIFY, _ENOSYS = ((0x06, 0, 0, action) for action in (0x7FFF0000, 0x7FC00000, 0x50026))
@@ -43,7 +43,7 @@ _IO_URING_SETUP = 425
 _NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
 
 
-def program(machine: Machine, kinds: Collection[str]) -> bytes:
+def program(machine: Architecture, kinds: Collection[str]) -> bytes:
     """The filter in BPF. It hides io_uring, through which a program could sync and connect unseen.
 
     An instruction is (opcode, instructions to skip if true, to skip if false, operand). Loads read `seccomp_data`,
@@ -69,7 +69,7 @@ def program(machine: Machine, kinds: Collection[str]) -> bytes:
 
 def install(path: str, kinds: str) -> None:
     """Install the filter in this thread and its future children, and send the listener to `path`. Raises OSError."""
-    machine = MACHINES[os.uname().machine]
+    machine = ARCHITECTURES[os.uname().machine]
     code = program(machine, kinds.split(","))
     buffer = ctypes.create_string_buffer(code)
     sock_fprog = struct.pack("HP", len(code) // 8, ctypes.addressof(buffer))

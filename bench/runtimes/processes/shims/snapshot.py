@@ -43,7 +43,7 @@ class Snapshot:
 
 def _copy(source: Path, into: Path) -> None:
     """Copy regular files, directories and links with owners, modes and times; sockets and pipes are left out."""
-    shutil.copytree(source, into, symlinks=True, dirs_exist_ok=True, ignore=_neither)
+    shutil.copytree(source, into, symlinks=True, dirs_exist_ok=True, ignore=_special_files)
     for path in (source, *source.rglob("*")):
         copied = into / path.relative_to(source)
         if os.path.lexists(copied):
@@ -51,7 +51,7 @@ def _copy(source: Path, into: Path) -> None:
             os.chown(copied, found.st_uid, found.st_gid, follow_symlinks=False)
 
 
-def _neither(directory: str, names: list[str]) -> list[str]:
+def _special_files(directory: str, names: list[str]) -> list[str]:
     paths = [Path(directory, name) for name in names]
     return [path.name for path in paths if not (path.is_symlink() or path.is_file() or path.is_dir())]
 

@@ -6,14 +6,14 @@ from functools import cache
 from ipaddress import IPv4Address, ip_address
 from typing import Final
 
-ANY: Final = frozenset({"", "0.0.0.0", "::"})
+WILDCARD_HOSTS: Final = frozenset({"", "0.0.0.0", "::"})
 """The wildcard addresses for `bind`."""
-OWN: Final = frozenset({"localhost", "127.0.0.1", "::1", *ANY})
+LOCAL_HOSTS: Final = frozenset({"localhost", "127.0.0.1", "::1", *WILDCARD_HOSTS})
 """The hosts that refer to the local machine in `connect`."""
-SERVERS: Final = int(IPv4Address("10.0.0.1"))
-CLIENTS: Final = int(IPv4Address("10.1.0.1"))
+FIRST_SERVER_ADDRESS: Final = int(IPv4Address("10.0.0.1"))
+FIRST_CLIENT_ADDRESS: Final = int(IPv4Address("10.1.0.1"))
 
-parsed: Final = cache(ip_address)
+parse_ip: Final = cache(ip_address)
 
 
 @dataclass(frozen=True)
@@ -33,22 +33,22 @@ class Addresses:
     def of(self, node: str) -> str:
         """Return a node's IP address."""
         if node in self.servers:
-            return _address(SERVERS, self.servers.index(node))
-        return _address(CLIENTS, int(node[1:]))
+            return _address(FIRST_SERVER_ADDRESS, self.servers.index(node))
+        return _address(FIRST_CLIENT_ADDRESS, int(node[1:]))
 
     def find(self, host: str, me: str) -> str | None:
         """Resolve a host name or address to a node, as seen from the node `me`. Return None if there is none."""
-        if host in OWN or host == me:
+        if host in LOCAL_HOSTS or host == me:
             return me
         if host in self.servers:
             return host
         try:
-            address = int(parsed(host))
+            address = int(parse_ip(host))
         except ValueError:
             return None
-        if 0 <= address - CLIENTS < 1 << 16:
-            return f"c{address - CLIENTS}"
-        index = address - SERVERS
+        if 0 <= address - FIRST_CLIENT_ADDRESS < 1 << 16:
+            return f"c{address - FIRST_CLIENT_ADDRESS}"
+        index = address - FIRST_SERVER_ADDRESS
         return self.servers[index] if 0 <= index < len(self.servers) else None
 
 

@@ -9,7 +9,7 @@ from splitbrain.support.linux import memfd_create
 
 from ...assertions.files import Deliver, GrowingFile
 
-PATH: Final = "/dev/assertions.jsonl"
+ASSERTION_PATH: Final = "/dev/assertions.jsonl"
 """Like /dev/stdout, it names a different file in each process. Programs print it, so it is the same in every run."""
 
 
@@ -25,13 +25,13 @@ class AssertionFile:
     @staticmethod
     def is_named(path: object) -> bool:
         """Return whether the path refers to this file."""
-        return isinstance(path, str | PathLike) and fspath(path) == PATH
+        return isinstance(path, str | PathLike) and fspath(path) == ASSERTION_PATH
 
     def real_path(self) -> str:
         """Return the path that the real process must open, creating the file if necessary."""
         if self._file is None:
             descriptor = memfd_create("assertions")
-            self._file = GrowingFile(PATH, descriptor, self._deliver)
+            self._file = GrowingFile(ASSERTION_PATH, descriptor, self._deliver)
             self._real_path = f"/proc/self/fd/{descriptor}"
         return self._real_path
 
@@ -40,10 +40,10 @@ class AssertionFile:
         self._writers.add(writer)
         return writer
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Deliver the data that the last handler wrote."""
         if self._file is not None:
-            self._file.look(0)
+            self._file.poll(0)
 
     def close(self) -> None:
         """Close the file when the process dies. As in a real process, buffered data is lost."""

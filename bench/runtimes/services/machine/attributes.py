@@ -7,10 +7,10 @@ from typing import Any, Final
 
 IMMUTABLE: Final = 1 << 8
 """`Py_TPFLAGS_IMMUTABLETYPE`, the flag of classes whose attributes cannot be set."""
-HASH: Final = object.__basicsize__ + 13 * ctypes.sizeof(ctypes.c_void_p)
+TP_HASH_OFFSET: Final = object.__basicsize__ + 13 * ctypes.sizeof(ctypes.c_void_p)
 """The offset of `tp_hash` in a class (https://docs.python.org/3/c-api/typeobj.html)."""
 
-_hashes: Final[dict[type, int | None]] = {}
+_original_hash_slots: Final[dict[type, int | None]] = {}
 """The original `tp_hash` of each patched class."""
 
 
@@ -40,7 +40,7 @@ def set_attribute(holder: Any, name: str, value: Any) -> None:
 
 def _update_hash_slot(kind: type, method: Any) -> None:
     """`hash()` calls a C class's `tp_hash` directly. Make that call the new `__hash__`, or restore it."""
-    slot = ctypes.c_void_p.from_address(id(kind) + HASH)
-    original = _hashes.setdefault(kind, slot.value)
+    slot = ctypes.c_void_p.from_address(id(kind) + TP_HASH_OFFSET)
+    original = _original_hash_slots.setdefault(kind, slot.value)
     is_restored = method is None or isinstance(method, WrapperDescriptorType)
-    slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + HASH).value
+    slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + TP_HASH_OFFSET).value

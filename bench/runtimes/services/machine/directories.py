@@ -48,7 +48,7 @@ class Directories:
         if root.exists():
             root.rename(old)
         files = self._files[node] = Files(root, storage, date, previous.dates, self._is_in_use)
-        for path in previous.foreign(old):
+        for path in previous.untracked(old):
             target = root / path.relative_to(old)
             target.parent.mkdir(parents=True, exist_ok=True)
             path.rename(target)

@@ -49,7 +49,7 @@ class Files:
         """The source line of each write, if line tracing is on."""
         self._in_use = in_use
         self.dates = dates
-        self._below = f"{root}{os.sep}"
+        self._root_prefix = f"{root}{os.sep}"
         self._date = date
         self._storage = storage
         self._inodes: dict[int, int] = {}
@@ -63,9 +63,9 @@ class Files:
 
     def owns(self, path: str) -> bool:
         """Whether the path is the directory, or in it."""
-        return path.startswith(self._below) or path == str(self.root)
+        return path.startswith(self._root_prefix) or path == str(self.root)
 
-    def use(self) -> None:
+    def sync_initial_writes(self) -> None:
         """Called as a handler begins. Once the service is in use, make the initial writes to a new disk durable."""
         if self.is_new and self._in_use():
             self.is_new = False
@@ -75,37 +75,37 @@ class Files:
 
     # File operations of the program
 
-    def opened(self, path: str, end: int, writer: Any) -> None:
+    def opened(self, path: str, fd: int, writer: Any) -> None:
         """Record that a file was opened for writing. `writer` is the object that owns the descriptor, if any."""
-        number = self.number_of(end)
+        number = self.number_of(fd)
         has_name = bool(path) and not S_ISDIR(stat(path).st_mode)
         if number is None:
-            number = self._new(fstat(end).st_ino)
+            number = self._allocate(fstat(fd).st_ino)
             if has_name:  # with O_TMPFILE it has none, and the path is that of a directory
-                self._name(Entry(*self._place(path, follow=True), number))
+                self._log_entries(Entry(*self._directory_and_name(path, follow=True), number))
         file = self.open.get(number)
         if file is None:
-            real_path = path if has_name else f"/proc/self/fd/{end}"
+            real_path = path if has_name else f"/proc/self/fd/{fd}"
             file = self.open[number] = OpenFile(number, real_path, self._contents[number])
-        file.open_as(end, writer)
-        self.written()  # Opening may have truncated it.
+        file.add_descriptor(fd, writer)
+        self.log_writes()  # Opening may have truncated it.
 
-    def used(self, path: str, holder: Any = None) -> tuple[int, int]:
+    def track_native(self, path: str, holder: Any = None) -> tuple[int, int]:
         """Track a file that native code uses, and return its file number and its directory's.
 
         If there is a `holder`, the file is watched for writes until that is closed.
         """
-        location = self._place(path)
+        location = self._directory_and_name(path)
         status = lstat(path)
         number = self._number(status)
         if number is None:
-            number = self._new(status.st_ino)
-            self._name(Entry(*location, number))
+            number = self._allocate(status.st_ino)
+            self._log_entries(Entry(*location, number))
         if holder is not None:
             if number not in self.open:
                 self.open[number] = OpenFile(number, path, self._contents[number])
             self.open[number].hold(holder)
-            self.written()
+            self.log_writes()
         return number, location[0]
 
     def changed(self, path: str) -> None:
@@ -113,70 +113,70 @@ class Files:
         number = self._number(stat(path))
         if number is not None and number not in self.open:
             self.open[number] = OpenFile(number, path, self._contents[number])
-        self.written()
+        self.log_writes()
 
-    def make_synchronous(self, end: int) -> None:
+    def make_synchronous(self, fd: int) -> None:
         """Mark a descriptor's writes as immediately durable (O_DSYNC, O_SYNC)."""
-        self.open[self._inodes[fstat(end).st_ino]].make_synchronous(end)
+        self.open[self._inodes[fstat(fd).st_ino]].make_synchronous(fd)
 
-    def synchronous(self, end: int) -> int | None:
+    def synchronous(self, fd: int) -> int | None:
         """Return the file number if the descriptor is synchronous, else None."""
-        number = self.number_of(end) if self.open else None
+        number = self.number_of(fd) if self.open else None
         file = None if number is None else self.open.get(number)
-        return number if file is not None and file.is_synchronous(end) else None
+        return number if file is not None and file.is_synchronous(fd) else None
 
-    def mapped(self, end: int, memory: Any) -> int | None:
+    def mapped(self, fd: int, memory: Any) -> int | None:
         """Track a memory-mapped file. Return its file number, or None if it is not one of the node's files."""
-        number = self.number_of(end)
+        number = self.number_of(fd)
         if number in self.open:
             self.open[number].hold(memory, as_memory=True)
         return number
 
-    def made(self, path: str) -> None:
+    def made_directory(self, path: str) -> None:
         """Record a new directory."""
         if path == str(self.root):
             self._inodes[stat(path).st_ino] = ROOT
         else:
-            self._name(Entry(*self._place(path), self._new(stat(path).st_ino), DIRECTORY))
+            self._log_entries(Entry(*self._directory_and_name(path), self._allocate(stat(path).st_ino), DIRECTORY))
 
     def linked(self, path: str) -> None:
         """Record a new hard link."""
         number = self._inodes.get(lstat(path).st_ino)
         if number is not None:
-            self._name(Entry(*self._place(path), number))
+            self._log_entries(Entry(*self._directory_and_name(path), number))
 
-    def pointed(self, target: str, path: str) -> None:
+    def symlinked(self, target: str, path: str) -> None:
         """Record a new symbolic link."""
-        self._name(Entry(*self._place(path), self._new(lstat(path).st_ino), LINK, target))
+        self._log_entries(Entry(*self._directory_and_name(path), self._allocate(lstat(path).st_ino), LINK, target))
 
     def renamed(self, source: str, path: str) -> None:
         """Record a rename, which replaces any file at `path`."""
         number = self._inodes.get(lstat(path).st_ino)
-        before, after = self._place(source), self._place(path)
+        before, after = self._directory_and_name(source), self._directory_and_name(path)
         if number is not None and number == self._tree.find(*after):
             return  # Renaming between two links to the same file does nothing.
         if number is None:
-            self._name(Entry(*after, GONE))
+            self._log_entries(Entry(*after, GONE))
             return
         kind = self._tree.kind_of(number)
         target = self._tree.targets.get(number, "")
-        self._name(Entry(*before, GONE), Entry(*after, number, kind, target))
+        self._log_entries(Entry(*before, GONE), Entry(*after, number, kind, target))
 
     def removed(self, path: str) -> None:
         """Record the removal of a directory entry."""
         if path != str(self.root):
-            self._name(Entry(*self._place(path), GONE))
+            self._log_entries(Entry(*self._directory_and_name(path), GONE))
 
-    def date_as(self, path: str, date: int) -> None:
+    def set_mtime(self, path: str, date: int) -> None:
         """Set a file's modification time, in nanoseconds since 1970."""
-        self.written()
+        self.log_writes()
         number = self._number(stat(path))
         if number is not None:
             self.dates[number] = date, self._date()
 
-    def number_of(self, end: int) -> int | None:
+    def number_of(self, fd: int) -> int | None:
         """Return a descriptor's file number, or None if it is not one of the node's files or directories."""
-        return self._number(fstat(end))
+        return self._number(fstat(fd))
 
     def status(self, real: os.stat_result) -> os.stat_result:
         """Return the `stat` result with the simulated inode number and timestamps."""
@@ -184,7 +184,7 @@ class Files:
         if number is None:
             return real
         if number in self.open:
-            self.written()
+            self.log_writes()
         modified, changed = self.dates.get(number) or (self._date(), self._date())
         dates = {"st_atime": modified, "st_mtime": modified, "st_ctime": changed}
         reduced: Any = real.__reduce__()
@@ -197,14 +197,14 @@ class Files:
 
     # The change log
 
-    def written(self, sure: int | None = None) -> None:
+    def log_writes(self, force: int | None = None) -> None:
         """Log the changes in open files. The file numbered `force` is compared even if its size and mtime are equal."""
         for file in [*self.open.values()]:
             is_open = file.is_open
-            change = file.change(self._date(), file.number == sure or not is_open)
+            change = file.change(self._date(), file.number == force or not is_open)
             if change is not None:
                 start, data, size = change
-                self._noted(self._log.write(file.number, start, data, size), file.number)
+                self._record_line(self._log.write(file.number, start, data, size), file.number)
                 self._contents[file.number] = file.content
                 self._touch(file.number)
             if not is_open:
@@ -214,10 +214,10 @@ class Files:
 
     def unsynced(self, number: int | None) -> Collection[str]:
         """Return the keys of the unsynced log entries that a sync of this file or directory makes durable."""
-        self.written(number)
+        self.log_writes(number)
         return () if number is None else self._log.to_sync(number)
 
-    def foreign(self, root: Path) -> list[Path]:
+    def untracked(self, root: Path) -> list[Path]:
         """Return the untracked files, which Python never opened. `root` is the directory's current path."""
         files = [path for path in sorted(root.rglob("*")) if path.is_file()]
         return [path for path in files if path.lstat().st_ino not in self._inodes]
@@ -228,24 +228,24 @@ class Files:
             file.close()
         self.open.clear()
 
-    def _name(self, *entries: Entry) -> None:
+    def _log_entries(self, *entries: Entry) -> None:
         """Log changes to directory entries, after any pending writes."""
-        self.written()
+        self.log_writes()
         before = [self._tree.find(entry.directory, entry.name) for entry in entries]
         if all(number == entry.number for number, entry in zip(before, entries, strict=True)):
             return
-        self._noted(self._log.name(*entries), entries[0].directory)
+        self._record_line(self._log.name(*entries), entries[0].directory)
         for entry in entries:
             self._touch(entry.directory)
         for number in before:
             self._forget(number)
 
-    def _noted(self, key: str, number: int) -> None:
+    def _record_line(self, key: str, number: int) -> None:
         """Attribute a new log entry to a source line, if line tracing is on."""
         if self.lines is not None:
-            self.lines.noted(key, number)
+            self.lines.assign_line(key, number)
 
-    def _new(self, inode: int) -> int:
+    def _allocate(self, inode: int) -> int:
         """Allocate a file number for a real inode."""
         number = self._inodes[inode] = self._log.new_file()
         self._contents[number] = b""
@@ -261,21 +261,21 @@ class Files:
         if number != GONE and not self._tree.links[number] and number not in self.open:
             self._inodes = {inode: one for inode, one in self._inodes.items() if one != number}
 
-    def _place(self, path: str, follow: bool = False) -> tuple[int, str]:
+    def _directory_and_name(self, path: str, follow: bool = False) -> tuple[int, str]:
         """Split a path below the root into its directory's file number and its base name."""
         if self._tree.targets:
             parent, name = os.path.split(path)
             with outside():
                 path = os.path.realpath(path) if follow else os.path.join(os.path.realpath(parent), name)
-        *parents, name = path[len(self._below) :].split(os.sep)
+        *parents, name = path[len(self._root_prefix) :].split(os.sep)
         directory = ROOT
         prefix = str(self.root)
         for part in parents:
             prefix = os.path.join(prefix, part)
             child = self._tree.find(directory, part)
             if not child:  # it was not made by Python code
-                child = self._new(stat(prefix).st_ino)
-                self._name(Entry(directory, part, child, DIRECTORY))
+                child = self._allocate(stat(prefix).st_ino)
+                self._log_entries(Entry(directory, part, child, DIRECTORY))
             directory = child
         return directory, name
 

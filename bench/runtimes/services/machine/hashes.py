@@ -23,9 +23,9 @@ from zlib import crc32
 
 from .attributes import set_attribute
 from .machine import Machine, here
-from .modules import OURS, is_shared
+from .modules import SPLITBRAIN_PACKAGE, is_shared
 
-SHARED: Final[tuple[Any, ...]] = (
+STDLIB_CLASSES: Final[tuple[Any, ...]] = (
     *(CoroutineType, GeneratorType, AsyncGeneratorType),
     *(asyncio.Future, asyncio.Task, vars(asyncio.tasks)["_GatheringFuture"], asyncio.Handle),
     *(asyncio.StreamReader, asyncio.StreamWriter, asyncio.BaseProtocol, asyncio.Server),
@@ -35,13 +35,13 @@ SHARED: Final[tuple[Any, ...]] = (
     *(queue.Queue, queue.SimpleQueue),
 )
 """Standard library classes whose instances programs often put in sets."""
-OF_PROGRAM: Final = "__simulated__"
+PROGRAM_MARKER: Final = "__simulated__"
 """The variable that marks a node's own copy of a module."""
-COLLECTED: Final = 1 << 14
+HAVE_GC: Final = 1 << 14
 """`Py_TPFLAGS_HAVE_GC`, the flag of classes whose instances the garbage collector tracks."""
 
-_by_address: Final = object.__hash__
-_of_method: Final[Any] = MethodType.__hash__
+_address_hash: Final = object.__hash__
+_method_hash: Final[Any] = MethodType.__hash__
 _numbers: Final[dict[int, tuple[Any, int]]] = {}
 """By the address of an object: a weak reference to it, and its hash."""
 _packages: Final[set[str]] = set()
@@ -50,27 +50,27 @@ _modules: Final[set[str]] = set()
 """The shared modules whose classes are numbered."""
 
 
-def number(thing: Any) -> int:
+def sequential_hash(instance: Any) -> int:
     """Hash an object by the order in which its node first hashed the instances of its class."""
-    known = _numbers.get(id(thing))
+    known = _numbers.get(id(instance))
     if known is not None:
         return known[1]
-    kind = type(thing)
+    kind = type(instance)
     machine = here.machine
-    if (hidden := _hidden_hash(kind)) is not _by_address:
-        return int(hidden(thing))
+    if (hidden := _shadowed_hash(kind)) is not _address_hash:
+        return int(hidden(instance))
     if machine is None:
-        return _remember(thing, _by_address(thing)) if kind.__weakrefoffset__ else _by_address(thing)
+        return _store_hash(instance, _address_hash(instance)) if kind.__weakrefoffset__ else _address_hash(instance)
     if not kind.__weakrefoffset__:
-        return machine.held.setdefault(id(thing), (thing, len(machine.held)))[1]
+        return machine.pinned_hashes.setdefault(id(instance), (instance, len(machine.pinned_hashes)))[1]
     name = kind.__qualname__
-    count = machine.hashed[name] = machine.hashed.get(name, 0) + 1
-    return _remember(thing, count)
+    count = machine.hash_counts[name] = machine.hash_counts.get(name, 0) + 1
+    return _store_hash(instance, count)
 
 
 def number_objects(module: ModuleType) -> None:
     """Number the functions and classes of one of the program's modules, unless they define their own hash."""
-    vars(module)[OF_PROGRAM] = True
+    vars(module)[PROGRAM_MARKER] = True
     for kind in _classes_in(module, module.__name__, ""):
         _number_class(kind)
 
@@ -89,14 +89,17 @@ def number_library(name: str, *, grown: bool = False) -> None:
         id(kind): kind
         for module in _new_modules()
         for kind in _classes_in(module, module.__name__, "")
-        if kind.__weakrefoffset__ and kind.__flags__ & COLLECTED and not issubclass(kind, type) and _is_plain(kind)
+        if kind.__weakrefoffset__
+        and kind.__flags__ & HAVE_GC
+        and not issubclass(kind, type)
+        and _hashes_by_address(kind)
     }
     if not kinds:
         return
 
-    for instance in _objects_of(kinds):
-        if id(instance) not in _numbers and _hidden_hash(type(instance), kinds) is _by_address:
-            _remember(instance, _by_address(instance))
+    for instance in _instances_of(kinds):
+        if id(instance) not in _numbers and _shadowed_hash(type(instance), kinds) is _address_hash:
+            _store_hash(instance, _address_hash(instance))
     for kind in kinds.values():
         _number_class(kind)
 
@@ -104,64 +107,64 @@ def number_library(name: str, *, grown: bool = False) -> None:
 def install() -> None:
     """Number the standard library classes, and the program's functions."""
     for thread in threading.enumerate():
-        _remember(thread, _by_address(thread))
-    for kind in SHARED:
-        set_attribute(kind, "__hash__", number)
+        _store_hash(thread, _address_hash(thread))
+    for kind in STDLIB_CLASSES:
+        set_attribute(kind, "__hash__", sequential_hash)
     for kind in (FunctionType, MethodType, partial):
-        set_attribute(kind, "__hash__", _of_callable)
+        set_attribute(kind, "__hash__", _callable_hash)
 
 
 def remove() -> None:
     """Undo `install`."""
-    for kind in (*SHARED, FunctionType, partial):
+    for kind in (*STDLIB_CLASSES, FunctionType, partial):
         set_attribute(kind, "__hash__", None)
-    set_attribute(MethodType, "__hash__", _of_method)
+    set_attribute(MethodType, "__hash__", _method_hash)
 
 
-def _remember(instance: Any, value: int) -> int:
+def _store_hash(instance: Any, value: int) -> int:
     address = id(instance)
     numbers = _numbers
     numbers[address] = weakref.ref(instance, lambda _: numbers.pop(address, None)), value
     return value
 
 
-def _hidden_hash(kind: type, numbered: Container[int] = ()) -> Any:
+def _shadowed_hash(kind: type, numbered: Container[int] = ()) -> Any:
     """Return the `__hash__` that numbering shadows, such as that of `str` if a numbered class is mixed into it."""
-    inherited = hidden = _by_address
+    inherited = hidden = _address_hash
     for base in reversed(kind.__mro__):
         own = vars(base).get("__hash__", inherited)
-        if own is number or id(base) in numbered:
+        if own is sequential_hash or id(base) in numbered:
             hidden = inherited
         else:
             inherited = own
     return hidden
 
 
-def _of_callable(callable: Any) -> int:
+def _callable_hash(callable: Any) -> int:
     """Hash a function, bound method or partial. Library callables keep their default hash."""
     if type(callable) is not MethodType:
-        return number(callable) if _is_nodes(callable) else _by_address(callable)
-    if not _is_nodes(callable):
-        return int(_of_method(callable))
+        return sequential_hash(callable) if _belongs_to_node(callable) else _address_hash(callable)
+    if not _belongs_to_node(callable):
+        return int(_method_hash(callable))
     owner = callable.__self__
     name = getattr(callable.__func__, "__name__", "")
-    return crc32(name.encode()) + (number(owner) if type(owner).__hash__ is number else 0)
+    return crc32(name.encode()) + (sequential_hash(owner) if type(owner).__hash__ is sequential_hash else 0)
 
 
-def _is_nodes(callable: Any) -> bool:
+def _belongs_to_node(callable: Any) -> bool:
     """Return whether the callable must have been created by a node."""
     if type(callable) is MethodType:
-        return issubclass(type(callable.__self__), SHARED) or _is_nodes(callable.__func__)
+        return issubclass(type(callable.__self__), STDLIB_CLASSES) or _belongs_to_node(callable.__func__)
     if issubclass(type(callable), partial):
-        return _is_nodes(getattr(callable, "func", None))
-    return type(callable) is FunctionType and OF_PROGRAM in callable.__globals__
+        return _belongs_to_node(getattr(callable, "func", None))
+    return type(callable) is FunctionType and PROGRAM_MARKER in callable.__globals__
 
 
 def _number_class(kind: Any) -> None:
     # On a protocol, `__hash__` would become a required member.
-    if kind.__hash__ is _by_address and not vars(kind).get("_is_protocol"):
+    if kind.__hash__ is _address_hash and not vars(kind).get("_is_protocol"):
         with suppress(TypeError):  # it is written in C
-            type.__setattr__(kind, "__hash__", number)
+            type.__setattr__(kind, "__hash__", sequential_hash)
 
 
 def _classes_in(holder: Any, module: str, prefix: str) -> Iterator[Any]:
@@ -173,34 +176,34 @@ def _classes_in(holder: Any, module: str, prefix: str) -> Iterator[Any]:
                 yield from _classes_in(kind, module, f"{kind.__qualname__}.")
 
 
-def _is_plain(kind: Any) -> bool:
+def _hashes_by_address(kind: Any) -> bool:
     """Return whether a class hashes by address, and none of its subclasses inherits a different hash."""
     subclasses = (subclass for subclass in type.__subclasses__(kind) if "__hash__" not in vars(subclass))
-    return kind.__hash__ is _by_address and all(map(_is_plain, subclasses))
+    return kind.__hash__ is _address_hash and all(map(_hashes_by_address, subclasses))
 
 
 def _new_modules() -> Iterator[ModuleType]:
     """Yield the loaded library modules that are not numbered yet, following references to other packages."""
     while True:
-        libraries = _packages - {OURS} - sys.stdlib_module_names
+        libraries = _packages - {SPLITBRAIN_PACKAGE} - sys.stdlib_module_names
         names = [name for name in sys.modules.keys() - _modules if name.partition(".")[0] in libraries]
         if not names:
             return
         _modules.update(names)
         for module in [sys.modules[name] for name in names]:
             if issubclass(type(module), ModuleType) and is_shared(module):
-                _packages.update(str(_home_of(value)).partition(".")[0] for value in [*vars(module).values()])
+                _packages.update(str(_module_name(value)).partition(".")[0] for value in [*vars(module).values()])
                 yield module
 
 
-def _home_of(value: Any) -> object:
+def _module_name(value: Any) -> object:
     """Return a module's name, or the name of the module that defines a class or function."""
     if type(value) is ModuleType:
         return vars(value).get("__name__")
     return value.__module__ if issubclass(type(value), type | FunctionType) else ""
 
 
-def _objects_of(kinds: dict[int, Any]) -> list[Any]:
+def _instances_of(kinds: dict[int, Any]) -> list[Any]:
     """Return all instances of these classes and their subclasses."""
     class_ids = set()
     pending = [*kinds.values()]
@@ -221,9 +224,9 @@ def _new_class(machine: Machine, kind: Any, **options: Any) -> None:
 
     A class with a decorator is left alone: `dataclass` would not give it a hash by value any more.
     """
-    NEW_CLASS.__get__(None, kind)(**options)
+    REAL_INIT_SUBCLASS.__get__(None, kind)(**options)
     frame: Any = sys._getframe() if "<locals>" in kind.__qualname__ else None
-    while frame is not None and OF_PROGRAM not in frame.f_globals:
+    while frame is not None and PROGRAM_MARKER not in frame.f_globals:
         frame = frame.f_back
     bodies = [] if frame is None else [constant for constant in frame.f_code.co_consts if type(constant) is CodeType]
     # The body of a decorated class starts at the decorator's line, so it does not match.
@@ -231,5 +234,5 @@ def _new_class(machine: Machine, kind: Any, **options: Any) -> None:
         _number_class(kind)
 
 
-NEW_CLASS: Final = vars(object)["__init_subclass__"]
+REAL_INIT_SUBCLASS: Final = vars(object)["__init_subclass__"]
 METHODS: Final[dict[tuple[Any, str], Any]] = {(object, "__init_subclass__"): _new_class}

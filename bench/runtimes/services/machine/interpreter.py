@@ -11,10 +11,10 @@ from sys import get_asyncgen_hooks, modules, set_asyncgen_hooks
 from types import ModuleType
 from typing import Any, Final
 
-from .modules import SHARED, is_shared
+from .modules import SHARED_MODULES, is_shared
 
 ENVIRONMENT: Final[Any] = os.environ
-EVENTS: Final = vars(asyncio.events)
+ASYNCIO_GLOBALS: Final = vars(asyncio.events)
 
 
 class Interpreter:
@@ -27,7 +27,9 @@ class Interpreter:
         self._names: tuple[str, ...] = ()
         self._loaded = 0
         """The size of `sys.modules` when `_modules` was last known to be complete."""
-        self._environment: dict[Any, Any] = bench._environment.copy() if environment is None else environment
+        self._environment: dict[Any, Any] = (
+            bench_interpreter._environment.copy() if environment is None else environment
+        )
         self._policy: Any = None
         self.loop: Any = None
         self.hooks: tuple[Any, ...] = (None, None)
@@ -41,9 +43,9 @@ class Interpreter:
 
     def find_modules(self) -> None:
         """Rescan `sys.modules` for private modules. This interpreter must be active."""
-        unknown = {name: modules[name] for name in [*filterfalse(SHARED.__contains__, modules)]}
-        SHARED.update(name for name, module in unknown.items() if is_shared(module))
-        self._modules = {name: module for name, module in unknown.items() if name not in SHARED}
+        unknown = {name: modules[name] for name in [*filterfalse(SHARED_MODULES.__contains__, modules)]}
+        SHARED_MODULES.update(name for name, module in unknown.items() if is_shared(module))
+        self._modules = {name: module for name, module in unknown.items() if name not in SHARED_MODULES}
         self._names = tuple(self._modules)
         self._loaded = len(modules)
 
@@ -62,16 +64,16 @@ class Interpreter:
         modules.update(self._modules)
         self._loaded = len(modules)
 
-        if old is bench:
+        if old is bench_interpreter:
             old.loop = _get_running_loop()
             old.hooks = get_asyncgen_hooks()
         ENVIRONMENT._data = self._environment
-        old._policy, EVENTS["_event_loop_policy"] = EVENTS["_event_loop_policy"], self._policy
+        old._policy, ASYNCIO_GLOBALS["_event_loop_policy"] = ASYNCIO_GLOBALS["_event_loop_policy"], self._policy
         _set_running_loop(self.loop)
         set_asyncgen_hooks(*self.hooks)
         _active = self
 
 
-bench: Final[Interpreter] = Interpreter(ENVIRONMENT._data)
+bench_interpreter: Final[Interpreter] = Interpreter(ENVIRONMENT._data)
 """The state of the real process."""
-_active = bench
+_active = bench_interpreter

@@ -22,10 +22,10 @@ from .interpreter import Interpreter
 if TYPE_CHECKING:
     from .files import Files
 
-BOOTED: Final = 100_000 * 10**9
+INITIAL_UPTIME_NS: Final = 100_000 * 10**9
 """The monotonic clock at the start of a run (nanoseconds). Programs assume that it is far from 0."""
 LETTERS: Final = ascii_lowercase + digits
-BEGAN: Final = 1_767_225_600 * 10**9
+INITIAL_DATE_NS: Final = 1_767_225_600 * 10**9
 """The wall clock at the start of a run: 2026-01-01 00:00 UTC, in nanoseconds."""
 
 
@@ -92,7 +92,7 @@ class Machine:
         self.addresses = addresses
         self.address = addresses.of(kernel.id)
         self.kernel = kernel
-        self.process = 1000 + kernel.epoch
+        self.pid = 1000 + kernel.epoch
         self.dead = False
         self.random = kernel.random
         self.generator = self.random
@@ -109,17 +109,17 @@ class Machine:
         """Its disk, if it has one."""
         self.assertions: AssertionFile | None = None
         """Only a server has one."""
-        self.numbers: set[int] = set()
+        self.raw_descriptors: set[int] = set()
         """The raw file descriptors that the program has opened, and must close itself."""
         self.temporary: TemporaryDirectory | None = None
         """The directory for `tempfile`, created on first use."""
 
-        self.hashed: dict[str, int] = {}
+        self.hash_counts: dict[str, int] = {}
         """How many objects of each class it has hashed (hashes.py)."""
-        self.held: dict[int, tuple[object, int]] = {}
+        self.pinned_hashes: dict[int, tuple[object, int]] = {}
         """By address, the hashed objects that allow no weak reference, each with its number."""
-        self.is_followed = False
-        self.loading = False
+        self.is_line_traced = False
+        self.is_importing_library = False
 
         self.network: Any = None
         """Its network (network/network.py)."""
@@ -133,21 +133,21 @@ class Machine:
         self.thread_numbers, self.task_numbers = count(1), count(1)
         self.first_task: Any = None
         """A weak reference to its first task."""
-        self.unhandled = ""
+        self.unhandled_error = ""
         """The first exception that ended one of its tasks and that asyncio only logged, with its line."""
         self.imports: set[str] = set()
         """The names of the modules that its code has imported."""
-        self._line = ""
+        self._partial_line = ""
 
-        self.clock = BOOTED
+        self.clock = INITIAL_UPTIME_NS
         """The monotonic clock, in nanoseconds."""
-        self.looked = 0
+        self.last_clock_value = 0
         """The latest reading of the strictly increasing clocks, on the scale of `clock`."""
 
     @property
     def date(self) -> int:
         """The wall-clock time, in nanoseconds since 1970."""
-        return BEGAN + self.kernel.now
+        return INITIAL_DATE_NS + self.kernel.now
 
     def enter_folder(self) -> None:
         """Switch to the process's working directory, at the start of a handler."""
@@ -155,7 +155,7 @@ class Machine:
         with suppress(OSError):
             chdir(self.folder or self.saved_folder)
 
-    def go_to(self, change: Callable[[], None]) -> None:
+    def change_folder(self, change: Callable[[], None]) -> None:
         """Call `change`, such as a `chdir`, and adopt the result as this process's working directory."""
         before = getcwd()
         change()
@@ -175,10 +175,10 @@ class Machine:
         if self.assertions is not None:
             self.assertions.close()
             self.assertions = None
-        for number in self.numbers:
+        for number in self.raw_descriptors:
             with suppress(OSError):
                 os.close(number)
-        self.numbers.clear()
+        self.raw_descriptors.clear()
         if self.temporary is not None:
             with outside():
                 self.temporary.remove()
@@ -191,19 +191,19 @@ class Machine:
         Raises PowerCut if the node is killed meanwhile.
         """
         keys = self._disk().unsynced(number)
-        self._let_go().sync_only(keys)
+        self._release_outputs().sync_only(keys)
 
     def sync_all(self) -> None:
         """Sync all files, as `sync` does for one."""
-        self._disk().written()
-        self._let_go().storage.sync()
+        self._disk().log_writes()
+        self._release_outputs().storage.sync()
 
     def _disk(self) -> "Files":
         if self.dead or self.files is None:
             raise OSError(EIO, "Input/output error")
         return self.files
 
-    def _let_go(self) -> Kernel:
+    def _release_outputs(self) -> Kernel:
         self.network.flush()
         if not self.kernel.let_go():
             raise PowerCut
@@ -225,7 +225,7 @@ class Machine:
 
     def print(self, text: str) -> None:
         """Buffer text, and write each complete line to the node's log."""
-        *lines, self._line = (self._line + text).split("\n")
+        *lines, self._partial_line = (self._partial_line + text).split("\n")
         for line in lines:
             if not self.dead:
                 self.kernel.log(line)

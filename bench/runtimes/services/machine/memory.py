@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from splitbrain.reports.events.values import unavailable
 
-DEEPEST: Final = 8
+MAX_DEPTH: Final = 8
 """The maximum nesting depth to copy."""
 
 _DIRECTORY: Final = re.compile(r"\S*/splitbrain-\d+/[\w-]+/")
@@ -25,16 +25,16 @@ def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
     own_modules = frozenset(modules)
     seen = set[int]()
     variables: dict[str, object] = {}
-    for namespace in (*map(vars, modules.values()), *_at_hand(main, own_modules)):
+    for namespace in (*map(vars, modules.values()), *_coroutine_locals(main, own_modules)):
         for name, value in namespace.items():
             if not name.startswith("__"):
                 copied = _copy(value, own_modules, seen, ())
-                if copied is not _LEFT_OUT:
+                if copied is not _OMITTED:
                     variables[name] = copied
     return variables
 
 
-def _at_hand(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[str, Any]]:
+def _coroutine_locals(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[str, Any]]:
     """Yield the locals of each frame in a coroutine's await chain that belongs to the `own` modules."""
     while (frame := getattr(coroutine, "cr_frame", None)) is not None:
         if frame.f_globals.get("__name__") in own:
@@ -42,18 +42,18 @@ def _at_hand(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[str, Any]]
         coroutine = coroutine.cr_await
 
 
-_LEFT_OUT: Final = object()
+_OMITTED: Final = object()
 
 
 def _copy(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:
     """Copy a value, or return `_OMITTED`. `own` names the program's modules; the other arguments hold object ids."""
     if issubclass(type(value), _PLAIN):
         return _DIRECTORY.sub("…/", value) if type(value) is str and "/splitbrain-" in value else value
-    if len(ancestors) == DEEPEST or id(value) in seen or issubclass(type(value), type):
-        return _LEFT_OUT
+    if len(ancestors) == MAX_DEPTH or id(value) in seen or issubclass(type(value), type):
+        return _OMITTED
     if id(value) in ancestors:  # Copying a cycle again could take exponential time.
         seen.update(ancestors[ancestors.index(id(value)) :])
-        return _LEFT_OUT
+        return _OMITTED
     try:
         return _copy_parts(value, own, seen, (*ancestors, id(value)))
     except Exception:  # The user's methods can raise anything, and so does `isinstance` for a dead proxy.
@@ -68,19 +68,19 @@ def _copy_parts(value: Any, own: frozenset[str], seen: set[int], ancestors: tupl
     elif isinstance(value, Mapping) and type(value).__module__ not in own:
         items = [*value.items()]
     elif isinstance(value, list | tuple | deque):
-        parts = tuple(part for item in value if (part := _copy(item, own, seen, ancestors)) is not _LEFT_OUT)
-        return parts if parts or not value else _LEFT_OUT
+        parts = tuple(part for item in value if (part := _copy(item, own, seen, ancestors)) is not _OMITTED)
+        return parts if parts or not value else _OMITTED
     elif isinstance(value, set | frozenset):
         plain = frozenset(item for item in value if isinstance(item, _PLAIN))
-        return plain if plain or not value else _LEFT_OUT
+        return plain if plain or not value else _OMITTED
     elif type(value).__module__ in own:
         seen.add(id(value))  # objects refer to each other
         items = [*_attributes(value)]
     else:
-        return _LEFT_OUT
+        return _OMITTED
     copies = ((name, _copy(item, own, seen, ancestors)) for name, item in items)
-    result = {name: copied for name, copied in copies if copied is not _LEFT_OUT}
-    return result if result or not items else _LEFT_OUT
+    result = {name: copied for name, copied in copies if copied is not _OMITTED}
+    return result if result or not items else _OMITTED
 
 
 def _attributes(value: Any) -> Iterator[tuple[str, Any]]:

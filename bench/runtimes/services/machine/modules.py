@@ -7,27 +7,27 @@ from functools import cache
 from types import ModuleType
 from typing import Any, Final
 
-OURS: Final = __name__.partition(".")[0]
-SDK: Final = "antithesis"
+SPLITBRAIN_PACKAGE: Final = __name__.partition(".")[0]
+SDK_PACKAGE: Final = "antithesis"
 """This library keeps a file and the results of assertions for its process, so each node needs its own copy."""
-LIBRARIES: Final = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
+LIBRARY_FOLDERS: Final = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
 
 _services: Final[set[str]] = set()
 """Top-level packages that are services, wherever they are installed."""
-SHARED: Final[set[str]] = set()
+SHARED_MODULES: Final[set[str]] = set()
 """The names of the modules that were found to be shared."""
 
 
-def name_service(module: str) -> None:
+def register_service(module: str) -> None:
     """Give each node its own copy of this module's whole top-level package."""
     package = module.partition(".")[0]
     if package not in _services:
         _services.add(package)
         is_library.cache_clear()
-        SHARED.clear()
+        SHARED_MODULES.clear()
 
 
-def named_services() -> frozenset[str]:
+def registered_services() -> frozenset[str]:
     """Return the top-level packages that were passed to `register_service`."""
     return frozenset(_services)
 
@@ -40,17 +40,17 @@ def is_shared(module: ModuleType) -> bool:
 
 
 @cache
-def is_library(name: str, place: str) -> bool:
+def is_library(name: str, path: str) -> bool:
     """Return whether a module is outside the program. `path` is its file or folder."""
     package = name.partition(".")[0]
-    if package in _services or package == SDK:
+    if package in _services or package == SDK_PACKAGE:
         return False
     return (
-        not place
-        or package in (OURS, "__main__", "__mp_main__", "conftest")
-        or place.startswith(LIBRARIES)
-        or "site-packages" in place
-        or "dist-packages" in place
+        not path
+        or package in (SPLITBRAIN_PACKAGE, "__main__", "__mp_main__", "conftest")
+        or path.startswith(LIBRARY_FOLDERS)
+        or "site-packages" in path
+        or "dist-packages" in path
     )
 
 

@@ -8,11 +8,18 @@ from pathlib import Path
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Final
 
-from .modules import OURS, SDK, is_shared
+from .modules import SDK_PACKAGE, SPLITBRAIN_PACKAGE, is_shared
 
-SOURCES: Final = (b"getrandom", b"getentropy", b"/dev/urandom", b"arc4random", b"RAND_bytes", b"random_device")
+RANDOMNESS_SYMBOLS: Final = (
+    b"getrandom",
+    b"getentropy",
+    b"/dev/urandom",
+    b"arc4random",
+    b"RAND_bytes",
+    b"random_device",
+)
 """Strings in a native extension that suggest that it uses the machine's randomness."""
-FOREIGN_CALLS: Final = {"ctypes", "cffi"}
+FFI_PACKAGES: Final = {"ctypes", "cffi"}
 """With these a program can call any native code."""
 
 
@@ -20,19 +27,19 @@ def unseeded(imports: Iterable[str]) -> tuple[str, ...]:
     """Return the packages, among these imports and their dependencies, that may use unseeded native randomness."""
     packages = {name.partition(".")[0] for name in imports}
     random_packages = {package for package, is_random, _ in _libraries(packages) if is_random}
-    return tuple(sorted(random_packages | (packages & FOREIGN_CALLS)))
+    return tuple(sorted(random_packages | (packages & FFI_PACKAGES)))
 
 
 def with_assertions(imports: Iterable[str]) -> list[str]:
     """Return the shared packages that use the assertion SDK, which needs a separate copy per node."""
     packages = {name.partition(".")[0] for name in imports}
-    return sorted(package for package, _, used in _libraries(packages) if SDK in used)
+    return sorted(package for package, _, used in _libraries(packages) if SDK_PACKAGE in used)
 
 
 def _libraries(packages: set[str]) -> Iterator[tuple[str, bool, set[str]]]:
     """Yield each shared package among these and their dependencies, with the result of `_inspect`."""
     waiting = packages
-    seen = {OURS, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
+    seen = {SPLITBRAIN_PACKAGE, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
     while waiting := waiting - seen:
         package = waiting.pop()
         seen.add(package)
@@ -53,12 +60,12 @@ def _inspect(package: str, loaded: int) -> tuple[bool, set[str]]:
             used.add(value.__name__)
         elif issubclass(type(value), type | FunctionType | BuiltinFunctionType):
             used.add(str(getattr(value, "__module__", "")))
-    return any(_draws(str(namespace.get("__file__"))) for namespace in namespaces), {
+    return any(_uses_randomness(str(namespace.get("__file__"))) for namespace in namespaces), {
         name.partition(".")[0] for name in used
     }
 
 
 @cache
-def _draws(file: str) -> bool:
+def _uses_randomness(file: str) -> bool:
     code = Path(file).read_bytes() if file.endswith(tuple(EXTENSION_SUFFIXES)) else b""
-    return any(source in code for source in SOURCES)
+    return any(source in code for source in RANDOMNESS_SYMBOLS)

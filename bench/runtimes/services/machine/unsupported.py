@@ -8,22 +8,22 @@ from typing import Any, NoReturn
 from splitbrain.errors import ContractError
 
 from .machine import here
-from .modules import OURS, is_library
+from .modules import SPLITBRAIN_PACKAGE, is_library
 
 
-def refuse(what: str, instead: str) -> ContractError:
+def unsupported_error(feature: str, advice: str) -> ContractError:
     """Return the error for an unsupported operation. It ends the run even if the program catches it."""
-    error = ContractError(f"{line_of(sys._getframe())} uses {what}, which is not simulated: {instead}")
+    error = ContractError(f"{line_of(sys._getframe())} uses {feature}, which is not simulated: {advice}")
     if here.machine is not None:
         here.machine.fail(error)
     return error
 
 
-def refused(what: str, instead: str) -> Callable[..., NoReturn]:
+def rejecting(feature: str, advice: str) -> Callable[..., NoReturn]:
     """Return a replacement that rejects every call."""
 
     def replacement(*args: Any, **kwargs: Any) -> NoReturn:
-        raise refuse(what, instead)
+        raise unsupported_error(feature, advice)
 
     return replacement
 
@@ -40,7 +40,7 @@ def line_of(frame: FrameType | None) -> str:
             python.append(location)
         elif not is_library(name, frame.f_code.co_filename):
             return location
-        elif package != OURS:
+        elif package != SPLITBRAIN_PACKAGE:
             libraries.append(location)
         frame = frame.f_back
     return (libraries or python or ["the program"])[0]

@@ -22,6 +22,6 @@ class WriteLines:
                 self._changed[file.number] = stamp, self._line
         self._line = line
 
-    def noted(self, key: str, number: int) -> None:
+    def assign_line(self, key: str, number: int) -> None:
         """Assign a source line to the new log entry `key`, which changes the file or directory `number`."""
         _, self.writes[key] = self._changed.pop(number, (None, self._line))

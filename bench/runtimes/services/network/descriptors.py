@@ -11,10 +11,10 @@ from types import ModuleType
 from typing import Any, Final
 
 from ..machine.machine import Machine
-from ..machine.unsupported import refuse
-from .endpoints import NUMBERS, WINDOW, Endpoint
+from ..machine.unsupported import unsupported_error
+from .endpoints import DESCRIPTOR_BASE, WINDOW_BYTES, Endpoint
 from .network import Network
-from .polling import number_of
+from .polling import descriptor_of
 
 
 class RawFile(io.RawIOBase):
@@ -62,7 +62,7 @@ def scatter(data: bytes, buffers: Any) -> int:
     return sum(source.readinto(buffer) for buffer in buffers)
 
 
-def room_in(buffers: Any) -> int:
+def total_size(buffers: Any) -> int:
     """The size of all buffers in bytes."""
     return sum(memoryview(buffer).nbytes for buffer in buffers)
 
@@ -91,13 +91,13 @@ def _fcntl(end: Endpoint, command: int, argument: Any = 0) -> int:
     elif command == fcntl.F_SETFD:
         end.inheritable = not argument & fcntl.FD_CLOEXEC
     else:
-        raise refuse(f"fcntl command {command} on a socket or pipe", "try it with --mode real")
+        raise unsupported_error(f"fcntl command {command} on a socket or pipe", "try it with --mode real")
     return 0
 
 
 def _ioctl(end: Endpoint, request: int, argument: Any = 0, mutate: bool = True) -> Any:
     if request != termios.FIONREAD:
-        raise refuse(f"ioctl request {request:#x} on a socket or pipe", "try it with --mode real")
+        raise unsupported_error(f"ioctl request {request:#x} on a socket or pipe", "try it with --mode real")
     unread = struct.pack("i", end.unread())
     if isinstance(argument, bytes | str) or not mutate:
         return unread
@@ -110,9 +110,9 @@ def _or_real(module: ModuleType, handlers: dict[str, Callable[..., Any]]) -> dic
 
     def either(real: Callable[..., Any], handler: Callable[..., Any]) -> Callable[..., Any]:
         def function(machine: Machine, fd: Any, *args: Any, **kwargs: Any) -> Any:
-            if fd == -1 or number_of(fd) < NUMBERS:
+            if fd == -1 or descriptor_of(fd) < DESCRIPTOR_BASE:
                 return real(fd, *args, **kwargs)
-            return handler(machine.network.endpoint_of(number_of(fd)), *args)
+            return handler(machine.network.endpoint_of(descriptor_of(fd)), *args)
 
         return function
 
@@ -126,8 +126,10 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
             os,
             {
                 "read": Endpoint.read,
-                "readv": lambda end, buffers: scatter(end.read(room_in(buffers)), buffers),
-                "sendfile": lambda end, source, offset, count: end.write(os.pread(source, min(count, WINDOW), offset)),
+                "readv": lambda end, buffers: scatter(end.read(total_size(buffers)), buffers),
+                "sendfile": lambda end, source, offset, count: end.write(
+                    os.pread(source, min(count, WINDOW_BYTES), offset)
+                ),
                 "get_blocking": lambda end: end.blocking,
                 "set_blocking": lambda end, flag: setattr(end, "blocking", bool(flag)),
                 "get_inheritable": lambda end: end.inheritable,

@@ -38,13 +38,13 @@ Ready = dict[int, tuple[SelectorKey, int]]
 READ, WRITE = EVENT_READ, EVENT_WRITE
 BOTH: Final = READ | WRITE
 
-NUMBERS: Final = 1 << 30
+DESCRIPTOR_BASE: Final = 1 << 30
 """Simulated descriptors are greater than this, so that they cannot collide with real ones."""
-WINDOW: Final = 256 * 1024
+WINDOW_BYTES: Final = 256 * 1024
 """The maximum bytes that may be in flight or unread at the receiver."""
-REPORTED: Final = WINDOW // 4
+WINDOW_UPDATE_BYTES: Final = WINDOW_BYTES // 4
 """The receiver sends a window update after reading this many bytes."""
-LONGEST: Final = 65_507
+MAX_DATAGRAM_BYTES: Final = 65_507
 """The maximum size of a datagram, in bytes."""
 POLLRDHUP: Final = 0x2000
 
@@ -72,7 +72,7 @@ class Endpoint:
         self.ready = 0
         self.watches: list[tuple[Ready, int, int, SelectorKey]] = []
         """For each selector that watches it: (the selector's ready files, descriptor, event mask, key)."""
-        self.numbers = 0
+        self.descriptor_count = 0
         """The number of descriptors that refer to it."""
         self.error = 0
         """The pending errno, as in SO_ERROR, or 0."""
@@ -276,17 +276,17 @@ class Stream(Endpoint):
 
         data = received.popleft()
         if received or len(data) > size or type(data) is memoryview:
-            data = self._gathered(data, size)
+            data = self._gather(data, size)
         if not received and not (self._read_closed or self.error):
             self.set_ready(self.ready & WRITE)
 
         self._consumed += len(data)
-        if self._consumed >= REPORTED and not self._read_closed and self.transmit is not None:
+        if self._consumed >= WINDOW_UPDATE_BYTES and not self._read_closed and self.transmit is not None:
             self.transmit(WindowUpdate(self.name, self._consumed))
             self._consumed = 0
         return data
 
-    def _gathered(self, data: bytes | memoryview, size: int) -> bytes:
+    def _gather(self, data: bytes | memoryview, size: int) -> bytes:
         parts = [data]
         remaining = size - len(data)
         while self._received and remaining > 0:
@@ -312,7 +312,7 @@ class Stream(Endpoint):
                 raise os_error(EAGAIN)
             raise os_error(EPIPE)
 
-        room = WINDOW - self._in_flight
+        room = WINDOW_BYTES - self._in_flight
         size = len(data) if type(data) is bytes else memoryview(data).nbytes
         if size > room:
             if room <= 0:
@@ -395,7 +395,7 @@ class Stream(Endpoint):
         self.accept_queue.append(stream)
         self.set_ready(READ)
 
-    def take(self, segment: Segment) -> None:
+    def on_segment(self, segment: Segment) -> None:
         """Process a segment from the peer."""
         if type(segment) is Data:
             if not self._disconnected:
@@ -413,7 +413,7 @@ class Stream(Endpoint):
             self._read_closed = True
             self.set_ready(BOTH if self._write_closed else self.ready | READ)
         elif not self._disconnected:
-            self._broken()
+            self._on_reset()
 
     def connected(self) -> None:
         """Mark the connection as established."""
@@ -421,7 +421,7 @@ class Stream(Endpoint):
         self._writable = True
         self.set_ready(WRITE)
 
-    def _broken(self) -> None:
+    def _on_reset(self) -> None:
         """Handle a refusal or reset by the peer."""
         if self.connecting:
             error = ECONNREFUSED
@@ -438,7 +438,7 @@ class Stream(Endpoint):
         self.fail(error)
 
 
-class Datagrams(Endpoint):
+class DatagramEndpoint(Endpoint):
     """Sends and receives datagrams at a port."""
 
     kind = SOCK_DGRAM
@@ -484,14 +484,14 @@ class Datagrams(Endpoint):
     def sendto(self, data: Any, address: Any) -> int:
         self.check()
         data = bytes(memoryview(data))
-        if len(data) > LONGEST:
+        if len(data) > MAX_DATAGRAM_BYTES:
             raise os_error(EMSGSIZE)
-        self.network.post(self, data, address)
+        self.network.send_datagram(self, data, address)
         return len(data)
 
     def arrive(self, data: bytes, source: Any) -> None:
         """Queue a datagram, or drop it if the receive buffer is full."""
-        if self._size + len(data) <= WINDOW:
+        if self._size + len(data) <= WINDOW_BYTES:
             self._received.append((data, source))
             self._size += len(data)
             self.set_ready(BOTH)

@@ -9,10 +9,10 @@ from multiprocessing.connection import Connection
 from types import ModuleType
 from typing import Any, Final
 
-from ..machine.addresses import OWN
+from ..machine.addresses import LOCAL_HOSTS
 from ..machine.machine import Machine
-from ..machine.unsupported import refuse, refused
-from .endpoints import NUMBERS
+from ..machine.unsupported import rejecting, unsupported_error
+from .endpoints import DESCRIPTOR_BASE
 from .names import look_up, node_at
 from .polling import Poll, wait_for_files
 from .sockets import Socket
@@ -22,28 +22,28 @@ from .tls import wrap_bio
 def _pair(machine: Machine, family: int | None = None, type: int = socket.SOCK_STREAM, proto: int = 0) -> Any:
     """As `socket.socketpair`."""
     if type & 0xF != socket.SOCK_STREAM:
-        raise refuse("a datagram socket pair", "use a stream socket pair, or bind two sockets")
+        raise unsupported_error("a datagram socket pair", "use a stream socket pair, or bind two sockets")
     return tuple(Socket(-1, type, proto, machine.network.new_descriptor(end)) for end in machine.network.new_pair())
 
 
 def _new_connection(machine: Machine, connection: Any, handle: int, *args: Any, **kwargs: Any) -> None:
     """The constructor of a `multiprocessing` connection. Its finalizer may run when this node does not."""
     NEW_CONNECTION(connection, handle, *args, **kwargs)
-    if handle > NUMBERS:
+    if handle > DESCRIPTOR_BASE:
         connection._close = partial(machine.network.close, handle)
 
 
 def _host(machine: Machine, host: str) -> tuple[str, list[str], list[str]]:
     """As `socket.gethostbyaddr`."""
-    return "localhost" if host in OWN else node_at(machine, host), [], [socket.gethostbyname(host)]
+    return "localhost" if host in LOCAL_HOSTS else node_at(machine, host), [], [socket.gethostbyname(host)]
 
 
 NEW_CONNECTION: Final = Connection.__init__
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     os: {
-        "eventfd": refused("os.eventfd", "use `os.pipe` or `socket.socketpair`"),
-        "dup2": refused("os.dup2", "file descriptors are shared by all nodes, so use `os.dup`"),
+        "eventfd": rejecting("os.eventfd", "use `os.pipe` or `socket.socketpair`"),
+        "dup2": rejecting("os.dup2", "file descriptors are shared by all nodes, so use `os.dup`"),
     },
     select: {"select": wait_for_files, "poll": Poll},
     socket: {
@@ -64,5 +64,5 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
 METHODS: Final[dict[tuple[Any, str], Any]] = {
     (Connection, "__init__"): _new_connection,
     (ssl.SSLContext, "wrap_bio"): wrap_bio,
-    (ssl.SSLContext, "wrap_socket"): refused("SSLContext.wrap_socket", "use the `ssl` argument of asyncio's streams"),
+    (ssl.SSLContext, "wrap_socket"): rejecting("SSLContext.wrap_socket", "use the `ssl` argument of asyncio's streams"),
 }

@@ -4,9 +4,9 @@ import socket
 from socket import AF_INET6, AI_ADDRCONFIG, AI_NUMERICHOST, AI_PASSIVE, AI_V4MAPPED, getaddrinfo  # the real one
 from typing import Any
 
-from ..machine.addresses import parsed
+from ..machine.addresses import parse_ip
 from ..machine.machine import Machine, outside
-from ..machine.unsupported import refuse
+from ..machine.unsupported import unsupported_error
 
 
 def node_at(machine: Machine, host: Any) -> str:
@@ -17,7 +17,7 @@ def node_at(machine: Machine, host: Any) -> str:
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
     if node is None:
         servers = ", ".join(machine.addresses.servers)
-        raise refuse(f"the host {name!r}", f"the simulated network has {servers} and no other hosts")
+        raise unsupported_error(f"the host {name!r}", f"the simulated network has {servers} and no other hosts")
     return node
 
 
@@ -30,7 +30,7 @@ def look_up(
         name = "0.0.0.0" if flags & AI_PASSIVE else "127.0.0.1"
     elif name and not flags & AI_NUMERICHOST:
         try:
-            parsed(name)
+            parse_ip(name)
         except ValueError:
             loopback = "::1" if family == AF_INET6 else "127.0.0.1"
             name = loopback if name == "localhost" else machine.addresses.of(node_at(machine, name))

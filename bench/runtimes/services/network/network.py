@@ -14,13 +14,13 @@ from typing import Any, Final, TypeGuard
 from splitbrain.systems.node import Message
 from splitbrain.systems.services.segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
 
-from ..machine.addresses import ANY, OWN, parsed
+from ..machine.addresses import LOCAL_HOSTS, WILDCARD_HOSTS, parse_ip
 from ..machine.machine import Machine
-from ..machine.paths import may_change
-from .endpoints import NUMBERS, Datagrams, Endpoint, Stream, os_error
+from ..machine.paths import require_writable
+from .endpoints import DESCRIPTOR_BASE, DatagramEndpoint, Endpoint, Stream, os_error
 from .names import node_at
 
-EPHEMERAL: Final = 32768
+FIRST_EPHEMERAL_PORT: Final = 32768
 """The first port of the ephemeral range."""
 LOOPBACK: Final = "127.0.0.1"
 ANY_ADDRESS: Final = "0.0.0.0"
@@ -41,12 +41,12 @@ class Network:
         """The streams with buffered data to send."""
         self.files: dict[int, Endpoint] = {}
         """The open sockets and pipes, by descriptor."""
-        self._last = NUMBERS
+        self._last_descriptor = DESCRIPTOR_BASE
         self._bound: dict[tuple[int, int], list[Endpoint]] = {}
         """The bound sockets, by (socket type, port)."""
         self._paths: dict[Any, Endpoint] = {}
         """The bound Unix sockets, by (device, inode) or abstract name."""
-        self._connected = 0
+        self._port_counter = 0
         self.visitors: set[str] = set()
         """The nodes whose connections or datagrams have reached a socket."""
         self.misaddressed: Callable[[str], None] = lambda _: None
@@ -58,10 +58,10 @@ class Network:
 
     def new_descriptor(self, endpoint: Endpoint) -> int:
         """Allocate a descriptor for the endpoint."""
-        self._last += 1
-        self.files[self._last] = endpoint
-        endpoint.numbers += 1
-        return self._last
+        self._last_descriptor += 1
+        self.files[self._last_descriptor] = endpoint
+        endpoint.descriptor_count += 1
+        return self._last_descriptor
 
     def endpoint_of(self, number: int) -> Endpoint:
         """Return a descriptor's endpoint. Raise OSError (EBADF) if it is not open."""
@@ -77,8 +77,8 @@ class Network:
         endpoint = self.endpoint_of(number)
         del self.files[number]
         endpoint.unwatch(number)
-        endpoint.numbers -= 1
-        if not endpoint.numbers:
+        endpoint.descriptor_count -= 1
+        if not endpoint.descriptor_count:
             endpoint.close()
 
     # Ports
@@ -94,7 +94,7 @@ class Network:
         if host not in (ANY_ADDRESS, self.machine.address) and not host.startswith("127."):
             raise os_error(EADDRNOTAVAIL)
         port = port or self._free_port(endpoint.kind)
-        self._claim(endpoint, host, port)
+        self._require_available(endpoint, host, port)
         self._bound.setdefault((endpoint.kind, port), []).append(endpoint)
         endpoint.address = host, port
 
@@ -103,10 +103,10 @@ class Network:
         if endpoint.family != AF_UNIX:
             if endpoint.address is None:
                 self.bind(endpoint, (ANY_ADDRESS, 0))
-            self._claim(endpoint, *endpoint.address)
+            self._require_available(endpoint, *endpoint.address)
         endpoint.listen()
 
-    def _claim(self, endpoint: Endpoint, host: str, port: int) -> None:
+    def _require_available(self, endpoint: Endpoint, host: str, port: int) -> None:
         """Raise OSError (EADDRINUSE) if the address conflicts with another socket's."""
         for other in self._bound.get((endpoint.kind, port), ()):
             pair = endpoint, other
@@ -118,14 +118,14 @@ class Network:
                 raise os_error(EADDRINUSE)
 
     def _bind_path(self, endpoint: Endpoint, path: Any) -> None:
-        key = _place(path)
+        key = _unix_name(path)
         if isinstance(key, str):
-            may_change(self.machine, key)
+            require_writable(self.machine, key)
             try:
                 os.mknod(key, 0o140777)  # Create a socket file, so that directory listings show it.
             except FileExistsError:
                 raise os_error(EADDRINUSE) from None
-            key = _file(key)
+            key = _unix_key(key)
         if key in self._paths:
             raise os_error(EADDRINUSE)
         self._paths[key] = endpoint
@@ -147,12 +147,12 @@ class Network:
 
     def _free_port(self, kind: int) -> int:
         while True:
-            self._connected += 1
-            port = EPHEMERAL + self._connected % EPHEMERAL
+            self._port_counter += 1
+            port = FIRST_EPHEMERAL_PORT + self._port_counter % FIRST_EPHEMERAL_PORT
             if not self._bound.get((kind, port)):
                 return port
 
-    def _who(self, kind: int, host: str, port: int, remote: Any = None) -> Endpoint | None:
+    def _receiver(self, kind: int, host: str, port: int, remote: Any = None) -> Endpoint | None:
         """Return the socket that receives at an address, preferring an IPv4 listener or a connected UDP socket."""
         hosts = (host, ANY_ADDRESS, LOOPBACK) if port in self.machine.addresses.ports else (host, ANY_ADDRESS)
         candidates = [endpoint for endpoint in self._bound.get((kind, port), ()) if endpoint.address[0] in hosts]
@@ -170,17 +170,17 @@ class Network:
         host, port = os.fsdecode(address[0]), index(address[1])
         if not 0 <= port < 1 << 16:
             raise OverflowError("port must be 0-65535.")
-        if host in ANY:
+        if host in WILDCARD_HOSTS:
             return ANY_ADDRESS, port
-        if host in OWN:
+        if host in LOCAL_HOSTS:
             return LOOPBACK, port
         try:
-            number = parsed(host.partition("%")[0])
+            number = parse_ip(host.partition("%")[0])
         except ValueError:
             return self.machine.addresses.of(node_at(self.machine, host)), port
         return str(getattr(number, "ipv4_mapped", None) or number), port
 
-    def _node(self, host: str, port: int) -> str:
+    def _remote_node(self, host: str, port: int) -> str:
         """Return the name of the node at an address, or "" for this node."""
         if host in (LOOPBACK, ANY_ADDRESS) and (owner := self.machine.addresses.owner(port)):
             return "" if owner == self.machine.name else owner
@@ -208,14 +208,14 @@ class Network:
             raise os_error(EINPROGRESS)
 
     def _connect_unix(self, stream: Stream, address: Any) -> None:
-        listener = self._paths.get(_file(_place(address)))
+        listener = self._paths.get(_unix_key(_unix_name(address)))
         if not _listens(listener):
             raise os_error(ECONNREFUSED)
         stream.remote = address
-        self._join(stream, listener, "")
+        self._connect_locally(stream, listener, "")
 
     def _connect_tcp(self, stream: Stream, host: str, port: int) -> None:
-        peer = self._node(host, port)
+        peer = self._remote_node(host, port)
         if host == ANY_ADDRESS:
             host = LOOPBACK
         source_host, source_port = stream.address or (ANY_ADDRESS, self._free_port(SOCK_STREAM))
@@ -228,8 +228,8 @@ class Network:
         stream.unconfirmed = True
 
         if peer:
-            stream.name = f"{self.machine.name}.{self.machine.epoch}.{self._connected}"
-            self._connected += 1
+            stream.name = f"{self.machine.name}.{self.machine.epoch}.{self._port_counter}"
+            self._port_counter += 1
             stream.peer = peer
             stream.connecting = True
             stream.transmit = partial(self.send, peer)
@@ -238,17 +238,17 @@ class Network:
             self.send(peer, Syn(stream.name, port, source_port))
             return
 
-        listener = self._who(SOCK_STREAM, host, port)
+        listener = self._receiver(SOCK_STREAM, host, port)
         if _listens(listener):
-            self._join(stream, listener, stream.address)
+            self._connect_locally(stream, listener, stream.address)
         else:
             stream.fail(ECONNREFUSED)
-            self._nobody_at(host, port)
+            self._warn_loopback_target(host, port)
 
-    def associate(self, endpoint: Datagrams, address: Any) -> None:
+    def connect_datagram(self, endpoint: DatagramEndpoint, address: Any) -> None:
         """Connect a datagram socket, which sets its default destination and only accepted source."""
         if endpoint.family == AF_UNIX:
-            _file(_place(address))
+            _unix_key(_unix_name(address))
             endpoint.remote = address
             return
         host, port = self.resolve(address)
@@ -258,7 +258,7 @@ class Network:
             self.bind(endpoint, (own, 0))
         endpoint.remote = host, port
 
-    def _join(self, stream: Stream, listener: Stream, source: Any) -> None:
+    def _connect_locally(self, stream: Stream, listener: Stream, source: Any) -> None:
         """Connect two sockets of this node."""
         accepted = Stream(self, listener.family)
         accepted.address = stream.remote
@@ -283,11 +283,11 @@ class Network:
             stream.flush()
         self.written.clear()
 
-    def post(self, endpoint: Datagrams, data: bytes, address: Any) -> None:
+    def send_datagram(self, endpoint: DatagramEndpoint, data: bytes, address: Any) -> None:
         """Send a datagram."""
         if endpoint.family == AF_UNIX:
-            receiver = self._paths.get(_file(_place(address)))
-            if not isinstance(receiver, Datagrams):
+            receiver = self._paths.get(_unix_key(_unix_name(address)))
+            if not isinstance(receiver, DatagramEndpoint):
                 raise os_error(ECONNREFUSED)
             receiver.arrive(data, endpoint.address)
             return
@@ -295,7 +295,7 @@ class Network:
         host, port = self.resolve(address)
         if not port:
             raise os_error(EINVAL)
-        peer = self._node(host, port)
+        peer = self._remote_node(host, port)
         if not endpoint.address:
             self.bind(endpoint, (ANY_ADDRESS, 0))
         if peer:
@@ -306,19 +306,19 @@ class Network:
 
         own = endpoint.address[0]
         source = (host if own == ANY_ADDRESS else own), endpoint.address[1]
-        receiver = self._who(SOCK_DGRAM, host, port, source)
-        if isinstance(receiver, Datagrams):
+        receiver = self._receiver(SOCK_DGRAM, host, port, source)
+        if isinstance(receiver, DatagramEndpoint):
             receiver.arrive(data, source)
             return
-        self._nobody_at(host, port)
+        self._warn_loopback_target(host, port)
         if endpoint.remote:
             endpoint.fail(ECONNREFUSED)
 
-    def _nobody_at(self, host: str, port: int) -> None:
+    def _warn_loopback_target(self, host: str, port: int) -> None:
         if host == LOOPBACK:
             self.misaddressed(f"looked for a server at {host}:{port}")
 
-    def _nobody_outside(self, kind: int, port: int) -> None:
+    def _warn_loopback_listener(self, kind: int, port: int) -> None:
         if any(endpoint.address[0] == LOOPBACK for endpoint in self._bound.get((kind, port), ())):
             self.misaddressed(f"listens only at {LOOPBACK}:{port}")
 
@@ -326,7 +326,7 @@ class Network:
         """Pass a segment to its stream, or accept or reset an unknown connection."""
         stream = self.connections.get(segment.connection)
         if stream is not None:
-            stream.take(segment)
+            stream.on_segment(segment)
         elif type(segment) is Syn:
             self._accept(source, segment)
         elif refused := refusal(segment):
@@ -334,9 +334,9 @@ class Network:
 
     def _accept(self, source: str, syn: Syn) -> None:
         own = self.machine.address
-        listener = self._who(SOCK_STREAM, own, syn.port)
+        listener = self._receiver(SOCK_STREAM, own, syn.port)
         if not _listens(listener):
-            self._nobody_outside(SOCK_STREAM, syn.port)
+            self._warn_loopback_listener(SOCK_STREAM, syn.port)
             self.send(source, refusal(syn))  # type: ignore[arg-type]
             return
         stream = self.connections[syn.connection] = Stream(self, listener.family, syn.connection)
@@ -353,15 +353,15 @@ class Network:
         """Process an incoming datagram or a port-unreachable error."""
         addresses = self.machine.addresses
         sender = LOOPBACK if addresses.owner(datagram.source) == source else addresses.of(source), datagram.source
-        receiver = self._who(SOCK_DGRAM, self.machine.address, datagram.port, sender)
+        receiver = self._receiver(SOCK_DGRAM, self.machine.address, datagram.port, sender)
         if type(datagram) is Unreachable:
             if receiver is not None and receiver.remote:
                 receiver.fail(ECONNREFUSED)
-        elif isinstance(receiver, Datagrams):
+        elif isinstance(receiver, DatagramEndpoint):
             receiver.arrive(datagram.data, sender)
             self.visitors.add(source)
         else:
-            self._nobody_outside(SOCK_DGRAM, datagram.port)
+            self._warn_loopback_listener(SOCK_DGRAM, datagram.port)
             self.send(source, refusal(datagram))  # type: ignore[arg-type]
 
     def end(self) -> None:
@@ -372,7 +372,7 @@ class Network:
 
 def _pair(one: Stream, other: Stream) -> tuple[Stream, Stream]:
     """Connect two streams directly to each other."""
-    one.transmit, other.transmit = other.take, one.take
+    one.transmit, other.transmit = other.on_segment, one.on_segment
     one.connected()
     other.connected()
     return one, other
@@ -382,10 +382,10 @@ def _listens(endpoint: Endpoint | None) -> TypeGuard[Stream]:
     return isinstance(endpoint, Stream) and endpoint.accept_queue is not None
 
 
-def shown(family: int, address: Any) -> Any:
+def family_address(family: int, address: Any) -> Any:
     """Convert an address to the form that sockets of this family report."""
     if address is None:
-        return "" if family == AF_UNIX else shown(family, (ANY_ADDRESS, 0))
+        return "" if family == AF_UNIX else family_address(family, (ANY_ADDRESS, 0))
     if family != AF_INET6:
         return address
     host, port = address
@@ -393,7 +393,7 @@ def shown(family: int, address: Any) -> Any:
     return known.get(host, f"::ffff:{host}"), port, 0, 0
 
 
-def _place(path: Any) -> str | bytes:
+def _unix_name(path: Any) -> str | bytes:
     """Return a Unix socket's absolute path, or bytes for a name in the abstract namespace."""
     if isinstance(path, bytes) and path[:1] == b"\0":
         return path
@@ -401,7 +401,7 @@ def _place(path: Any) -> str | bytes:
     return name.encode() if name[:1] == "\0" else os.path.abspath(name)
 
 
-def _file(path: str | bytes) -> Any:
+def _unix_key(path: str | bytes) -> Any:
     """Return a Unix socket's abstract name or (device, inode). Raise OSError if its file does not exist."""
     if isinstance(path, bytes):
         return path

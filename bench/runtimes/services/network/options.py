@@ -8,12 +8,12 @@ from typing import Any, Final
 
 from .endpoints import Endpoint, Stream
 
-BUFFER: Final = 212_992
+BUFFER_BYTES: Final = 212_992
 """The size that a socket reports for its buffers."""
 ESTABLISHED, CLOSE = 1, 7
 """States of a connection in TCP_INFO."""
 
-FACTS: Final[dict[tuple[int, int], Any]] = {
+READ_ONLY_OPTIONS: Final[dict[tuple[int, int], Any]] = {
     (SOL_SOCKET, socket.SO_ERROR): lambda end: end.take_error(),
     (SOL_SOCKET, socket.SO_TYPE): lambda end: end.kind,
     (SOL_SOCKET, socket.SO_DOMAIN): lambda end: end.family,
@@ -22,7 +22,7 @@ FACTS: Final[dict[tuple[int, int], Any]] = {
     (socket.IPPROTO_TCP, socket.TCP_INFO): lambda end: bytes([ESTABLISHED if end.is_connected else CLOSE]),
 }
 """The options that cannot be set."""
-DEFAULTS: Final = {(SOL_SOCKET, socket.SO_RCVBUF): BUFFER, (SOL_SOCKET, socket.SO_SNDBUF): BUFFER}
+DEFAULTS: Final = {(SOL_SOCKET, socket.SO_RCVBUF): BUFFER_BYTES, (SOL_SOCKET, socket.SO_SNDBUF): BUFFER_BYTES}
 
 
 def set_option(end: Endpoint, level: int, name: int, value: Any) -> None:
@@ -33,7 +33,9 @@ def set_option(end: Endpoint, level: int, name: int, value: Any) -> None:
 def get_option(end: Endpoint, level: int, name: int, length: int) -> int | bytes:
     """As `getsockopt`."""
     key = level, name
-    value = _packed(FACTS[key](end) if key in FACTS else end.options.get(key, DEFAULTS.get(key, 0)))
+    value = _packed(
+        READ_ONLY_OPTIONS[key](end) if key in READ_ONLY_OPTIONS else end.options.get(key, DEFAULTS.get(key, 0))
+    )
     return value.ljust(length, b"\0")[:length] if length else struct.unpack_from("i", value.ljust(4, b"\0"))[0]
 
 

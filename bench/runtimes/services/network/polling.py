@@ -6,18 +6,18 @@ from select import POLLERR, POLLHUP, POLLIN, POLLNVAL, POLLOUT, POLLPRI
 from typing import Any, Final, Self
 
 from ..machine.machine import Machine, here
-from ..machine.unsupported import refuse
-from .endpoints import NUMBERS, Endpoint, os_error
+from ..machine.unsupported import unsupported_error
+from .endpoints import DESCRIPTOR_BASE, Endpoint, os_error
 
-EPOLL: Final[Any] = getattr(select, "epoll", None)
-ALWAYS: Final = POLLERR | POLLHUP | POLLNVAL
+REAL_EPOLL: Final[Any] = getattr(select, "epoll", None)
+IMPLICIT_EVENTS: Final = POLLERR | POLLHUP | POLLNVAL
 """The events that are reported without a request."""
 
 
 def watchable(machine: Machine, number: int) -> Endpoint:
     """Return a descriptor's endpoint. Raise OSError if it is closed, and ContractError for a real file."""
-    if number < NUMBERS:
-        raise refuse("a selector for a terminal or another real file", "use a socket or `os.pipe`")
+    if number < DESCRIPTOR_BASE:
+        raise unsupported_error("a selector for a terminal or another real file", "use a socket or `os.pipe`")
     endpoint: Endpoint = machine.network.endpoint_of(number)
     return endpoint
 
@@ -27,7 +27,9 @@ def wait_for_files(machine: Machine, readers: Any, writers: Any, others: Any, ti
     if timeout is not None and timeout < 0:
         raise ValueError("timeout must be non-negative")
     requests = [([*readers], POLLIN | POLLHUP | POLLERR), ([*writers], POLLOUT | POLLERR), ([*others], POLLPRI)]
-    watched = [[(file, watchable(machine, number_of(file)), events) for file in files] for files, events in requests]
+    watched = [
+        [(file, watchable(machine, descriptor_of(file)), events) for file in files] for files, events in requests
+    ]
 
     def ready() -> tuple[list[Any], ...]:
         return tuple([file for file, end, events in files if end.events() & events] for files in watched)
@@ -42,20 +44,20 @@ class Poll:
 
     def __init__(self, machine: Machine) -> None:
         self._machine = machine
-        self._wanted: dict[int, int] = {}
+        self._masks: dict[int, int] = {}
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLOUT) -> None:
-        if number_of(fd) < NUMBERS:
-            watchable(self._machine, number_of(fd))
-        self._wanted[number_of(fd)] = eventmask
+        if descriptor_of(fd) < DESCRIPTOR_BASE:
+            watchable(self._machine, descriptor_of(fd))
+        self._masks[descriptor_of(fd)] = eventmask
 
     def modify(self, fd: Any, eventmask: int) -> None:
-        if number_of(fd) not in self._wanted:
+        if descriptor_of(fd) not in self._masks:
             raise os_error(ENOENT)
         self.register(fd, eventmask)
 
     def unregister(self, fd: Any) -> None:
-        del self._wanted[number_of(fd)]
+        del self._masks[descriptor_of(fd)]
 
     def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
         """Wait for events, and return (descriptor, event mask) pairs. `timeout` is in milliseconds."""
@@ -65,8 +67,10 @@ class Poll:
 
     def _ready(self) -> list[tuple[int, int]]:
         files = self._machine.network.files
-        events = {number: files[number].events() if number in files else POLLNVAL for number in self._wanted}
-        return [(number, hit) for number, has in events.items() if (hit := has & (self._wanted[number] | ALWAYS))]
+        events = {number: files[number].events() if number in files else POLLNVAL for number in self._masks}
+        return [
+            (number, hit) for number, has in events.items() if (hit := has & (self._masks[number] | IMPLICIT_EVENTS))
+        ]
 
 
 class Epoll(Poll):
@@ -75,7 +79,7 @@ class Epoll(Poll):
     closed = False
 
     def __new__(cls, *args: Any, **kwargs: Any) -> Any:
-        return EPOLL(*args, **kwargs) if here.machine is None else super().__new__(cls)
+        return REAL_EPOLL(*args, **kwargs) if here.machine is None else super().__new__(cls)
 
     def __init__(self, sizehint: int = -1, flags: int = 0) -> None:
         assert here.machine is not None
@@ -83,13 +87,13 @@ class Epoll(Poll):
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLOUT) -> None:
         if eventmask & (select.EPOLLET | select.EPOLLONESHOT):
-            raise refuse("select.epoll with EPOLLET or EPOLLONESHOT", "use `selectors`, or --mode real")
-        watchable(self._machine, number_of(fd))
+            raise unsupported_error("select.epoll with EPOLLET or EPOLLONESHOT", "use `selectors`, or --mode real")
+        watchable(self._machine, descriptor_of(fd))
         super().register(fd, eventmask)
 
     def unregister(self, fd: Any) -> None:
-        if self._wanted.pop(number_of(fd), None) is None:
-            raise os_error(ENOENT if number_of(fd) in self._machine.network.files else EBADF)
+        if self._masks.pop(descriptor_of(fd), None) is None:
+            raise os_error(ENOENT if descriptor_of(fd) in self._machine.network.files else EBADF)
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
         """`timeout` is in seconds."""
@@ -108,7 +112,7 @@ class Epoll(Poll):
         return [(number, events) for number, events in super()._ready() if events != POLLNVAL]
 
 
-def number_of(file: Any) -> int:
+def descriptor_of(file: Any) -> int:
     """The file descriptor of an object with `fileno`, or the number itself."""
     number: int = file if isinstance(file, int) else file.fileno()
     if number < 0:

@@ -9,14 +9,14 @@ from typing import Any, Final
 
 from ..machine import hashes
 from ..machine.machine import here
-from ..machine.unsupported import refuse
-from .descriptors import room_in, scatter
-from .endpoints import READ, WRITE, Datagrams, Stream, os_error
-from .network import ANY_ADDRESS, LOOPBACK, Network, shown
+from ..machine.unsupported import unsupported_error
+from .descriptors import scatter, total_size
+from .endpoints import READ, WRITE, DatagramEndpoint, Stream, os_error
+from .network import ANY_ADDRESS, LOOPBACK, Network, family_address
 from .options import get_option, set_option
 
 IP_PKTINFO: Final = 8
-ADDRESSES: Final = {(IPPROTO_IP, IP_PKTINFO), (IPPROTO_IPV6, IPV6_PKTINFO)}
+PKTINFO_TYPES: Final = {(IPPROTO_IP, IP_PKTINFO), (IPPROTO_IPV6, IPV6_PKTINFO)}
 """The ancillary data that names the local address of a datagram."""
 
 
@@ -35,8 +35,10 @@ class Socket(socket.socket):
             family = socket.AddressFamily(socket.AF_INET if family < 0 else family)
             kind = socket.SocketKind(SOCK_STREAM if type < 0 else type & 0xF)
             if kind not in (SOCK_STREAM, SOCK_DGRAM) or family not in FAMILIES:
-                raise refuse(f"a socket of {family.name} and {kind.name}", "use TCP, UDP or unix sockets")
-            fileno = self._network.new_descriptor((Datagrams if kind == SOCK_DGRAM else Stream)(self._network, family))
+                raise unsupported_error(f"a socket of {family.name} and {kind.name}", "use TCP, UDP or unix sockets")
+            fileno = self._network.new_descriptor(
+                (DatagramEndpoint if kind == SOCK_DGRAM else Stream)(self._network, family)
+            )
         end = self._network.endpoint_of(fileno)
         self._fd = fileno
         self._endpoint: Any = end
@@ -46,7 +48,7 @@ class Socket(socket.socket):
         if timeout is not None:
             self.settimeout(timeout)
 
-    __hash__ = hashes.number
+    __hash__ = hashes.sequential_hash
 
     # Properties
 
@@ -70,12 +72,12 @@ class Socket(socket.socket):
         return self._fd
 
     def getsockname(self) -> Any:
-        return shown(self.family, self._endpoint.address)
+        return family_address(self.family, self._endpoint.address)
 
     def getpeername(self) -> Any:
         if not self._endpoint.is_connected:
             raise os_error(ENOTCONN)
-        return shown(self.family, self._endpoint.remote)
+        return family_address(self.family, self._endpoint.remote)
 
     def setsockopt(self, level: int, option: int, value: Any = None, length: int = 0) -> None:
         set_option(self._endpoint, level, option, value)
@@ -109,12 +111,12 @@ class Socket(socket.socket):
     def _accept(self) -> tuple[int, Any]:
         """Return the descriptor and peer address from which the inherited `accept` builds a socket."""
         stream = self._endpoint.retry(READ, self._endpoint.accept, self._timeout)
-        return self._network.new_descriptor(stream), shown(self.family, stream.remote)
+        return self._network.new_descriptor(stream), family_address(self.family, stream.remote)
 
     def connect(self, address: Any) -> None:
         end = self._endpoint
         if end.kind == SOCK_DGRAM:
-            self._network.associate(end, address)
+            self._network.connect_datagram(end, address)
         else:
             end.retry(WRITE, lambda: self._network.connect(end, address), self._timeout)
 
@@ -160,14 +162,14 @@ class Socket(socket.socket):
         return data
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
-        return scatter(self.recv(_room(buffer, nbytes), flags), [buffer])
+        return scatter(self.recv(_read_size(buffer, nbytes), flags), [buffer])
 
     def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Any]:
         data, _, _, source = self.recvmsg(size, 0, flags)
         return data, source
 
     def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
-        data, source = self.recvfrom(_room(buffer, nbytes), flags)
+        data, source = self.recvfrom(_read_size(buffer, nbytes), flags)
         return scatter(data, [buffer]), source
 
     def recvmsg(self, size: int, ancbufsize: int = 0, flags: int = 0) -> tuple[bytes, list[Any], int, Any]:
@@ -179,11 +181,11 @@ class Socket(socket.socket):
         data, source = end.retry(READ, lambda: end.recvfrom(flags & socket.MSG_PEEK), self._timeout, flags)
         ancillary = self._destination(source) if ancbufsize and self.family != AF_UNIX else []
         cut = int(socket.MSG_TRUNC) if len(data) > size else 0
-        return data[:size], ancillary, cut, source and shown(self.family, source)
+        return data[:size], ancillary, cut, source and family_address(self.family, source)
 
     def recvmsg_into(self, buffers: Any, ancbufsize: int = 0, flags: int = 0) -> tuple[int, list[Any], int, Any]:
         buffers = [*buffers]
-        data, *rest = self.recvmsg(room_in(buffers), ancbufsize, flags)
+        data, *rest = self.recvmsg(total_size(buffers), ancbufsize, flags)
         return scatter(data, buffers), *rest  # type: ignore[return-value]
 
     def _destination(self, source: Any) -> list[tuple[int, int, bytes]]:
@@ -192,7 +194,7 @@ class Socket(socket.socket):
         if host == ANY_ADDRESS:
             host = LOOPBACK if source[0].startswith("127.") else self._network.machine.address
         if self._endpoint.has_option(socket.IPV6_RECVPKTINFO, IPPROTO_IPV6):
-            address = socket.inet_pton(socket.AF_INET6, shown(socket.AF_INET6, (host, 0))[0])
+            address = socket.inet_pton(socket.AF_INET6, family_address(socket.AF_INET6, (host, 0))[0])
             return [(IPPROTO_IPV6, IPV6_PKTINFO, struct.pack("16sI", address, 1))]
         if self._endpoint.has_option(IP_PKTINFO, IPPROTO_IP):
             return [(IPPROTO_IP, IP_PKTINFO, struct.pack("i", 1) + 2 * socket.inet_aton(host))]
@@ -215,8 +217,8 @@ class Socket(socket.socket):
         return self._endpoint.sendto(data, where[-1])  # type: ignore[no-any-return]
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
-        if any((level, kind) not in ADDRESSES for level, kind, _ in ancdata):
-            raise refuse("socket.sendmsg with ancillary data", "a simulated node is one process")
+        if any((level, kind) not in PKTINFO_TYPES for level, kind, _ in ancdata):
+            raise unsupported_error("socket.sendmsg with ancillary data", "a simulated node is one process")
         data = b"".join(buffers)
         return self.send(data, flags) if address is None else self.sendto(data, address)
 
@@ -225,7 +227,7 @@ class Socket(socket.socket):
         return send(file, offset, count)
 
 
-def _room(buffer: Any, size: int) -> int:
+def _read_size(buffer: Any, size: int) -> int:
     """The number of bytes to read into a buffer: `size`, or all that fit for 0."""
     room = memoryview(buffer).nbytes
     if not 0 <= size <= room:

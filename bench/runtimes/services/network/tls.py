@@ -9,7 +9,7 @@ from typing import Any
 from ..machine.machine import Machine
 
 
-class Plain:
+class PlaintextSSLObject:
     """A replacement for `ssl.SSLObject` that passes data through unchanged."""
 
     def __init__(
@@ -73,6 +73,6 @@ class Plain:
         return [self.cipher()]
 
 
-def wrap_bio(machine: Machine, context: Any, *args: Any, **kwargs: Any) -> Plain:
+def wrap_bio(machine: Machine, context: Any, *args: Any, **kwargs: Any) -> PlaintextSSLObject:
     """Replace `SSLContext.wrap_bio`, on which libraries build non-blocking TLS."""
-    return Plain(context, *args, **kwargs)
+    return PlaintextSSLObject(context, *args, **kwargs)

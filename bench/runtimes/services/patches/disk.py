@@ -17,37 +17,37 @@ from splitbrain.support.units import SECOND
 
 from ..machine.files import Files
 from ..machine.machine import Machine
-from ..machine.paths import may_change, own_path, whole_path
+from ..machine.paths import absolute_path, redirect_proc, require_writable
 from ..network.descriptors import RawFile, status_of
-from ..network.endpoints import NUMBERS
+from ..network.endpoints import DESCRIPTOR_BASE
 from .file_objects import buffered, synchronous
-from .stdio import Printed
+from .stdio import ReopenedOutput
 
-OPEN: Final = builtins.open
-OPEN_NUMBER: Final = os.open
-CLOSE: Final = os.close
-WRITE: Final = os.write
-STATUS: Final = os.fstat
-SYNCHRONOUS: Final = os.O_DSYNC | os.O_SYNC
-CHANGES: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
+REAL_OPEN: Final = builtins.open
+REAL_OS_OPEN: Final = os.open
+REAL_CLOSE: Final = os.close
+REAL_WRITE: Final = os.write
+REAL_FSTAT: Final = os.fstat
+SYNC_OPEN_FLAGS: Final = os.O_DSYNC | os.O_SYNC
+WRITE_OPEN_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 
 
 def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
     """As `open`."""
-    if isinstance(file, int) and file > NUMBERS:
+    if isinstance(file, int) and file > DESCRIPTOR_BASE:
         return buffered(partial(RawFile, machine.network, file), mode, *args, **kwargs)
     if machine.assertions is not None and machine.assertions.is_named(file):
-        return machine.assertions.hold(OPEN(machine.assertions.real_path(), mode, *args, **kwargs))
+        return machine.assertions.hold(REAL_OPEN(machine.assertions.real_path(), mode, *args, **kwargs))
     if not isinstance(mode, str) or not set(mode) & set("wax+"):
-        opened = OPEN(own_path(machine, file), mode, *args, **kwargs)
-        machine.numbers.discard(opened.fileno())
+        opened = REAL_OPEN(redirect_proc(machine, file), mode, *args, **kwargs)
+        machine.raw_descriptors.discard(opened.fileno())
         return opened
     if file in (1, 2, "/dev/stdout", "/dev/stderr"):
-        return buffered(lambda *_: Printed(machine), mode, *args, **kwargs)
+        return buffered(lambda *_: ReopenedOutput(machine), mode, *args, **kwargs)
 
-    path = "" if isinstance(file, int) else may_change(machine, file)
-    opened = OPEN(file, mode, *args, **kwargs)
-    machine.numbers.discard(opened.fileno())
+    path = "" if isinstance(file, int) else require_writable(machine, file)
+    opened = REAL_OPEN(file, mode, *args, **kwargs)
+    machine.raw_descriptors.discard(opened.fileno())
     files = machine.files
     if files is not None and (path or files.number_of(opened.fileno()) is not None):
         file = files.synchronous(opened.fileno())
@@ -57,38 +57,38 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
     return opened
 
 
-def _open_number(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+def _os_open(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """As `os.open`."""
     if machine.assertions is not None and machine.assertions.is_named(path):
         tracked = ""
         path = machine.assertions.real_path()
     else:
-        tracked = may_change(machine, path, dir_fd) if flags & CHANGES else ""
+        tracked = require_writable(machine, path, dir_fd) if flags & WRITE_OPEN_FLAGS else ""
     # Durability is simulated, so do not wait for the real disk.
-    descriptor = OPEN_NUMBER(path, flags & ~SYNCHRONOUS, mode, dir_fd=dir_fd)
-    machine.numbers.add(descriptor)
+    descriptor = REAL_OS_OPEN(path, flags & ~SYNC_OPEN_FLAGS, mode, dir_fd=dir_fd)
+    machine.raw_descriptors.add(descriptor)
     if tracked and machine.files:
         machine.files.opened(tracked, descriptor, None)
-        if flags & SYNCHRONOUS:
+        if flags & SYNC_OPEN_FLAGS:
             machine.files.make_synchronous(descriptor)
     return descriptor
 
 
 def _close(machine: Machine, fd: int) -> None:
     """As `os.close`. A dead node's descriptors are already closed, and may have been reused."""
-    if fd > NUMBERS:
+    if fd > DESCRIPTOR_BASE:
         machine.network.close(fd)
     elif not machine.dead:
-        machine.numbers.discard(fd)
-        CLOSE(fd)
+        machine.raw_descriptors.discard(fd)
+        REAL_CLOSE(fd)
 
 
 def _duplicate(machine: Machine, fd: int) -> int:
     """As `os.dup`."""
-    if fd > NUMBERS:
+    if fd > DESCRIPTOR_BASE:
         return int(machine.network.new_descriptor(machine.network.endpoint_of(fd)))
-    number = DUPLICATE(fd)
-    machine.numbers.add(number)
+    number = REAL_DUP(fd)
+    machine.raw_descriptors.add(number)
     if machine.files is not None and machine.files.number_of(fd) in machine.files.open:
         machine.files.opened("", number, None)
         if machine.files.synchronous(fd) is not None:
@@ -101,35 +101,35 @@ def _flock(machine: Machine, fd: Any, operation: int) -> None:
 
     def locked() -> bool:
         with suppress(BlockingIOError):
-            FLOCK(fd, operation | fcntl.LOCK_NB)
+            REAL_FLOCK(fd, operation | fcntl.LOCK_NB)
             return True
         return False
 
     if operation & fcntl.LOCK_NB:
-        FLOCK(fd, operation)
+        REAL_FLOCK(fd, operation)
     else:
         machine.scheduler.wait(None, locked)
 
 
-DUPLICATE: Final = os.dup
-FLOCK: Final = fcntl.flock
+REAL_DUP: Final = os.dup
+REAL_FLOCK: Final = fcntl.flock
 
 
-def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
+def _wrap_write(real: Callable[..., Any]) -> Callable[..., Any]:
     """Build the replacement for a function such as `os.write`. The flags of `pwritev` may request a durable write."""
 
     def replacement(machine: Machine, fd: int, data: Any, *args: Any) -> Any:
-        if fd in (1, 2) and real is WRITE:
+        if fd in (1, 2) and real is REAL_WRITE:
             machine.print(bytes(data).decode(errors="replace"))
             return len(data)
         if machine.dead:
             raise OSError(EIO, "Input/output error")  # The descriptor may have been reused.
-        if fd > NUMBERS:
-            return machine.network.endpoint_of(fd).write(data if real is WRITE else b"".join(data))
+        if fd > DESCRIPTOR_BASE:
+            return machine.network.endpoint_of(fd).write(data if real is REAL_WRITE else b"".join(data))
         result = real(fd, data, *args)
         files = machine.files
         if files is not None:
-            has_sync_flag = len(args) > 1 and args[1] & DURABLY
+            has_sync_flag = len(args) > 1 and args[1] & SYNC_WRITE_FLAGS
             file = files.number_of(fd) if has_sync_flag else files.synchronous(fd)
             if file is not None:
                 machine.sync(file)
@@ -138,14 +138,14 @@ def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
     return replacement
 
 
-DURABLY: Final = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 0)
+SYNC_WRITE_FLAGS: Final = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 0)
 
 
 def _sync(machine: Machine, fd: Any) -> None:
     """As `os.fsync`."""
     number = fd if isinstance(fd, int) else fd.fileno()
     if machine.files is not None:  # a client has only temporary files
-        if S_ISREG(STATUS(number).st_mode):
+        if S_ISREG(REAL_FSTAT(number).st_mode):
             machine.files.changed(f"/proc/self/fd/{number}")  # It may have been opened by unpatched code.
         machine.sync(machine.files.number_of(number))
 
@@ -153,15 +153,15 @@ def _sync(machine: Machine, fd: Any) -> None:
 # Names
 
 
-def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1) -> Callable[..., Any]:
+def _wrap_path_change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1) -> Callable[..., Any]:
     """Build the replacement for a function that changes its first `paths` arguments. `note` records the change."""
 
     def replacement(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         args += tuple(kwargs.pop(name) for name in ("path", "src", "dst") if name in kwargs)
         folders = (kwargs.get("src_dir_fd", kwargs.get("dir_fd")), kwargs.get("dst_dir_fd"))
-        if not os.path.lexists(whole_path(args[0], folders[0])):
+        if not os.path.lexists(absolute_path(args[0], folders[0])):
             return real(*args, **kwargs)  # an error that changes nothing
-        changed = [may_change(machine, path, folder) for path, folder in zip(args[:paths], folders, strict=False)]
+        changed = [require_writable(machine, path, folder) for path, folder in zip(args[:paths], folders, strict=False)]
         result = real(*args, **kwargs)
         if machine.files and all(changed):
             note(machine.files, *changed)
@@ -177,109 +177,109 @@ def _moved_across(machine: Machine, files: Files, source: str, path: str) -> Non
     if source:
         files.removed(source)
     elif path and os.path.isfile(path):
-        number, _ = files.used(path)
+        number, _ = files.track_native(path)
         files.changed(path)
         machine.sync(number)
 
 
 def _mkdir(machine: Machine, path: Any, *args: Any, **kwargs: Any) -> None:
     """As `os.mkdir`. An existing path just raises FileExistsError, even outside the node's directory."""
-    absolute = whole_path(path, kwargs.get("dir_fd"))
+    absolute = absolute_path(path, kwargs.get("dir_fd"))
     if not os.path.lexists(absolute):
-        may_change(machine, absolute)
-    MKDIR(path, *args, **kwargs)
+        require_writable(machine, absolute)
+    REAL_MKDIR(path, *args, **kwargs)
     if machine.files and machine.files.owns(absolute):
-        machine.files.made(absolute)
+        machine.files.made_directory(absolute)
 
 
 def _link(machine: Machine, src: Any, dst: Any, **kwargs: Any) -> None:
     """As `os.link`."""
-    tracked = may_change(machine, dst, kwargs.get("dst_dir_fd"))
-    LINK(src, dst, **kwargs)
+    tracked = require_writable(machine, dst, kwargs.get("dst_dir_fd"))
+    REAL_LINK(src, dst, **kwargs)
     if tracked and machine.files:
         machine.files.linked(tracked)
 
 
 def _symlink(machine: Machine, src: Any, dst: Any, *args: Any, **kwargs: Any) -> None:
     """As `os.symlink`."""
-    tracked = may_change(machine, dst, kwargs.get("dir_fd"))
-    SYMLINK(src, dst, *args, **kwargs)
+    tracked = require_writable(machine, dst, kwargs.get("dir_fd"))
+    REAL_SYMLINK(src, dst, *args, **kwargs)
     if tracked and machine.files:
-        machine.files.pointed(os.fsdecode(src), tracked)
+        machine.files.symlinked(os.fsdecode(src), tracked)
 
 
-MKDIR: Final = os.mkdir
-LINK: Final = os.link
-SYMLINK: Final = os.symlink
+REAL_MKDIR: Final = os.mkdir
+REAL_LINK: Final = os.link
+REAL_SYMLINK: Final = os.symlink
 
 
-def _go(real: Callable[..., None]) -> Callable[..., None]:
+def _wrap_chdir(real: Callable[..., None]) -> Callable[..., None]:
     """Build the replacement for `os.chdir` or `os.fchdir`, which affects only the calling node."""
 
     def replacement(machine: Machine, path: Any) -> None:
-        machine.go_to(lambda: real(path))
+        machine.change_folder(lambda: real(path))
 
     return replacement
 
 
-def _nothing(files: Files, path: str) -> None:
+def _record_nothing(files: Files, path: str) -> None:
     """Record nothing, because permissions and owners are not preserved across restarts."""
 
 
 def _utime(machine: Machine, path: Any, times: Any = None, *, ns: Any = None, **kwargs: Any) -> None:
     """As `os.utime`."""
-    tracked = may_change(machine, path, kwargs.get("dir_fd"))
-    UTIME(path, times, **({} if ns is None else {"ns": ns}), **kwargs)
+    tracked = require_writable(machine, path, kwargs.get("dir_fd"))
+    REAL_UTIME(path, times, **({} if ns is None else {"ns": ns}), **kwargs)
     if tracked and machine.files:
         if ns:
             _, mtime = ns
         else:
             mtime = machine.date if times is None else round(times[1] * SECOND)
-        machine.files.date_as(tracked, mtime)
+        machine.files.set_mtime(tracked, mtime)
 
 
-UTIME: Final = os.utime
+REAL_UTIME: Final = os.utime
 
 
-def _status(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
+def _wrap_stat(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
     """Build the replacement for a `stat` function."""
 
     def replacement(machine: Machine, *args: Any, **kwargs: Any) -> os.stat_result:
         file = args[0] if args else kwargs.pop("fd" if "fd" in kwargs else "path")
-        if isinstance(file, int) and file > NUMBERS:
+        if isinstance(file, int) and file > DESCRIPTOR_BASE:
             return status_of(machine.network.endpoint_of(file))
-        status = real(own_path(machine, file), *args[1:], **kwargs)
+        status = real(redirect_proc(machine, file), *args[1:], **kwargs)
         return status if machine.files is None else machine.files.status(status)
 
     return replacement
 
 
-def _names(machine: Machine, path: Any = ".") -> list[Any]:
+def _listdir(machine: Machine, path: Any = ".") -> list[Any]:
     """As `os.listdir`, in an arbitrary but deterministic order."""
-    return sorted(LISTDIR(own_path(machine, path)), key=_order)
+    return sorted(REAL_LISTDIR(redirect_proc(machine, path)), key=_order)
 
 
 def _order(name: str | bytes) -> int:
     return crc32(os.fsencode(name))
 
 
-LISTDIR: Final = os.listdir
+REAL_LISTDIR: Final = os.listdir
 
 
-class Scan:
+class ScandirIterator:
     """An `os.scandir` iterator with a deterministic order."""
 
     def __init__(self, path: Any) -> None:
-        with SCANDIR(path) as entries:
+        with REAL_SCANDIR(path) as entries:
             self._entries = iter(sorted(entries, key=lambda entry: _order(entry.name)))
 
-    def __iter__(self) -> "Scan":
+    def __iter__(self) -> "ScandirIterator":
         return self
 
     def __next__(self) -> os.DirEntry[Any]:
         return next(self._entries)
 
-    def __enter__(self) -> "Scan":
+    def __enter__(self) -> "ScandirIterator":
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -289,32 +289,36 @@ class Scan:
         self._entries = iter(())
 
 
-SCANDIR: Final = os.scandir
+REAL_SCANDIR: Final = os.scandir
 
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     builtins: {"open": _open},
     fcntl: {"flock": _flock},
     os: {
-        "open": _open_number,
+        "open": _os_open,
         "close": _close,
         "dup": _duplicate,
-        "truncate": _change(os.truncate, Files.changed),
-        **{name: _writing(getattr(os, name)) for name in ("write", "pwrite", "writev", "pwritev") if hasattr(os, name)},
+        "truncate": _wrap_path_change(os.truncate, Files.changed),
+        **{
+            name: _wrap_write(getattr(os, name))
+            for name in ("write", "pwrite", "writev", "pwritev")
+            if hasattr(os, name)
+        },
         "fsync": _sync,
         "fdatasync": _sync,
         "sync": lambda machine: machine.sync_all(),
-        **{name: _change(getattr(os, name), Files.renamed, 2) for name in ("rename", "replace")},
-        **{name: _change(getattr(os, name), Files.removed) for name in ("remove", "rmdir", "unlink")},
-        **{name: _change(getattr(os, name), _nothing) for name in ("chmod", "chown")},
-        **{name: _go(getattr(os, name)) for name in ("chdir", "fchdir")},
+        **{name: _wrap_path_change(getattr(os, name), Files.renamed, 2) for name in ("rename", "replace")},
+        **{name: _wrap_path_change(getattr(os, name), Files.removed) for name in ("remove", "rmdir", "unlink")},
+        **{name: _wrap_path_change(getattr(os, name), _record_nothing) for name in ("chmod", "chown")},
+        **{name: _wrap_chdir(getattr(os, name)) for name in ("chdir", "fchdir")},
         "mkdir": _mkdir,
         "link": _link,
         "symlink": _symlink,
         "utime": _utime,
-        **{name: _status(getattr(os, name)) for name in ("stat", "lstat", "fstat")},
-        "listdir": _names,
-        "scandir": lambda machine, path=".": Scan(path),
+        **{name: _wrap_stat(getattr(os, name)) for name in ("stat", "lstat", "fstat")},
+        "listdir": _listdir,
+        "scandir": lambda machine, path=".": ScandirIterator(path),
     },
     tempfile: {
         "gettempdir": lambda machine: machine.temporary_directory(),
@@ -323,7 +327,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     },
 }
 
-_status_of_entry: Final = _status(os.DirEntry.stat)
+_status_of_entry: Final = _wrap_stat(os.DirEntry.stat)
 
 METHODS: Final[dict[tuple[type, str], Any]] = {
     (os.DirEntry, "stat"): _status_of_entry,

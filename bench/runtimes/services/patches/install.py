@@ -25,14 +25,14 @@ from .. import loop
 from ..machine import hashes
 from ..machine.attributes import set_attribute
 from ..machine.machine import Machine, here
-from ..machine.modules import OURS, is_shared
+from ..machine.modules import SPLITBRAIN_PACKAGE, is_shared
 from ..network import descriptors, polling
 from ..network import functions as network
 from ..network.sockets import Socket
 from . import disk, libraries, loggers, memory_map, signals, stdio, system_info, threads, time_and_random
-from .time_and_random import Answer
+from .time_and_random import Replacement
 
-TABLES: Final[tuple[Any, ...]] = (
+PATCH_MODULES: Final[tuple[Any, ...]] = (
     time_and_random,
     descriptors,
     disk,
@@ -50,24 +50,27 @@ TABLES: Final[tuple[Any, ...]] = (
 Function = Callable[..., Any]
 
 
-class StandIns:
+class Patches:
     """Installs and removes all wrappers."""
 
     def __init__(self) -> None:
-        self._by_id: dict[int, Any] = {id(memory_map.REAL): memory_map.MemoryMap, id(polling.EPOLL): polling.Epoll}
+        self._wrappers_by_id: dict[int, Any] = {
+            id(memory_map.REAL): memory_map.MemoryMap,
+            id(polling.REAL_EPOLL): polling.Epoll,
+        }
         """Keyed by the id of the real function."""
         self._attributes: list[tuple[Any, str, Any, Any]] = []
         """(object, attribute name, real value, wrapper) for each patch. `_dict_entries` has the same form."""
-        self._places: list[tuple[dict[str, Any], str, Any, Function]] = []
+        self._dict_entries: list[tuple[dict[str, Any], str, Any, Function]] = []
         self._searched: set[str] = set()
-        for table in TABLES:
+        for table in PATCH_MODULES:
             for module, functions in getattr(table, "FUNCTIONS", {}).items():
                 self._add_functions(module, functions)
             for (kind, name), replacement in getattr(table, "METHODS", {}).items():
                 self._add_method(kind, name, replacement)
         self._add_method(SourceFileLoader, "exec_module", self._execute)
         for functions in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
-            functions.update([self._by_id[id(real)] for real in functions if id(real) in self._by_id])
+            functions.update([self._wrappers_by_id[id(real)] for real in functions if id(real) in self._wrappers_by_id])
 
     def install(self) -> None:
         """Patch all shared modules and classes."""
@@ -77,31 +80,31 @@ class StandIns:
 
     def remove(self) -> None:
         """Put the real functions back."""
-        for namespace, name, real, _ in self._places:
+        for namespace, name, real, _ in self._dict_entries:
             namespace[name] = real
         for holder, name, real, _ in self._attributes:
             set_attribute(holder, name, real)
         del socket.socket.__new__
 
     def _replace(self) -> None:
-        for namespace, name, _, wrapper in self._places:
+        for namespace, name, _, wrapper in self._dict_entries:
             namespace[name] = wrapper
         for holder, name, _, wrapper in self._attributes:
             set_attribute(holder, name, wrapper)
 
-    def _add_functions(self, module: ModuleType, functions: dict[str, Answer]) -> None:
+    def _add_functions(self, module: ModuleType, functions: dict[str, Replacement]) -> None:
         for path, simulated in functions.items():
             name, _, method = path.partition(".")
             real = vars(module).get(name)
             if real is not None and method:
                 self._add_method(real, method, simulated)
             elif real is not None:
-                wrapper = _stand_in(real, simulated)
-                self._by_id[id(real)] = wrapper if isinstance(real, FunctionType) else _Builtin(wrapper)
+                wrapper = _wrap(real, simulated)
+                self._wrappers_by_id[id(real)] = wrapper if isinstance(real, FunctionType) else _Builtin(wrapper)
 
-    def _add_method(self, kind: type, name: str, simulated: Answer) -> None:
+    def _add_method(self, kind: type, name: str, simulated: Replacement) -> None:
         real = next(vars(base)[name] for base in kind.__mro__ if name in vars(base))
-        make = _class_method if isinstance(real, ClassMethodDescriptorType) else _stand_in
+        make = _wrap_class_method if isinstance(real, ClassMethodDescriptorType) else _wrap
         self._attributes.append((kind, name, vars(kind).get(name), make(real, simulated)))
 
     def _search(self, names: set[str]) -> None:
@@ -111,20 +114,20 @@ class StandIns:
             self._add_functions(sys.modules[name], libraries.LIBRARIES[name])
         for module in [sys.modules[name] for name in names]:
             namespace = getattr(module, "__dict__", {})
-            if is_shared(module) and str(namespace.get("__name__")).partition(".")[0] != OURS:
-                self._search_space(namespace)
+            if is_shared(module) and str(namespace.get("__name__")).partition(".")[0] != SPLITBRAIN_PACKAGE:
+                self._search_namespace(namespace)
                 for value in _defined_in(namespace):
                     self._search_holder(value)
 
-    def _search_space(self, namespace: dict[str, Any]) -> None:
-        by_id = self._by_id
-        self._places += [
+    def _search_namespace(self, namespace: dict[str, Any]) -> None:
+        by_id = self._wrappers_by_id
+        self._dict_entries += [
             (namespace, name, value, by_id[id(value)]) for name, value in namespace.items() if id(value) in by_id
         ]
 
     def _search_holder(self, holder: Any) -> None:
         """Find the real functions among the attributes of a class, or the defaults and the closure of a function."""
-        by_id = self._by_id
+        by_id = self._wrappers_by_id
         if type(holder) is not FunctionType:
             matches = [(holder, name, value) for name, value in vars(holder).items() if id(value) in by_id]
         else:
@@ -134,7 +137,7 @@ class StandIns:
                     if id(cell.cell_contents) in by_id:
                         matches.append((cell, "cell_contents", cell.cell_contents))
             if holder.__kwdefaults__:
-                self._search_space(holder.__kwdefaults__)
+                self._search_namespace(holder.__kwdefaults__)
             defaults = holder.__defaults__
             if defaults and not by_id.keys().isdisjoint(map(id, defaults)):
                 replaced = tuple(by_id.get(id(value), value) for value in defaults)
@@ -183,7 +186,7 @@ def _new_socket(kind: type, *args: Any, **kwargs: Any) -> Any:
 REAL_SOCKET: Final[Any] = socket.socket.__base__
 
 
-def _class_method(real: Any, replacement: Answer) -> Any:
+def _wrap_class_method(real: Any, replacement: Replacement) -> Any:
     def method(kind: Any, *args: Any, **kwargs: Any) -> Any:
         machine = here.machine
         return (
@@ -195,7 +198,7 @@ def _class_method(real: Any, replacement: Answer) -> Any:
     return classmethod(method)
 
 
-def _stand_in(real: Any, replacement: Answer) -> Function:
+def _wrap(real: Any, replacement: Replacement) -> Function:
     """Return a wrapper that calls `replacement` with the machine inside a node, and `real` elsewhere."""
 
     def function(*args: Any, **kwargs: Any) -> Any:

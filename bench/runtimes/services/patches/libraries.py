@@ -8,27 +8,27 @@ from random import Random
 from types import ModuleType
 from typing import Any, Final
 
-from ..machine.hashes import OF_PROGRAM, number_library, number_objects
-from ..machine.interpreter import bench
+from ..machine.hashes import PROGRAM_MARKER, number_library, number_objects
+from ..machine.interpreter import bench_interpreter
 from ..machine.machine import Machine, outside
-from ..machine.modules import SDK, code_of, is_shared
-from ..machine.unsupported import refused
+from ..machine.modules import SDK_PACKAGE, code_of, is_shared
+from ..machine.unsupported import rejecting
 from .sqlite import SQLITE
 
-IMPORT: Final = builtins.__import__
-GET_CODE: Final = SourceFileLoader.get_code
-EXECUTE: Final = SourceFileLoader.exec_module
-GRPC: Final = refused("grpcio with its native sockets", "use grpclib, or --mode real")
+REAL_IMPORT: Final = builtins.__import__
+REAL_GET_CODE: Final = SourceFileLoader.get_code
+REAL_EXEC_MODULE: Final = SourceFileLoader.exec_module
+REJECT_GRPC: Final = rejecting("grpcio with its native sockets", "use grpclib, or --mode real")
 
 LIBRARIES: Final[dict[str, dict[str, Any]]] = {
     "uvloop": {
         "run": lambda machine, main, **options: asyncio.run(main, debug=options.get("debug")),
         "new_event_loop": lambda machine: asyncio.SelectorEventLoop(),
-        "Loop.__init__": refused("uvloop.Loop", "call `uvloop.new_event_loop`, which returns asyncio's loop here"),
+        "Loop.__init__": rejecting("uvloop.Loop", "call `uvloop.new_event_loop`, which returns asyncio's loop here"),
     },
-    "grpc": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
-    "grpc.aio": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
-    "zmq": {"Socket.__init__": refused("ZeroMQ with its native sockets", "use --mode real")},
+    "grpc": dict.fromkeys(("server", "insecure_channel", "secure_channel"), REJECT_GRPC),
+    "grpc.aio": dict.fromkeys(("server", "insecure_channel", "secure_channel"), REJECT_GRPC),
+    "zmq": {"Socket.__init__": rejecting("ZeroMQ with its native sockets", "use --mode real")},
 }
 """Replacements for functions and methods by module. They are installed once the module is loaded."""
 
@@ -38,34 +38,38 @@ def _import(
 ) -> Any:
     if not level:
         machine.imports.add(name)
-    if machine.loading and _is_of_sdk(name) and not _is_of_sdk((globals or {}).get("__name__", "")):
+    if (
+        machine.is_importing_library
+        and _is_sdk_module(name)
+        and not _is_sdk_module((globals or {}).get("__name__", ""))
+    ):
         return _import_as_bench(machine, name, fromlist)
-    module = IMPORT(name, globals, locals, fromlist, level)
-    if not level and not machine.loading:
+    module = REAL_IMPORT(name, globals, locals, fromlist, level)
+    if not level and not machine.is_importing_library:
         number_library(name)
     return module
 
 
-def _is_of_sdk(module: str) -> bool:
-    return module.partition(".")[0] == SDK
+def _is_sdk_module(module: str) -> bool:
+    return module.partition(".")[0] == SDK_PACKAGE
 
 
 def _import_as_bench(machine: Machine, name: str, fromlist: Any) -> Any:
     """Import outside the node. A library outlives the node that loads it, so must not keep that node's modules."""
     with outside():
-        bench.activate()
+        bench_interpreter.activate()
         try:
-            return IMPORT(name, fromlist=fromlist)
+            return REAL_IMPORT(name, fromlist=fromlist)
         finally:
             machine.interpreter.activate()
 
 
 def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
     """Run the code of a module that a node imports."""
-    is_sdk = _is_of_sdk(module.__name__)
+    is_sdk = _is_sdk_module(module.__name__)
     if not is_shared(module) and not is_sdk:
-        vars(module)[OF_PROGRAM] = True
-        EXECUTE(loader, module)
+        vars(module)[PROGRAM_MARKER] = True
+        REAL_EXEC_MODULE(loader, module)
         number_objects(module)
         return
     if module.__name__ == "sqlite3.dbapi2":
@@ -73,21 +77,21 @@ def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
         SQLITE.install()
 
     # Only the first run of a process imports a library, and that run must not differ from later ones.
-    before = machine.random, machine.generator, machine.hashed, machine.imports, machine.loading
+    before = machine.random, machine.generator, machine.hash_counts, machine.imports, machine.is_importing_library
     machine.random = machine.generator = Random(module.__name__)
-    machine.hashed = {}
+    machine.hash_counts = {}
     machine.imports = set()
-    machine.loading = True
+    machine.is_importing_library = True
     try:
-        EXECUTE(loader, module)
+        REAL_EXEC_MODULE(loader, module)
     finally:
-        machine.random, machine.generator, machine.hashed, machine.imports, machine.loading = before
-    if not machine.loading and not is_sdk:
+        machine.random, machine.generator, machine.hash_counts, machine.imports, machine.is_importing_library = before
+    if not machine.is_importing_library and not is_sdk:
         number_library(module.__name__, grown=True)
 
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {builtins: {"__import__": _import}}
 
 METHODS: Final[dict[tuple[Any, str], Any]] = {
-    (SourceFileLoader, "get_code"): lambda machine, loader, name: code_of(GET_CODE, loader, name),
+    (SourceFileLoader, "get_code"): lambda machine, loader, name: code_of(REAL_GET_CODE, loader, name),
 }

@@ -8,11 +8,11 @@ from typing import Any, Final
 
 from ..machine.machine import Machine, here
 
-REAL: Final = logging.root
+REAL_ROOT: Final = logging.root
 REAL_MANAGER: Final = logging.Logger.manager
 
 
-class Root(logging.RootLogger):
+class RootProxy(logging.RootLogger):
     """A proxy for the running node's root logger, or for the real one outside nodes."""
 
     def __init__(self) -> None:
@@ -20,18 +20,18 @@ class Root(logging.RootLogger):
 
     def __getattribute__(self, name: str) -> Any:
         if name in ("handlers", "filters", "level", "disabled", "_cache", "propagate", "parent", "name"):
-            return getattr(here.machine.loggers.root if here.machine else REAL, name)
+            return getattr(here.machine.loggers.root if here.machine else REAL_ROOT, name)
         return super().__getattribute__(name)
 
     def __setattr__(self, name: str, value: Any) -> None:
-        setattr(here.machine.loggers.root if here.machine else REAL, name, value)
+        setattr(here.machine.loggers.root if here.machine else REAL_ROOT, name, value)
 
 
 class Manager(logging.Manager):
     """Looks up the running node's loggers, or the real ones outside nodes."""
 
     def __init__(self) -> None:
-        super().__init__(Root())
+        super().__init__(RootProxy())
 
     @property
     def loggerDict(self) -> dict[str, Any]:
@@ -42,7 +42,7 @@ class Manager(logging.Manager):
         """Ignore the base constructor's assignment, because each node has its own dict."""
 
 
-class Forward(logging.Handler):
+class ForwardingHandler(logging.Handler):
     """Forwards a library's log records to the node's logger of the same name."""
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -54,26 +54,26 @@ class Forward(logging.Handler):
 
 def _is_enabled(machine: Machine, logger: logging.Logger, level: int) -> bool:
     """As `isEnabledFor`. The logger of a library also follows the node's logger of the same name."""
-    if IS_ENABLED(logger, level):
+    if REAL_IS_ENABLED_FOR(logger, level):
         return True
     is_shared = REAL_MANAGER.loggerDict.get(logger.name) is logger
-    return is_shared and IS_ENABLED(logging.getLogger(logger.name), level)
+    return is_shared and REAL_IS_ENABLED_FOR(logging.getLogger(logger.name), level)
 
 
-IS_ENABLED: Final = logging.Logger.isEnabledFor
+REAL_IS_ENABLED_FOR: Final = logging.Logger.isEnabledFor
 METHODS: Final = {(logging.Logger, "isEnabledFor"): _is_enabled}
 
 
 def install() -> None:
     """Make `logging` return the running node's loggers."""
     _use(_root, _manager)
-    REAL.addHandler(_forward)
+    REAL_ROOT.addHandler(_forward)
 
 
 def remove() -> None:
     """Restore the real root logger and manager."""
-    REAL.removeHandler(_forward)
-    _use(REAL, REAL_MANAGER)
+    REAL_ROOT.removeHandler(_forward)
+    _use(REAL_ROOT, REAL_MANAGER)
 
 
 def _use(root: logging.RootLogger, manager: logging.Manager) -> None:
@@ -84,4 +84,4 @@ def _use(root: logging.RootLogger, manager: logging.Manager) -> None:
 
 _manager: Final = Manager()
 _root: Final = _manager.root
-_forward: Final = Forward()
+_forward: Final = ForwardingHandler()

@@ -16,13 +16,13 @@ from splitbrain.reports.model.origin import CRASH, Origin, exit_name
 
 from ...crash import CrashError
 from ..machine.machine import Machine, PowerCut, outside
-from ..machine.unsupported import line_of, refuse, refused
+from ..machine.unsupported import line_of, rejecting, unsupported_error
 from ..network.endpoints import os_error
 
-ALONE: Final = "a simulated node is one process: try it with --mode real"
-HARMLESS: Final = {"SIGCHLD", "SIGCONT", "SIGPIPE", "SIGURG", "SIGWINCH"}
+SINGLE_PROCESS_HINT: Final = "a simulated node is one process: try it with --mode real"
+NON_FATAL_SIGNALS: Final = {"SIGCHLD", "SIGCONT", "SIGPIPE", "SIGURG", "SIGWINCH"}
 """Signals that do not end a Python process that has no handler for them."""
-NAMES: Final = {int(member): member.name for member in signal.Signals}
+SIGNAL_NAMES: Final = {int(member): member.name for member in signal.Signals}
 
 
 def _handler(machine: Machine, number: int) -> Any:
@@ -35,7 +35,7 @@ def _handler(machine: Machine, number: int) -> Any:
 def _set_handler(machine: Machine, number: int, handler: Any) -> Any:
     if machine.scheduler.running is not machine.scheduler.main:
         raise ValueError("signal only works in main thread of the main interpreter")
-    if NAMES.get(number) in ("SIGKILL", "SIGSTOP"):
+    if SIGNAL_NAMES.get(number) in ("SIGKILL", "SIGSTOP"):
         raise os_error(EINVAL)
     before, machine.signals.handlers[number] = _handler(machine, number), handler
     return before
@@ -55,15 +55,15 @@ def _raise(machine: Machine, number: int = signal.SIGINT) -> None:
         if signals.wakeup >= 0:
             os.write(signals.wakeup, bytes([number]))
         handler(number, sys._getframe())
-    elif handler == signal.SIG_DFL and NAMES.get(number) not in HARMLESS:
-        sentence = f"{line_of(sys._getframe())} ended the program with {NAMES.get(number, number)}"
+    elif handler == signal.SIG_DFL and SIGNAL_NAMES.get(number) not in NON_FATAL_SIGNALS:
+        sentence = f"{line_of(sys._getframe())} ended the program with {SIGNAL_NAMES.get(number, number)}"
         machine.fail(CrashError(sentence, Origin(CRASH, error=exit_name(-number))))
         raise PowerCut
 
 
 def _kill(machine: Machine, process: int, number: int) -> None:
     if process != os.getpid():
-        raise refuse("os.kill of another process", ALONE)
+        raise unsupported_error("os.kill of another process", SINGLE_PROCESS_HINT)
     if number:
         _raise(machine, number)
 
@@ -87,11 +87,11 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
         "pthread_kill": lambda machine, thread, number: _kill(machine, os.getpid(), number),
         "siginterrupt": lambda machine, number, flag: None,
         "pause": lambda machine: machine.scheduler.wait(None),
-        **{name: refused(f"signal.{name}", "use `asyncio.timeout`") for name in ("alarm", "setitimer")},
-        **{name: refused(f"signal.{name}", "use a handler") for name in ("sigwait", "sigwaitinfo", "sigtimedwait")},
+        **{name: rejecting(f"signal.{name}", "use `asyncio.timeout`") for name in ("alarm", "setitimer")},
+        **{name: rejecting(f"signal.{name}", "use a handler") for name in ("sigwait", "sigwaitinfo", "sigtimedwait")},
     },
     atexit: {"register": lambda machine, function, /, *args, **kwargs: function},  # A node never exits normally.
-    _posixsubprocess: {"fork_exec": refused("a process", ALONE)},
+    _posixsubprocess: {"fork_exec": rejecting("a process", SINGLE_PROCESS_HINT)},
     _thread: {"interrupt_main": _raise},
     os: {
         "getpid": lambda machine: machine.process,
@@ -99,7 +99,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
         "abort": lambda machine: _raise(machine, signal.SIGABRT),
         "_exit": _exit,
         **{
-            name: refused(f"os.{name}", ALONE)
+            name: rejecting(f"os.{name}", SINGLE_PROCESS_HINT)
             for name in (
                 "execv",
                 "execve",
@@ -116,6 +116,6 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
 }
 
 METHODS: Final[dict[tuple[Any, str], Any]] = {
-    (subprocess.Popen, "__init__"): refused("a process", ALONE),
-    (BaseProcess, "start"): refused("a process", ALONE),
+    (subprocess.Popen, "__init__"): rejecting("a process", SINGLE_PROCESS_HINT),
+    (BaseProcess, "start"): rejecting("a process", SINGLE_PROCESS_HINT),
 }

@@ -27,27 +27,27 @@ from typing import Any, Final
 from splitbrain.errors import ContractError
 
 from ..machine.machine import Machine, PowerCut, here
-from ..machine.paths import may_change
+from ..machine.paths import require_writable
 
 OK: Final = 0
 CANNOT_OPEN: Final = 14
 SYNC_FAILED: Final = 10 | 4 << 8  # SQLITE_IOERR_FSYNC
-WRITES: Final = 0x2 | 0x4
+WRITE_FLAGS: Final = 0x2 | 0x4
 """SQLITE_OPEN_READWRITE and SQLITE_OPEN_CREATE."""
-JOURNAL: Final = 0x800 | 0x4000 | 0x80000
+JOURNAL_FLAGS: Final = 0x800 | 0x4000 | 0x80000
 """The open flags of journal and WAL files. On their first sync, SQLite also syncs their directory."""
-EPOCH: Final = 210_866_760_000_000
+JULIAN_EPOCH_MS: Final = 210_866_760_000_000
 """The Unix epoch as a Julian day number, in milliseconds."""
 
 # The name must be passed on as its address. SQLite keeps the pointer, and later appends "-shm" to the text there. With
 # c_char_p it would point to a freed copy, and SQLite would create a file of a random name in the working directory.
-_Open = CFUNCTYPE(c_int, c_void_p, c_void_p, c_void_p, c_int, c_void_p)
-_Delete = CFUNCTYPE(c_int, c_void_p, c_char_p, c_int)
-_Bytes = CFUNCTYPE(c_int, c_void_p, c_int, c_void_p)
-_Number = CFUNCTYPE(c_int, c_void_p, c_int)
-_Date = CFUNCTYPE(c_int, c_void_p, POINTER(c_double))
-_Time = CFUNCTYPE(c_int, c_void_p, POINTER(c_int64))
-_Close = CFUNCTYPE(c_int, c_void_p)
+_OpenCallback = CFUNCTYPE(c_int, c_void_p, c_void_p, c_void_p, c_int, c_void_p)
+_DeleteCallback = CFUNCTYPE(c_int, c_void_p, c_char_p, c_int)
+_RandomnessCallback = CFUNCTYPE(c_int, c_void_p, c_int, c_void_p)
+_IntCallback = CFUNCTYPE(c_int, c_void_p, c_int)
+_DateCallback = CFUNCTYPE(c_int, c_void_p, POINTER(c_double))
+_TimeCallback = CFUNCTYPE(c_int, c_void_p, POINTER(c_int64))
+_CloseCallback = CFUNCTYPE(c_int, c_void_p)
 
 
 class Vfs(ctypes.Structure):
@@ -60,31 +60,31 @@ class Vfs(ctypes.Structure):
         ("next", c_void_p),
         ("name", c_char_p),
         ("data", c_void_p),
-        ("open", _Open),
-        ("delete", _Delete),
+        ("open", _OpenCallback),
+        ("delete", _DeleteCallback),
         *((name, c_void_p) for name in ("access", "full_path", "dl_open", "dl_error", "dl_symbol", "dl_close")),
-        ("randomness", _Bytes),
-        ("sleep", _Number),
-        ("date", _Date),
+        ("randomness", _RandomnessCallback),
+        ("sleep", _IntCallback),
+        ("date", _DateCallback),
         ("last_error", c_void_p),
-        ("time", _Time),
+        ("time", _TimeCallback),
         *((name, c_void_p) for name in ("set_call", "get_call", "next_call")),
     ]
 
 
-class Methods(ctypes.Structure):
+class IoMethods(ctypes.Structure):
     """`sqlite3_io_methods`: the method table of an open file."""
 
     _fields_ = [
         ("version", c_int),
-        ("close", _Close),
+        ("close", _CloseCallback),
         *((name, c_void_p) for name in ("read", "write", "truncate")),
-        ("sync", _Number),
+        ("sync", _IntCallback),
         ("rest", c_void_p * 13),
     ]
 
 
-class Database:
+class TrackedFile:
     """A database, journal or WAL file in a node's directory, while SQLite has it open."""
 
     def __init__(self, machine: Machine) -> None:
@@ -92,22 +92,22 @@ class Database:
         """None after the run."""
         self.number = self.directory = 0
         """The file numbers of the file and its directory in the node's `Files`."""
-        self.is_new = False
+        self.needs_directory_sync = False
         self.closed = False
 
 
-class Sqlite:
+class SimulatedVfs:
     """Registers and unregisters the simulated VFS."""
 
     def __init__(self) -> None:
         self._library: Any = None
         self._vfs = Vfs()
-        self._real = Vfs()
-        self._methods: dict[int, tuple[Methods, Methods]] = {}
+        self._default_vfs = Vfs()
+        self._method_tables: dict[int, tuple[IoMethods, IoMethods]] = {}
         """(replacement, copy of the original) for each of SQLite's method tables, by address."""
-        self._open: dict[int, Database] = {}
+        self._files: dict[int, TrackedFile] = {}
         """By the address of their `sqlite3_file`."""
-        self._synced: set[tuple[Machine, int]] = set()
+        self._synced_journals: set[tuple[Machine, int]] = set()
         """The journals that have been synced. SQLite relies on their deletion being durable."""
         self._is_installed = False
 
@@ -125,12 +125,12 @@ class Sqlite:
             self._is_installed = False
             self._library.sqlite3_vfs_unregister(ctypes.byref(self._vfs))
             self._library.sqlite3_randomness(0, None)
-            self._synced.clear()
+            self._synced_journals.clear()
 
     def forget_dead(self) -> None:
         """Drop references to dead nodes, whose connections close their files only when they are freed."""
-        self._synced = {(machine, number) for machine, number in self._synced if not machine.dead}
-        for tracked in list(self._open.values()):
+        self._synced_journals = {(machine, number) for machine, number in self._synced_journals if not machine.dead}
+        for tracked in list(self._files.values()):
             if tracked.machine is not None and tracked.machine.dead:
                 tracked.machine = None
 
@@ -146,46 +146,46 @@ class Sqlite:
         find_vfs.restype = POINTER(Vfs)
         self._build_vfs(find_vfs(None))
         self._library = library
-        atexit.register(self._retire)
+        atexit.register(self._restore_at_exit)
         return True
 
     def _build_vfs(self, default_pointer: Any) -> None:
-        vfs, default = self._vfs, self._real
+        vfs, default = self._vfs, self._default_vfs
         _copy_struct(default, default_pointer)
         _copy_struct(vfs, default_pointer)
         vfs.name = b"splitbrain"
         vfs.next = None
-        vfs.open = _Open(self._opened)
-        vfs.delete = _Delete(self._deleted)
-        vfs.randomness = _Bytes(_or(default.randomness, _randomness))
-        vfs.sleep = _Number(_or(default.sleep, _sleep))
-        vfs.date = _Date(_or(default.date, _date))
-        vfs.time = _Time(_or(default.time, _time))
+        vfs.open = _OpenCallback(self._on_open)
+        vfs.delete = _DeleteCallback(self._on_delete)
+        vfs.randomness = _RandomnessCallback(_simulated_in_node(default.randomness, _randomness))
+        vfs.sleep = _IntCallback(_simulated_in_node(default.sleep, _sleep))
+        vfs.date = _DateCallback(_simulated_in_node(default.date, _julian_days))
+        vfs.time = _TimeCallback(_simulated_in_node(default.time, _julian_milliseconds))
 
-    def _retire(self) -> None:
+    def _restore_at_exit(self) -> None:
         """Put SQLite's own functions into our tables, and never free the tables.
 
         A connection that a service left open is closed while Python exits. It still points to these tables, and our
         functions may have been freed by then.
         """
         self.remove()
-        for patched, real in ((self._vfs, self._real), *self._methods.values()):
+        for patched, real in ((self._vfs, self._default_vfs), *self._method_tables.values()):
             _copy_struct(patched, ctypes.byref(real))
             ctypes.pythonapi.Py_IncRef(ctypes.py_object(patched))
 
-    def _opened(self, vfs: int, name: int | None, file: int, flags: int, out_flags: int) -> int:
+    def _on_open(self, vfs: int, name: int | None, file: int, flags: int, out_flags: int) -> int:
         machine = here.machine
         path = "" if name is None else os.fsdecode(ctypes.string_at(name))
-        if machine is not None and path and flags & WRITES:
+        if machine is not None and path and flags & WRITE_FLAGS:
             try:
-                may_change(machine, path)
+                require_writable(machine, path)
             except (ContractError, OSError):
                 return CANNOT_OPEN
-        result: int = self._real.open(vfs, name, file, flags, out_flags)
+        result: int = self._default_vfs.open(vfs, name, file, flags, out_flags)
         if result == OK and machine is not None and machine.files is not None and machine.files.owns(path):
-            tracked = self._open[file] = Database(machine)
-            tracked.number, tracked.directory = machine.files.used(path, tracked)
-            tracked.is_new = bool(flags & JOURNAL)
+            tracked = self._files[file] = TrackedFile(machine)
+            tracked.number, tracked.directory = machine.files.track_native(path, tracked)
+            tracked.needs_directory_sync = bool(flags & JOURNAL_FLAGS)
             self._replace_methods(file)
         return result
 
@@ -193,53 +193,53 @@ class Sqlite:
         """Intercept the file's `close` and `sync` methods."""
         table_pointer = ctypes.cast(file, POINTER(c_void_p))  # A `sqlite3_file` starts with its table's address.
         address = table_pointer[0]
-        if address not in self._methods:
-            patched, original = Methods(), Methods()
+        if address not in self._method_tables:
+            patched, original = IoMethods(), IoMethods()
             _copy_struct(original, address)
             _copy_struct(patched, address)
-            patched.close = _Close(self._closed)
-            patched.sync = _Number(self._sync)
-            self._methods[address] = self._methods[ctypes.addressof(patched)] = patched, original
-        patched, _ = self._methods[address]
+            patched.close = _CloseCallback(self._on_close)
+            patched.sync = _IntCallback(self._on_sync)
+            self._method_tables[address] = self._method_tables[ctypes.addressof(patched)] = patched, original
+        patched, _ = self._method_tables[address]
         table_pointer[0] = ctypes.addressof(patched)
 
-    def _real_methods(self, file: int) -> Methods:
+    def _real_methods(self, file: int) -> IoMethods:
         address = ctypes.cast(file, POINTER(c_void_p))[0]
-        _, original = self._methods[address]
+        _, original = self._method_tables[address]
         return original
 
-    def _closed(self, file: int) -> int:
-        self._open.pop(file).closed = True
+    def _on_close(self, file: int) -> int:
+        self._files.pop(file).closed = True
         result: int = self._real_methods(file).close(file)
         return result
 
-    def _sync(self, file: int, flags: int) -> int:
-        tracked = self._open[file]
+    def _on_sync(self, file: int, flags: int) -> int:
+        tracked = self._files[file]
         machine = here.machine
         if machine is None or machine is not tracked.machine:
             return OK  # the node is dead
         try:
-            if tracked.is_new:
-                tracked.is_new = False
-                self._synced.add((machine, tracked.number))
+            if tracked.needs_directory_sync:
+                tracked.needs_directory_sync = False
+                self._synced_journals.add((machine, tracked.number))
                 machine.sync(tracked.directory)
             machine.sync(tracked.number)
         except (PowerCut, OSError):
             return SYNC_FAILED
         return OK
 
-    def _deleted(self, vfs: int, name: bytes, syncs_directory: int) -> int:
+    def _on_delete(self, vfs: int, name: bytes, syncs_directory: int) -> int:
         machine = here.machine
         path = os.fsdecode(name)
         if machine is not None and machine.dead:
             return OK
         if machine is None or machine.files is None or not machine.files.owns(path) or not os.path.exists(path):
-            return int(self._real.delete(vfs, name, syncs_directory))
-        number, directory = machine.files.used(path)
-        result = int(self._real.delete(vfs, name, 0))
+            return int(self._default_vfs.delete(vfs, name, syncs_directory))
+        number, directory = machine.files.track_native(path)
+        result = int(self._default_vfs.delete(vfs, name, 0))
         if result == OK:
             machine.files.removed(path)
-            if syncs_directory or (machine, number) in self._synced:
+            if syncs_directory or (machine, number) in self._synced_journals:
                 with suppress(PowerCut, OSError):
                     machine.sync(directory)
         return result
@@ -249,7 +249,7 @@ def _copy_struct(target: ctypes.Structure, source_pointer: Any) -> None:
     ctypes.memmove(ctypes.byref(target), source_pointer, ctypes.sizeof(target))
 
 
-def _or(real: Any, simulated: Callable[..., int]) -> Callable[..., int]:
+def _simulated_in_node(real: Any, simulated: Callable[..., int]) -> Callable[..., int]:
     """Return a VFS callback that calls `simulated` inside a node, and `real` elsewhere."""
 
     def function(vfs: int, *args: Any) -> int:
@@ -270,14 +270,14 @@ def _sleep(machine: Machine, microseconds: int) -> int:
     return microseconds
 
 
-def _date(machine: Machine, into: Any) -> int:
-    into[0] = (EPOCH + machine.date // 1_000_000) / 86_400_000
+def _julian_days(machine: Machine, into: Any) -> int:
+    into[0] = (JULIAN_EPOCH_MS + machine.date // 1_000_000) / 86_400_000
     return OK
 
 
-def _time(machine: Machine, into: Any) -> int:
-    into[0] = EPOCH + machine.date // 1_000_000
+def _julian_milliseconds(machine: Machine, into: Any) -> int:
+    into[0] = JULIAN_EPOCH_MS + machine.date // 1_000_000
     return OK
 
 
-SQLITE: Final = Sqlite()
+SQLITE: Final = SimulatedVfs()

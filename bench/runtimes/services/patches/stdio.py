@@ -15,7 +15,7 @@ class Output(io.TextIOBase):
 
     def __init__(self, real: TextIO) -> None:
         self._real = real
-        self.buffer = Bytes(self)
+        self.buffer = OutputBuffer(self)
 
     @property
     def encoding(self) -> str:  # type: ignore[override]
@@ -56,7 +56,7 @@ class Output(io.TextIOBase):
         """Do nothing: all nodes share this stream, and the real one may be closed when the finalizer calls this."""
 
 
-class Bytes(io.BufferedIOBase):
+class OutputBuffer(io.BufferedIOBase):
     """The binary `buffer` of an `Output`."""
 
     def __init__(self, output: Output) -> None:
@@ -81,7 +81,7 @@ class Bytes(io.BufferedIOBase):
         """Do nothing, like `Output.close`."""
 
 
-class Printed(io.RawIOBase):
+class ReopenedOutput(io.RawIOBase):
     """A standard stream that a node has reopened, for example as /dev/stdout."""
 
     def __init__(self, machine: Machine) -> None:
@@ -120,8 +120,8 @@ def _emit(machine: Machine, handler: Any, record: logging.LogRecord) -> None:
     if any(isinstance(stream, Output) and stream._real is handler.stream for stream in (sys.stdout, sys.stderr)):
         handler = copy(handler)
         handler.stream = sys.stderr
-    EMIT(handler, record)
+    REAL_EMIT(handler, record)
 
 
-EMIT: Final = logging.StreamHandler.emit
+REAL_EMIT: Final = logging.StreamHandler.emit
 METHODS: Final = {(logging.StreamHandler, "emit"): _emit}

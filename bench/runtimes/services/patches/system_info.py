@@ -12,7 +12,7 @@ from typing import Any, Final
 from ..machine.machine import Machine, outside
 
 
-def _of_this_machine(real: Callable[..., Any]) -> Callable[..., Any]:
+def _cached_host_call(real: Callable[..., Any]) -> Callable[..., Any]:
     """Cache the real function, and run it outside the node because it may spawn programs."""
     cached = cache(real)
 
@@ -25,21 +25,21 @@ def _of_this_machine(real: Callable[..., Any]) -> Callable[..., Any]:
 
 def _uname(machine: Machine) -> os.uname_result:
     """As `os.uname`."""
-    system, _, *rest = UNAME()
+    system, _, *rest = REAL_OS_UNAME()
     return os.uname_result((system, machine.name, *rest))
 
 
 def _platform(machine: Machine) -> platform.uname_result:
     """As `platform.uname`."""
     with outside():
-        real = PLATFORM()
+        real = REAL_PLATFORM_UNAME()
         result = real._replace(node=machine.name)
         vars(result)["processor"] = real.processor  # Otherwise, it would be computed lazily by a subprocess.
     return result
 
 
-UNAME: Final = os.uname
-PLATFORM: Final = platform.uname
+REAL_OS_UNAME: Final = os.uname
+REAL_PLATFORM_UNAME: Final = platform.uname
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     os: {
@@ -51,10 +51,10 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
         "uname": _platform,
         "node": lambda machine: machine.name,
         **{
-            name: _of_this_machine(getattr(platform, name))
+            name: _cached_host_call(getattr(platform, name))
             for name in ("architecture", "libc_ver", "platform", "processor", "freedesktop_os_release")
         },
     },
-    ctypes.util: {"find_library": _of_this_machine(ctypes.util.find_library)},
+    ctypes.util: {"find_library": _cached_host_call(ctypes.util.find_library)},
     socket: {"gethostname": lambda machine: machine.name},
 }

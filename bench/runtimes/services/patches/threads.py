@@ -13,16 +13,16 @@ from types import ModuleType
 from typing import Any, Final
 
 from ..machine.machine import Machine, outside
-from ..machine.unsupported import refused
+from ..machine.unsupported import rejecting
 
 LOCK: Final[Any] = type(threading.Lock())
 RLOCK: Final[Any] = type(threading.RLock())
 SEMAPHORE: Final[Any] = vars(synchronize)["_multiprocessing"].SemLock
-NEW_SEMAPHORE: Final[Any] = synchronize.SemLock.__init__
-RESTORE: Final = RLOCK._acquire_restore
-NEW_POOL: Final = ThreadPoolExecutor.__init__
-SUBMIT: Final = ThreadPoolExecutor.submit
-SHUTDOWN: Final = ThreadPoolExecutor.shutdown
+REAL_SEMAPHORE_INIT: Final[Any] = synchronize.SemLock.__init__
+REAL_ACQUIRE_RESTORE: Final = RLOCK._acquire_restore
+REAL_POOL_INIT: Final = ThreadPoolExecutor.__init__
+REAL_SUBMIT: Final = ThreadPoolExecutor.submit
+REAL_SHUTDOWN: Final = ThreadPoolExecutor.shutdown
 
 
 def _start(machine: Machine, thread: threading.Thread) -> None:
@@ -41,7 +41,7 @@ def _join(machine: Machine, thread: threading.Thread, timeout: float | None = No
     scheduler.wait(timeout, lambda: all(started.ended for started in joined))
 
 
-def _acquiring(real: Callable[..., bool], is_free: Callable[[Any], bool]) -> Callable[..., bool]:
+def _wrap_acquire(real: Callable[..., bool], is_free: Callable[[Any], bool]) -> Callable[..., bool]:
     def acquire(machine: Machine, lock: Any, blocking: bool = True, timeout: float | None = None) -> bool:
         if machine.scheduler.started:
             machine.scheduler.poll()  # the thread may be spinning on a queue or an event
@@ -59,13 +59,13 @@ def _is_unowned(lock: Any) -> bool:
 
 def _new_semaphore(machine: Machine, semaphore: Any, *args: Any, ctx: Any) -> None:
     """Create a `multiprocessing` lock in the fork context, because the others start a resource tracker process."""
-    NEW_SEMAPHORE(semaphore, *args, ctx=get_context("fork"))
+    REAL_SEMAPHORE_INIT(semaphore, *args, ctx=get_context("fork"))
 
 
 def _restore(machine: Machine, lock: Any, state: Any) -> None:
     """Reacquire a reentrant lock, as `Condition.wait` does before it returns."""
     machine.scheduler.wait(None, lambda: _is_unowned(lock))
-    RESTORE(lock, state)
+    REAL_ACQUIRE_RESTORE(lock, state)
 
 
 def _get(machine: Machine, items: queue.SimpleQueue[Any], block: bool = True, timeout: float | None = None) -> Any:
@@ -75,7 +75,7 @@ def _get(machine: Machine, items: queue.SimpleQueue[Any], block: bool = True, ti
 
 
 def _new_pool(machine: Machine, pool: Any, *args: Any, **kwargs: Any) -> None:
-    NEW_POOL(pool, *args, **kwargs)
+    REAL_POOL_INIT(pool, *args, **kwargs)
     machine.pools[pool] = pool
 
 
@@ -84,12 +84,12 @@ def _submit(machine: Machine, pool: Any, /, *args: Any, **kwargs: Any) -> Any:
     if pool not in machine.pools:
         setup = getattr(pool, "_initializer", None), getattr(pool, "_initargs", ())
         machine.pools[pool] = ThreadPoolExecutor(pool._max_workers, "", *setup)
-    return SUBMIT(machine.pools[pool], *args, **kwargs)
+    return REAL_SUBMIT(machine.pools[pool], *args, **kwargs)
 
 
 def _shutdown(machine: Machine, pool: Any, *args: Any, **kwargs: Any) -> None:
     if pool in machine.pools:
-        SHUTDOWN(machine.pools[pool], *args, **kwargs)
+        REAL_SHUTDOWN(machine.pools[pool], *args, **kwargs)
 
 
 def _is_alive(machine: Machine, thread: threading.Thread) -> bool:
@@ -99,7 +99,7 @@ def _is_alive(machine: Machine, thread: threading.Thread) -> bool:
 
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
-    _thread: {"start_new_thread": refused("_thread.start_new_thread", "use `threading.Thread`")},
+    _thread: {"start_new_thread": rejecting("_thread.start_new_thread", "use `threading.Thread`")},
     threading: {"_newname": lambda machine, template: template % next(machine.thread_numbers)},
 }
 
@@ -107,9 +107,9 @@ METHODS: Final[dict[tuple[Any, str], Any]] = {
     (threading.Thread, "start"): _start,
     (threading.Thread, "join"): _join,
     (threading.Thread, "is_alive"): _is_alive,
-    **{(LOCK, name): _acquiring(LOCK.acquire, lambda lock: not lock.locked()) for name in ("acquire", "__enter__")},
-    **{(RLOCK, name): _acquiring(RLOCK.acquire, _is_unowned) for name in ("acquire", "__enter__")},
-    **{(SEMAPHORE, name): _acquiring(SEMAPHORE.acquire, SEMAPHORE._get_value) for name in ("acquire", "__enter__")},
+    **{(LOCK, name): _wrap_acquire(LOCK.acquire, lambda lock: not lock.locked()) for name in ("acquire", "__enter__")},
+    **{(RLOCK, name): _wrap_acquire(RLOCK.acquire, _is_unowned) for name in ("acquire", "__enter__")},
+    **{(SEMAPHORE, name): _wrap_acquire(SEMAPHORE.acquire, SEMAPHORE._get_value) for name in ("acquire", "__enter__")},
     (synchronize.SemLock, "__init__"): _new_semaphore,
     (RLOCK, "_acquire_restore"): _restore,
     (queue.SimpleQueue, "get"): _get,

@@ -18,45 +18,47 @@ from ..machine.machine import Machine
 CLOCK_REALTIME_COARSE: Final = 5
 UUID_EPOCH_TICKS: Final = 0x01B21DD213814000
 """The 100 ns intervals from 1582-10-15 to the Unix epoch."""
-PERFORMANCE: Final = -1
+PERF_COUNTER: Final = -1
 """A pseudo clock ID for `perf_counter`, which no real clock has."""
 
 Function = Callable[..., Any]
-Answer = Callable[..., Any]
+Replacement = Callable[..., Any]
 """It takes the machine, followed by the arguments of the function that it replaces."""
 
 
 # Time
 
 
-def _moment(real: Function, at: int = 0) -> Answer:
+def _defaulting_to_now(real: Function, at: int = 0) -> Replacement:
     """Build the replacement for a function whose argument at index `at` defaults to the current time."""
 
     def replacement(machine: Machine, *args: Any) -> Any:
         timestamp = args[at] if len(args) > at else None
         if timestamp is None:
             seconds = machine.date / SECOND
-            timestamp = LOCAL_TIME(seconds) if real in OF_A_TUPLE else seconds
+            timestamp = REAL_LOCALTIME(seconds) if real in STRUCT_TIME_FUNCTIONS else seconds
         return real(*args[:at], timestamp, *args[at + 1 :])
 
     return replacement
 
 
-LOCAL_TIME: Final = time.localtime
-OF_A_TUPLE: Final = time.strftime, time.asctime
+REAL_LOCALTIME: Final = time.localtime
+STRUCT_TIME_FUNCTIONS: Final = time.strftime, time.asctime
 
 
-def _clock(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
+def _clock_ns(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
     """Read a clock in nanoseconds. Successive wall-clock readings differ, because programs order writes by them."""
     machine.scheduler.poll()
-    if clock not in (time.CLOCK_REALTIME, CLOCK_REALTIME_COARSE, PERFORMANCE):
+    if clock not in (time.CLOCK_REALTIME, CLOCK_REALTIME_COARSE, PERF_COUNTER):
         return machine.clock
-    machine.looked = max(machine.looked + 1000, machine.clock)
-    return machine.looked if clock == PERFORMANCE else machine.date + machine.looked - machine.clock
+    machine.last_clock_value = max(machine.last_clock_value + 1000, machine.clock)
+    return (
+        machine.last_clock_value if clock == PERF_COUNTER else machine.date + machine.last_clock_value - machine.clock
+    )
 
 
 def _seconds(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> float:
-    return _clock(machine, clock) / SECOND
+    return _clock_ns(machine, clock) / SECOND
 
 
 def _date(machine: Machine, kind: type[datetime.datetime], tz: datetime.tzinfo | None = None) -> datetime.datetime:
@@ -74,26 +76,26 @@ def _sleep(machine: Machine, seconds: float) -> None:
 
 CLOCKS: Final = ("clock_gettime", "monotonic", "process_time", "thread_time")
 
-TIME: Final[dict[str, Answer]] = {
+TIME: Final[dict[str, Replacement]] = {
     "time": lambda machine: _seconds(machine, time.CLOCK_REALTIME),
-    "time_ns": lambda machine: _clock(machine, time.CLOCK_REALTIME),
-    "perf_counter": lambda machine: _seconds(machine, PERFORMANCE),
-    "perf_counter_ns": lambda machine: _clock(machine, PERFORMANCE),
+    "time_ns": lambda machine: _clock_ns(machine, time.CLOCK_REALTIME),
+    "perf_counter": lambda machine: _seconds(machine, PERF_COUNTER),
+    "perf_counter_ns": lambda machine: _clock_ns(machine, PERF_COUNTER),
     **dict.fromkeys(CLOCKS, _seconds),
-    **{f"{name}_ns": _clock for name in CLOCKS},
+    **{f"{name}_ns": _clock_ns for name in CLOCKS},
     "sleep": _sleep,
-    "localtime": _moment(time.localtime),
-    "gmtime": _moment(time.gmtime),
-    "ctime": _moment(time.ctime),
-    "asctime": _moment(time.asctime),
-    "strftime": _moment(time.strftime, 1),
+    "localtime": _defaulting_to_now(time.localtime),
+    "gmtime": _defaulting_to_now(time.gmtime),
+    "ctime": _defaulting_to_now(time.ctime),
+    "asctime": _defaulting_to_now(time.asctime),
+    "strftime": _defaulting_to_now(time.strftime, 1),
 }
 
 
 # Randomness
 
 
-def _drawn(name: str) -> Answer:
+def _wrap_random(name: str) -> Replacement:
     def replacement(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         if name in ("seed", "setstate"):
             machine.generator = random.Random(0)
@@ -107,33 +109,33 @@ def _bytes(machine: Machine, size: int, *_: Any) -> bytes:
 
 
 def _uuid1(machine: Machine, node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
-    ticks = _clock(machine, time.CLOCK_REALTIME) // 100 + UUID_EPOCH_TICKS
+    ticks = _clock_ns(machine, time.CLOCK_REALTIME) // 100 + UUID_EPOCH_TICKS
     low, middle, high = ticks & 0xFFFFFFFF, ticks >> 32 & 0xFFFF, ticks >> 48 & 0x0FFF
     sequence = machine.random.getrandbits(14) if clock_seq is None else clock_seq
-    fields = (low, middle, high, sequence >> 8 & 0x3F, sequence & 0xFF, _node(machine) if node is None else node)
+    fields = (low, middle, high, sequence >> 8 & 0x3F, sequence & 0xFF, _mac_address(machine) if node is None else node)
     return uuid.UUID(fields=fields, version=1)
 
 
-def _node(machine: Machine) -> int:
+def _mac_address(machine: Machine) -> int:
     """Return the node's MAC address, which is derived from its IP address."""
     return int.from_bytes(socket.inet_aton(machine.address)) | 0x02_00 << 32
 
 
-FUNCTIONS: Final[dict[ModuleType, dict[str, Answer]]] = {
+FUNCTIONS: Final[dict[ModuleType, dict[str, Replacement]]] = {
     time: TIME,
-    random: {name: _drawn(name) for name in random.__all__ if not isinstance(getattr(random, name), type)},
+    random: {name: _wrap_random(name) for name in random.__all__ if not isinstance(getattr(random, name), type)},
     os: {"urandom": _bytes, "getrandom": _bytes},
     ssl: {"RAND_bytes": _bytes},
-    uuid: {"uuid1": _uuid1, "getnode": _node},
+    uuid: {"uuid1": _uuid1, "getnode": _mac_address},
 }
 
-SEED: Final[Any] = random.Random.seed
+REAL_SEED: Final[Any] = random.Random.seed
 
-METHODS: Final[dict[tuple[Any, str], Answer]] = {
+METHODS: Final[dict[tuple[Any, str], Replacement]] = {
     (datetime.datetime, "now"): _date,
     (datetime.datetime, "utcnow"): lambda machine, kind: _date(machine, kind, datetime.UTC).replace(tzinfo=None),
     (datetime.date, "today"): lambda machine, kind: kind.fromtimestamp(_seconds(machine, time.CLOCK_REALTIME)),
-    (random.Random, "seed"): lambda machine, this, a=None, version=2: SEED(
+    (random.Random, "seed"): lambda machine, this, a=None, version=2: REAL_SEED(
         this, machine.random.getrandbits(64) if a is None else a, version
     ),
 }

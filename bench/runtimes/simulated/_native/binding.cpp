@@ -16,7 +16,7 @@ struct Names {
         NAME(before_send), NAME(believes), NAME(blocked), NAME(codec), NAME(complete), NAME(context), NAME(count),
         NAME(cuts), NAME(delay), NAME(deliver), NAME(disk), NAME(drop), NAME(dst), NAME(epoch), NAME(event),
         NAME(family), NAME(faulty), NAME(finish), NAME(fire), NAME(handlers), NAME(held), NAME(hold),
-        NAME(instance), NAME(is_client), NAME(kept), NAME(key), NAME(key_of), NAME(keys), NAME(last_sync),
+        NAME(instance), NAME(is_client), held_of_link{"held"}, NAME(key), NAME(key_of), NAME(keys), NAME(last_sync),
         NAME(latest), NAME(links), NAME(mark), NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs),
         NAME(parts), NAME(popleft), NAME(rate), NAME(reports), NAME(role), NAME(rules), NAME(setdefault), NAME(src),
         NAME(state), NAME(sync), NAME(sync_done), NAME(sync_start), NAME(syncs), NAME(takes), NAME(taps),
@@ -171,7 +171,7 @@ private:
     // As Link.copies.
     Ref copies(PyObject* link, PyObject* message, PyObject* path, PyObject* key, PyObject* n) {
         if (has(link, names->cuts)) return call(link, names->drop, parcel(message, path));
-        const Ref rules = get(link, names->rules), kept = get(link, names->kept);
+        const Ref rules = get(link, names->rules), kept = get(link, names->held_of_link);
         const auto keep = [&](PyObject* unit) {
             append(call(kept, names->setdefault, unit, Ref(PyList_New(0))), parcel(message, path));
             return Ref::to(names->hold);

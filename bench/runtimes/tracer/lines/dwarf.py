@@ -24,7 +24,7 @@ class Statement(NamedTuple):
     is_inlined_call: bool = False
 
 
-def statements(path: str, is_wanted: Callable[[str], bool], check_time: Callable[[], None]) -> Iterator[Statement]:
+def statements(path: str, includes_file: Callable[[str], bool], check_time: Callable[[], None]) -> Iterator[Statement]:
     """Yield the statements of the wanted source files. `check_time` is called often, and may raise."""
     with open(path, "rb") as stream:
         dwarf: Any = ELFFile(stream).get_dwarf_info(follow_links=False)
@@ -38,7 +38,7 @@ def statements(path: str, is_wanted: Callable[[str], bool], check_time: Callable
         if program is None:
             continue
         paths = _file_paths(program, attributes.get("DW_AT_comp_dir", b""))
-        files = {number: file for number, file in paths if is_wanted(file)}
+        files = {number: file for number, file in paths if includes_file(file)}
         if not files:
             continue
         rows = list(_rows(program.header, section[program.program_start_offset : program.program_end_offset]))

@@ -25,15 +25,15 @@ RESTART_WINDOW_NS: Final = 200 * MILLISECOND
 _RECORD: Final = struct.Struct("<iiqQ")
 
 
-class _Mark(IntEnum):
+class _RecordKind(IntEnum):
     LINE, PYTHON_LINES, READ, SEND, FILE, SUSPEND, POLL, SLEEP, IDLE = range(9)
 
 
 _PLAIN_STEPS: Final[dict[int, StepKind]] = {
-    _Mark.SUSPEND: "suspend",
-    _Mark.POLL: "poll",
-    _Mark.SLEEP: "sleep",
-    _Mark.IDLE: "idle",
+    _RecordKind.SUSPEND: "suspend",
+    _RecordKind.POLL: "poll",
+    _RecordKind.SLEEP: "sleep",
+    _RecordKind.IDLE: "idle",
 }
 
 
@@ -88,7 +88,7 @@ class Recorder:
     def note_file_call(self, time: int) -> None:
         self._file_times.append(time - self._recording.origin)
 
-    def answer(self, query: str, details: bytes, time: int) -> bytes:
+    def on_query(self, query: str, details: bytes, time: int) -> bytes:
         if query == "lines.table":
             return self._table(os.fsdecode(details))
         if query == "lines.hook":
@@ -138,18 +138,18 @@ class Recorder:
         time = self._slice_start
         while stream.tell() < len(records):
             kind, subject, value, task = _RECORD.unpack(stream.read(_RECORD.size))
-            if kind == _Mark.LINE:
+            if kind == _RecordKind.LINE:
                 table = self._tables[subject]
                 yield Step(table.scheduler.get(value, "lines"), time, task, table.lines.get(value, ()))
-            elif kind == _Mark.PYTHON_LINES:
+            elif kind == _RecordKind.PYTHON_LINES:
                 yield Step("lines", time, task, list(self._python_lines(stream.read(value))))
-            elif kind == _Mark.READ:
+            elif kind == _RecordKind.READ:
                 offsets = range(self._bytes_read[subject], self._bytes_read[subject] + value)
                 self._bytes_read[subject] = offsets.stop
                 yield Step("read", time, task, connection=self._connection_of(subject), offsets=offsets)
-            elif kind == _Mark.SEND:  # Data leaves at the end of the slice.
+            elif kind == _RecordKind.SEND:  # Data leaves at the end of the slice.
                 yield Step("send", slice_end, task, connection=self._connection_of(subject))
-            elif kind == _Mark.FILE:
+            elif kind == _RecordKind.FILE:
                 yield Step("file", self._file_times.popleft(), task, file_call=next(self._file_numbers))
             else:
                 yield Step(_PLAIN_STEPS[kind], time, task)

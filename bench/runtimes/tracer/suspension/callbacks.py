@@ -14,13 +14,13 @@ from splitbrain.nemesis.injection.suspension_points import SuspensionDecision, S
 from . import names, source
 from .code import PAUSE, Code, CodePoint
 
-_HEAD = struct.Struct("<7q")
+_HEADER = struct.Struct("<7q")
 _BREAKPOINT = struct.Struct("<Ic?xx")
-_QUESTION = struct.Struct("<qii")
-_ANSWER = struct.Struct("<4q")
+_QUERY = struct.Struct("<qii")
+_DECISION = struct.Struct("<4q")
 _WITHOUT_GO: Final = (0,) * 5
-_AT_CALL: Final = -1
-_CALLS: Final = {
+_SYSCALL_POINT: Final = -1
+_SYSCALL_NAMES: Final = {
     0: "read", 1: "write", 2: "open", 3: "close", 18: "pwrite", 19: "readv", 20: "writev", 44: "sendto", 45: "recvfrom",
     46: "sendmsg", 47: "recvmsg", 73: "flock", 74: "fsync", 75: "fdatasync", 77: "ftruncate", 82: "rename",
     87: "unlink", 202: "futex", 220: "semop", 257: "openat", 263: "unlinkat", 264: "renameat", 296: "pwritev",
@@ -28,7 +28,7 @@ _CALLS: Final = {
 }  # fmt: skip
 
 
-class StallQuestions:
+class SuspensionHandlers:
     """The query handlers. `locate` maps a traced path to a host path. `warn` receives a server and a warning."""
 
     def __init__(
@@ -42,19 +42,19 @@ class StallQuestions:
         self._warn = warn
         self._files: list[Code] = []
 
-    def breakpoints(self, server: str, question: bytes) -> bytes:
+    def breakpoints(self, server: str, query: bytes) -> bytes:
         """Return the packed breakpoints for a file. The query holds the paths of the program and of the mapped file."""
-        program, path = (Path(os.fsdecode(field)) for field in question.split(b"\0"))
+        program, path = (Path(os.fsdecode(field)) for field in query.split(b"\0"))
         is_removed = path.name.endswith(" (deleted)")  # as the tracer's copy of libstdc++ is
         if is_removed or names.INTERPRETER.match(program.name) or names.SYSTEM_LIBRARY.match(path.name):
             return b""
         if names.RUNTIME.match(path.name):
-            return _HEAD.pack(0, True, *_WITHOUT_GO)
+            return _HEADER.pack(0, True, *_WITHOUT_GO)
 
         try:
             path = self._locate(path)
             status = path.stat()
-            code, runtime, breakpoints = _read(path, (status.st_ino, status.st_size, status.st_mtime_ns))
+            code, runtime, breakpoints = _analyze(path, (status.st_ino, status.st_size, status.st_mtime_ns))
         except (OSError, ValueError, LookupError, ELFError, struct.error):
             self._warn(
                 server,
@@ -63,17 +63,17 @@ class StallQuestions:
             )
             return b""
         self._files.append(code)
-        return _HEAD.pack(len(self._files) - 1, False, *runtime) + breakpoints
+        return _HEADER.pack(len(self._files) - 1, False, *runtime) + breakpoints
 
-    def visit(self, server: str, question: bytes) -> bytes:
+    def visit(self, server: str, query: bytes) -> bytes:
         """Decide whether to suspend a thread that has reached a point."""
-        time, file, point_id = _QUESTION.unpack(question)
-        point = _at_call(point_id) if file == _AT_CALL else _in_code(self._files[file], point_id)
-        return _ANSWER.pack(*self._decide(server, point, time))
+        time, file, point_id = _QUERY.unpack(query)
+        point = _syscall_point(point_id) if file == _SYSCALL_POINT else _code_point(self._files[file], point_id)
+        return _DECISION.pack(*self._decide(server, point, time))
 
 
 @lru_cache(256)
-def _read(path: Path, version: object) -> tuple[Code, tuple[int, ...], bytes]:
+def _analyze(path: Path, version: object) -> tuple[Code, tuple[int, ...], bytes]:
     """Return a file's code, Go runtime offsets and packed breakpoints. `version` only serves as a cache key."""
     code = Code(path)
     packed = (
@@ -88,11 +88,11 @@ def _go_runtime(code: Code) -> tuple[int, ...]:
     old_call, call, sleep, system_call = map(code.offset_of, symbols)
     if not ((old_call or call) and (sleep or system_call)):
         raise LookupError("no goroutine of this program can be made to sleep")
-    return call or old_call, sleep, system_call, bool(call), code.place_of_pins()
+    return call or old_call, sleep, system_call, bool(call), code.go_locks_offset()
 
 
 @cache
-def _in_code(code: Code, index: int) -> SuspensionPoint:
+def _code_point(code: Code, index: int) -> SuspensionPoint:
     point: CodePoint = code.points[index]
     symbol = source.symbol_of(code, point)
     step = f"{'after' if point.is_after else 'before'} {point.step}"
@@ -103,16 +103,16 @@ def _in_code(code: Code, index: int) -> SuspensionPoint:
         step=step,
         is_plain=point.is_plain,
         is_standard=bool(names.STANDARD.match(symbol)),
-        in_source=partial(source.place_of, code, point),
+        in_source=partial(source.describe_point, code, point),
         function=partial(source.function_of, code, point),
     )
 
 
 @cache
-def _at_call(number: int) -> SuspensionPoint:
+def _syscall_point(number: int) -> SuspensionPoint:
     """Decode a point id, which is `earlier_call << 16 | call << 1 | is_after`."""
-    earlier = _CALLS[number >> 16]
-    call = _CALLS[number >> 1 & 0x7FFF]
+    earlier = _SYSCALL_NAMES[number >> 16]
+    call = _SYSCALL_NAMES[number >> 1 & 0x7FFF]
     when = "after" if number & 1 else "before"
     return SuspensionPoint(
         symbol="",

@@ -18,13 +18,13 @@ from . import names
 from .elf import Elf, Function
 from .go_table import GoTable, is_go
 
-ATOMIC, POINTER, PAUSE = "an atomic instruction", "a call", "a pause"
+ATOMIC, INDIRECT_CALL, PAUSE = "an atomic instruction", "a call", "a pause"
 """Names for steps without a symbol. A `pause` never suspends a thread, but lets the tracer detect spinning."""
-MOST_PLAIN: Final = 10_000
+MAX_STEPS_FOR_PLAIN_POINTS: Final = 10_000
 """A program with more steps gets no plain points. They would be expensive, and each would rarely be tried."""
-WRAPPERS: Final = 8
+MAX_WRAPPER_DEPTH: Final = 8
 """The maximum depth of standard library wrappers around a lock in unoptimized code."""
-_NOTABLE: Final = frozenset((Mnemonic.CALL, Mnemonic.JMP, Mnemonic.XCHG, Mnemonic.PAUSE, Mnemonic.INVALID))
+_RELEVANT_MNEMONICS: Final = frozenset((Mnemonic.CALL, Mnemonic.JMP, Mnemonic.XCHG, Mnemonic.PAUSE, Mnemonic.INVALID))
 _INT3: Final = b"\xcc"
 
 
@@ -59,12 +59,17 @@ class Code:
         }
         self._slots = {} if self.go else self.elf.slots()
         self._callees: dict[int, tuple[str, int]] = {}
-        steps = {function: self._steps(function) for function in self._functions.values() if self._is_own(function)}
+        steps = {
+            function: self._steps(function)
+            for function in self._functions.values()
+            if self._is_application_code(function)
+        }
         called = {step.name for function_steps in steps.values() for step in function_steps}
         self._locks = {ATOMIC, *filter(names.SYNCHRONIZES.match, called), *filter(names.INPUT_OUTPUT.match, called)}
         self._wrappers = self._find_wrappers(steps)
         self._is_small = (
-            sum(len(steps[function]) for function in steps if not names.STANDARD.match(function.name)) <= MOST_PLAIN
+            sum(len(steps[function]) for function in steps if not names.STANDARD.match(function.name))
+            <= MAX_STEPS_FOR_PLAIN_POINTS
         )
         by_address = {point.address: point for function in steps for point in self._points(function, steps[function])}
         self.points: Sequence[CodePoint] = sorted(
@@ -79,7 +84,7 @@ class Code:
         named = [function for function in self._functions.values() if function.name == name]
         return self.elf.offset_of(max(named, key=lambda function: function.end - function.start).start) if named else 0
 
-    def place_of_pins(self) -> int:
+    def go_locks_offset(self) -> int:
         """Return the offset of `locks` in Go's thread struct, taken from the code that decrements it; 0 if absent."""
         for start, end, name in self._functions.values():
             if name in ("runtime.procUnpin", "sync.runtime_procUnpin", "sync/atomic.runtime_procUnpin"):
@@ -88,7 +93,7 @@ class Code:
                         return instruction.memory_displacement
         return 0
 
-    def _is_own(self, function: Function) -> bool:
+    def _is_application_code(self, function: Function) -> bool:
         if self.go:
             return not names.GO_LIBRARY.match(function.name) and self.go.file_of(function).endswith(".go")
         return not names.SYNCHRONIZES.match(function.name)
@@ -100,7 +105,7 @@ class Code:
         """
         start, end, _ = function
         decoder = Decoder(64, self.elf.read(start, end - start), ip=start)
-        relevant = [op for op in decoder if op.mnemonic in _NOTABLE or op.has_lock_prefix]
+        relevant = [op for op in decoder if op.mnemonic in _RELEVANT_MNEMONICS or op.has_lock_prefix]
         steps = []
         for op in relevant:
             mnemonic = op.mnemonic
@@ -122,32 +127,32 @@ class Code:
     def _callee(self, call: Instruction) -> tuple[str, int]:
         """Return the callee's name and address, following PLT stubs and GOT slots."""
         if call.is_ip_rel_memory_operand:
-            return self._named(self._slots.get(call.ip_rel_memory_address, 0))
+            return self._resolve(self._slots.get(call.ip_rel_memory_address, 0))
         target = call.near_branch_target
         if target not in self._callees:
             code = Decoder(64, self.elf.read(target, 16), ip=target)
             first = next((op for op in code if op.mnemonic != Mnemonic.ENDBR64), Instruction())
             is_stub = first.mnemonic == Mnemonic.JMP and first.is_ip_rel_memory_operand
-            self._callees[target] = self._callee(first) if is_stub else self._named(target)
+            self._callees[target] = self._callee(first) if is_stub else self._resolve(target)
         return self._callees[target]
 
-    def _named(self, target: str | int) -> tuple[str, int]:
+    def _resolve(self, target: str | int) -> tuple[str, int]:
         if isinstance(target, str):
             return target, 0
-        return (self._functions[target].name if target in self._functions else "") or POINTER, target
+        return (self._functions[target].name if target in self._functions else "") or INDIRECT_CALL, target
 
     def _find_wrappers(self, steps: dict[Function, list[_Step]]) -> set[int]:
         """Return the addresses of the functions that synchronize, directly or through the standard library."""
         wrappers = {function.start for function in steps if any(step.name in self._locks for step in steps[function])}
         standard = {function.start for function in steps if names.STANDARD.match(function.name)}
         callees = {function.start: {step.callee for step in steps[function]} & standard for function in steps}
-        for _ in range(WRAPPERS):
+        for _ in range(MAX_WRAPPER_DEPTH):
             wrappers |= {start for start, called in callees.items() if not wrappers.isdisjoint(called)}
         return wrappers
 
     def _points(self, function: Function, steps: Sequence[_Step]) -> list[CodePoint]:
         points = list(self._candidates(function, steps))
-        if names.STANDARD.match(function.name) and names.PRIMITIVE.search(function.name[: names.OWN_NAME]):
+        if names.STANDARD.match(function.name) and names.PRIMITIVE.search(function.name[: names.NAME_PREFIX_LENGTH]):
             return [point for point in points if point.step == PAUSE]
         unsafe = self.go.unsafe_ranges(function) if self.go and points else ()
         return [point for point in points if not any(point.address in addresses for addresses in unsafe)]

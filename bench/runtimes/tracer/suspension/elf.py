@@ -13,8 +13,8 @@ from elftools.elf.sections import Section
 _SYMBOL: Final = struct.Struct("<IBxxxQQ")
 _RELOCATION: Final = struct.Struct("<QIIq")
 """Large tables are unpacked directly, because pyelftools takes seconds on a database executable."""
-_FUNCTION: Final = 2
-_RELATIVE: Final = 8
+_STT_FUNC: Final = 2
+_R_X86_64_RELATIVE: Final = 8
 _FRAME: Final = struct.Struct("<IIiI")
 """A typical `.eh_frame` entry: its length, its CIE pointer, and its function's relative address and size."""
 
@@ -50,11 +50,11 @@ class Elf:
         return self._bytes[offset : offset + size]
 
     def functions(self) -> list[Function]:
-        by_start = {start: Function(start, start + size, "") for start, size in self._unwound()}
+        by_start = {start: Function(start, start + size, "") for start, size in self._unwind_entries()}
         symbol_tables = [section for section in self._sections if section["sh_type"] in ("SHT_DYNSYM", "SHT_SYMTAB")]
         for table in symbol_tables:
             for name, kind, start, size in _SYMBOL.iter_unpack(table.data()):
-                if kind & 15 == _FUNCTION and start and size:
+                if kind & 15 == _STT_FUNC and start and size:
                     end = by_start[start].end if start in by_start else start + size
                     by_start[start] = Function(start, end, self._name(table, name))
         return sorted(by_start.values())
@@ -70,11 +70,11 @@ class Elf:
                 if symbol:
                     name, _, address, size = _SYMBOL.unpack_from(symbols, symbol * _SYMBOL.size)
                     targets[slot] = address if size else self._name(table, name)
-                elif kind == _RELATIVE:
+                elif kind == _R_X86_64_RELATIVE:
                     targets[slot] = addend
         return targets
 
-    def _unwound(self) -> Iterator[tuple[int, int]]:
+    def _unwind_entries(self) -> Iterator[tuple[int, int]]:
         """Yield the start address and size of each function in the unwind table."""
         table = self.sections.get(".eh_frame")
         text = self.sections[".text"]

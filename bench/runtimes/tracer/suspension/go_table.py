@@ -8,10 +8,10 @@ from .elf import Elf, Function
 
 _VERSIONS: Final = {0xFFFFFFFA: 16, 0xFFFFFFF0: 18, 0xFFFFFFF1: 20}
 """Maps each layout's magic number to the Go version 1.N that introduced it."""
-_FILES, _LINES, _FURTHER_TABLES, _UNIT = 16, 20, 24, 28
+_FILES, _LINES, _PCDATA_COUNT, _UNIT = 16, 20, 24, 28
 """Field offsets in a function record, relative to its name field."""
-_TEXT_IN_MODULE: Final = 176
-_SAFE: Final = -1
+_MODULE_TEXT_OFFSET: Final = 176
+_SAFE_POINT: Final = -1
 
 
 def is_go(elf: Elf) -> bool:
@@ -24,7 +24,7 @@ class GoTable:
     def __init__(self, elf: Elf) -> None:
         section = elf.sections.get(".gopclntab") or elf.sections[".data.rel.ro.gopclntab"]
         self._data: bytes = section.data()
-        self._version = _VERSIONS[self._number(0)]
+        self._version = _VERSIONS[self._uint32(0)]
         count, _, *parts = struct.unpack_from("<8Q", self._data, 8)
         origin = 0 if self._version == 16 else parts.pop(0) or _start_of_text(elf, section["sh_addr"])
         names, self._units, self._files, self._values, index = parts[:5]
@@ -33,15 +33,15 @@ class GoTable:
         self._records: dict[Function, int] = {}
         for start, offset, end in zip(entries[::2], entries[1::2], entries[2::2], strict=False):
             record = index + offset + struct.calcsize(word)
-            self._records[Function(origin + start, origin + end, self._text(names + self._number(record)))] = record
+            self._records[Function(origin + start, origin + end, self._string(names + self._uint32(record)))] = record
         self.functions = list(self._records)
 
     def file_of(self, function: Function) -> str:
         file = self._value(function, _FILES, function.start)
         if file < 0:
             return ""
-        unit = self._number(self._records[function] + _UNIT)
-        return self._text(self._files + self._number(self._units + 4 * (unit + file)))
+        unit = self._uint32(self._records[function] + _UNIT)
+        return self._string(self._files + self._uint32(self._units + 4 * (unit + file)))
 
     def line_of(self, function: Function, address: int) -> int:
         """Return the last line at or before `address` in the function's own file, skipping inlined code like locks."""
@@ -51,17 +51,19 @@ class GoTable:
 
     def unsafe_ranges(self, function: Function) -> list[range]:
         """Return the address ranges in which the runtime refuses a debugger call. It checks the preceding byte."""
-        if not self._number(self._records[function] + _FURTHER_TABLES):
+        if not self._uint32(self._records[function] + _PCDATA_COUNT):
             return []
         first_table = 40 if self._version == 20 else 36
-        return [range(start, end + 1) for start, end, kind in self._ranges(function, first_table) if kind != _SAFE]
+        return [
+            range(start, end + 1) for start, end, kind in self._ranges(function, first_table) if kind != _SAFE_POINT
+        ]
 
     def _value(self, function: Function, field: int, address: int) -> int:
         return next((value for _, end, value in self._ranges(function, field) if address < end), -1)
 
     def _ranges(self, function: Function, field: int) -> Iterator[tuple[int, int, int]]:
         """Yield (start, end, value) for each address range. The table encodes (value delta, length) pairs."""
-        table = self._number(self._records[function] + field)
+        table = self._uint32(self._records[function] + field)
         if not table:
             return
         numbers = self._varints(self._values + table)
@@ -83,15 +85,15 @@ class GoTable:
                 yield number
                 number = shift = 0
 
-    def _number(self, offset: int) -> int:
+    def _uint32(self, offset: int) -> int:
         return int.from_bytes(self._data[offset : offset + 4], "little")
 
-    def _text(self, offset: int) -> str:
+    def _string(self, offset: int) -> str:
         return self._data[offset : self._data.find(b"\0", offset)].decode(errors="replace")
 
 
 def _start_of_text(elf: Elf, table: int) -> int:
     """Return the text address. Newer Go stores it only in the module data, which starts with the table's address."""
     data = (elf.sections.get(".go.module") or elf.sections[".noptrdata"]).data()
-    offset = data.index(table.to_bytes(8, "little")) + _TEXT_IN_MODULE
+    offset = data.index(table.to_bytes(8, "little")) + _MODULE_TEXT_OFFSET
     return int.from_bytes(data[offset : offset + 8], "little")

@@ -49,7 +49,7 @@ PRIMITIVE: Final = re.compile(
     r"mutex|lock|atomic|sync|gthr|_Sp_count|shared_(ptr|count)|drop_in_place|3fmt|3sys\d(?!back)"
 )
 """Standard library code whose callers get the suspension points. Other library code may inline the server's code."""
-OWN_NAME: Final = 48
+NAME_PREFIX_LENGTH: Final = 48
 """The length of the symbol prefix searched for `PRIMITIVE`. The rest encodes argument types."""
 
 GO_INTERNAL: Final = re.compile(r"runtime\.(panic|morestack|duff|gcWrite|defer)")

@@ -6,13 +6,13 @@ from functools import cache
 from pathlib import PurePath
 from typing import Final
 
-from .code import ATOMIC, POINTER, Code, CodePoint
+from .code import ATOMIC, INDIRECT_CALL, Code, CodePoint
 from .names import without_hash
 
-_FOREIGN_FILE: Final = re.compile(
+_LIBRARY_FILE: Final = re.compile(
     r"/usr/(include|lib)/|/include/c\+\+/|/rustc/|/rust/deps/|library/(std|core|alloc)/|^\?\?"
 )
-_OF_GO: Final = {
+_GO_OPERATIONS: Final = {
     "runtime.chansend1": "a send on a channel",
     "runtime.chanrecv1": "a receive from a channel",
     "runtime.chanrecv2": "a receive from a channel",
@@ -30,14 +30,14 @@ def function_of(code: Code, point: CodePoint) -> str:
     return _source(code, point)[0]
 
 
-def place_of(code: Code, point: CodePoint) -> str:
+def describe_point(code: Code, point: CodePoint) -> str:
     """Describe the point, for example: in `store` (kv.c:41), before `pthread_mutex_lock`."""
     function, line, inlined = _source(code, point)
     step = point.step
     if step == ATOMIC and inlined:
         step += f" of `{inlined}`"
-    elif step not in (ATOMIC, POINTER):
-        step = _OF_GO.get(step) or f"`{_short(step)}`"
+    elif step not in (ATOMIC, INDIRECT_CALL):
+        step = _GO_OPERATIONS.get(step) or f"`{_demangle(step)}`"
     location = f"`{function}` ({line})" if line else f"`{function}`"
     return f"in {location}, {'after' if point.is_after else 'before'} {step}"
 
@@ -49,19 +49,19 @@ def _source(code: Code, point: CodePoint) -> tuple[str, str, str]:
     symbol = symbol_of(code, point)
     if code.go:
         file = PurePath(code.go.file_of(point.function)).name
-        return _short(symbol), f"{file}:{code.go.line_of(point.function, address)}", ""
+        return _demangle(symbol), f"{file}:{code.go.line_of(point.function, address)}", ""
     has_lines = not code.elf.sections.keys().isdisjoint((".debug_line", ".gnu_debuglink"))
     frames = _binutils("addr2line", "-fie", str(code.path), hex(address)) if has_lines else []
     inlined = ""
     for function, line in zip(frames[::2], frames[1::2], strict=False):
-        if (match := re.match(r".*:[1-9]\d*", line)) and not _FOREIGN_FILE.search(line):
-            return _short(function), PurePath(match[0]).name, _short(inlined)
+        if (match := re.match(r".*:[1-9]\d*", line)) and not _LIBRARY_FILE.search(line):
+            return _demangle(function), PurePath(match[0]).name, _demangle(inlined)
         inlined = function
-    return _short(symbol), "", ""
+    return _demangle(symbol), "", ""
 
 
 @cache
-def _short(symbol: str) -> str:
+def _demangle(symbol: str) -> str:
     """Demangle a symbol, and remove its parameters, template arguments and package path."""
     if not symbol.startswith(("_Z", "_R")):
         return re.sub(r"^[\w./-]*/", "", symbol)

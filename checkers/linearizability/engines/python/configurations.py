@@ -34,7 +34,7 @@ from ..search_result import PruningRule
 Columns: TypeAlias = RegisterColumns | TableColumns
 
 
-def in_order(times: Times) -> list[int]:
+def ordered_events(times: Times) -> list[int]:
     """Return the events in order: `n` for the call of operation n, `~n` for its return. On ties, calls come first."""
     keyed = [(position, 0, operation) for operation, position in enumerate(times.call)]
     keyed += [(position, 1, operation) for operation, position in enumerate(times.return_) if position != NEVER]
@@ -45,7 +45,7 @@ Trail: TypeAlias = "tuple[Trail, int] | None"
 """A linearization as a linked list: (earlier operations, last operation)."""
 
 
-def unwound(trail: Trail) -> list[int]:
+def trail_to_list(trail: Trail) -> list[int]:
     """Return the trail's operations in linearization order."""
     order = []
     while trail is not None:
@@ -84,7 +84,7 @@ class Window:
         self._steps: dict[tuple[int, int], int] = {}
         self.pure = [self._is_pure(operation) for operation in range(len(columns.times))]
         self.step = columns.step if isinstance(columns, RegisterColumns) else self._step_by_table
-        self._assign()
+        self._assign_bits_and_classes()
         self.start: Configuration = (columns.initial, 0, (0,) * len(self.members), None)
 
     def _is_pure(self, operation: int) -> bool:
@@ -107,7 +107,7 @@ class Window:
             following = self._steps[key] = self.columns.step(*key)
         return following
 
-    def _assign(self) -> None:
+    def _assign_bits_and_classes(self) -> None:
         """Assign a reusable bit to each completed operation, and a class to each pending mutator."""
         classes: dict[Hashable, int] = {}
         free: list[int] = []
@@ -128,7 +128,7 @@ class Window:
                 self.members[number].append(event)
         self.available = [0] * len(self.members)
 
-    def at_the_beginning(self) -> "Window":
+    def rewound_copy(self) -> "Window":
         """Return an independent window on the same operations, positioned before the first event."""
         other = copy(self)
         other.open, other.open_pure, other.available = {}, {}, [0] * len(self.members)
@@ -186,7 +186,7 @@ class Window:
             if following == NOWHERE:
                 continue
             if not (endangered and self.is_doomed(position, waiting, state, operation, following)):
-                moves.append((self._helps(following, operation, target), -returns[operation], operation))
+                moves.append((self._score(following, operation, target), -returns[operation], operation))
         moves.sort()
         if self.symmetry and len(moves) > 1:
             moves = self._first_of_each_kind(moves)
@@ -201,9 +201,9 @@ class Window:
                 if (
                     following not in (NOWHERE, state)
                     and not (endangered and self.is_doomed(position, waiting, state, operation, following))
-                    and (not self.dominance or self.is_wanted(waiting, following))
+                    and (not self.dominance or self.is_observable(waiting, following))
                 ):
-                    pending.append((self._helps(following, operation, target), ~number))
+                    pending.append((self._score(following, operation, target), ~number))
         pending.sort(reverse=True)
         # Pending operations are tried last, unless one enables the target and no open operation does.
         if pending and pending[0][0] and not (moves and moves[-1][0]):
@@ -219,7 +219,7 @@ class Window:
                 first[self.identity(move[2])] = move
         return moves if len(first) == len(moves) else [move for move in moves if first[self.identity(move[2])] is move]
 
-    def _helps(self, following: int, operation: int, target: int) -> int:
+    def _score(self, following: int, operation: int, target: int) -> int:
         """Score an operation: 2 if it is the target, 1 if the target is legal after it (registers only), else 0."""
         if operation == target:
             return 2
@@ -231,7 +231,7 @@ class Window:
         operation = choice if choice >= 0 else self.members[~choice][used[~choice]]
         following = self.step(state, operation)
         if self.dead:
-            for dead in self.squeezed_in(position, mask, operation):
+            for dead in self.dead_writes_before(position, mask, operation):
                 mask |= self.bit[dead]
                 trail = trail, dead
         if choice >= 0:
@@ -240,7 +240,7 @@ class Window:
             used = (*used[:~choice], used[~choice] + 1, *used[~choice + 1 :])
         return self.absorbed((following, mask, used, (trail, operation)), self.open_pure)
 
-    def squeezed_in(self, position: int, mask: int, operation: int) -> Iterator[int]:
+    def dead_writes_before(self, position: int, mask: int, operation: int) -> Iterator[int]:
         """Rule DEAD: yield the dead writes and their reads, to be linearized just before the operation."""
         register = self.register
         if register is None or register.kind[operation] != WRITE:
@@ -286,7 +286,7 @@ class Window:
                 is_needed = is_needed or (kind in (READ, CAS) and register.a[other] == state)
         return is_needed
 
-    def is_wanted(self, waits: Sequence[int], value: int) -> bool:
+    def is_observable(self, waits: Sequence[int], value: int) -> bool:
         """Return whether any operation can observe the value before the target returns.
 
         If not, a pending write of it would be overwritten blindly, or can be postponed together with its observer.

@@ -22,7 +22,7 @@ from typing import Final, NamedTuple, TypeAlias
 from ..columns import NEVER, NOWHERE, WRITE, RegisterColumns
 from ..meter import LimitReachedError, Limits, Meter, StopReason
 from ..search_result import Sweep
-from .configurations import in_order
+from .configurations import ordered_events
 
 CONFIGURATION_BYTES: Final = 1000
 
@@ -67,7 +67,7 @@ class _Search:
         self.is_exact = True
         self.position = 0
         self.held = 0  # An estimate of the peak number of configurations in memory.
-        self.meter.watch(lambda: CONFIGURATION_BYTES * self.held)
+        self.meter.track_memory(lambda: CONFIGURATION_BYTES * self.held)
         bits = range(max(counters, default=0).bit_length())
         self.increments = {at: [mask >> bit & 1 for bit in bits] for at, mask in enumerate(counters) if mask}
         self.supply = (0,) * len(bits)  # For each counter, the number of timed-out updates called so far.
@@ -79,7 +79,7 @@ class _Search:
 
     def run(self) -> int | None:
         """Return the operation at whose return no configuration was left, if any."""
-        for position, event in enumerate(in_order(self.columns.times)):
+        for position, event in enumerate(ordered_events(self.columns.times)):
             self.position = position
             self.meter.tick()
             if event >= 0:

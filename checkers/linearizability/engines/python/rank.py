@@ -21,9 +21,9 @@ def ranked(columns: RegisterColumns, meter: Meter) -> tuple[RegisterColumns, "ar
     calls, returns = columns.times.call, columns.times.return_
     if any(end < start for start, end in zip(calls, returns, strict=True)):
         raise ValueError("an operation returns before its call")
-    meter.look()
+    meter.check_limits()
     order = array("i", sorted(range(len(calls)), key=calls.__getitem__))
-    meter.look()
+    meter.check_limits()
     by_return = sorted(
         (returns[operation], number) for number, operation in enumerate(order) if returns[operation] != NO_TIME
     )

@@ -56,15 +56,15 @@ class Repair:
             event = self.events[self._position]
             if event >= 0:
                 self._open[event] = None
-                if self._is_welcome(event):
+                if self._can_take_eagerly(event):
                     self._take(event)
             else:
                 if not self._is_taken(~event):
                     if self.configurations >= limit:
                         return False
                     self.configurations += 1
-                    if not self._lead_to(~event):
-                        self._mend(~event)
+                    if not self._take_target(~event):
+                        self._unblock(~event)
                         continue
                 del self._open[~event]
             self._position += 1
@@ -76,19 +76,19 @@ class Repair:
     def _value(self) -> int:
         return self._taken[-1].value if self._taken else self.columns.initial
 
-    def _is_possible(self, operation: int) -> bool:
+    def _is_legal(self, operation: int) -> bool:
         return self.columns.step(self._value, operation) != NOWHERE
 
     def _is_taken(self, operation: int) -> bool:
         step = self._plans[operation].step
         return step < len(self._taken) and self._taken[step].operation == operation
 
-    def _free(self) -> Iterator[int]:
+    def _untaken(self) -> Iterator[int]:
         return (operation for operation in self._open if not self._is_taken(operation))
 
-    def _is_welcome(self, operation: int) -> bool:
+    def _can_take_eagerly(self, operation: int) -> bool:
         hurries = self.columns.kind[operation] == CAS and self._plans[operation].hurries
-        return (hurries or self.columns.is_pure(operation)) and self._is_possible(operation)
+        return (hurries or self.columns.is_pure(operation)) and self._is_legal(operation)
 
     def _take(self, operation: int | None) -> None:
         """Take the operation, followed by the reads and hurrying compare-and-sets that it enables."""
@@ -96,21 +96,21 @@ class Repair:
             self._add(operation)
             if self.columns.is_pure(operation):
                 return
-            for other in list(self._free()):
-                if self.columns.is_pure(other) and self._is_possible(other):
+            for other in list(self._untaken()):
+                if self.columns.is_pure(other) and self._is_legal(other):
                     self._add(other)
-            operation = next(filter(self._is_welcome, self._free()), None)
+            operation = next(filter(self._can_take_eagerly, self._untaken()), None)
 
     def _add(self, operation: int) -> None:
         self._plans[operation].step = len(self._taken)
         self._taken.append(_Step(operation, self.columns.step(self._value, operation), self._position))
 
-    def _lead_to(self, target: int) -> bool:
+    def _take_target(self, target: int) -> bool:
         """Take the target, after any updates that it needs. Return whether that succeeded."""
         while not self._is_taken(target):
             following: int | None = target
-            if self.columns.kind[target] == WRITE or not self._is_possible(target):
-                hurried = (other for other in self._free() if other != target and self._is_hurried_write(other))
+            if self.columns.kind[target] == WRITE or not self._is_legal(target):
+                hurried = (other for other in self._untaken() if other != target and self._is_hurried_write(other))
                 following = next(hurried, None)
                 if following is None:
                     following = self._first_towards(target)
@@ -125,38 +125,38 @@ class Repair:
     def _first_towards(self, target: int) -> int | None:
         """Return the first operation of the shortest legal sequence that ends with the target, or None."""
         self._helpers = helpers = [target]
-        if self._is_possible(target):
+        if self._is_legal(target):
             return target
         plans = self._plans
         free = [
             other
-            for other in self._free()
-            if other != target and not self.columns.is_pure(other) and plans[other].waits <= self._position
+            for other in self._untaken()
+            if other != target and not self.columns.is_pure(other) and plans[other].waits_until <= self._position
         ]
         free.sort(key=lambda other: plans[other].returns)
         for helper in helpers:
-            useful = [other for other in free if self._leads(other, helper)]
+            useful = [other for other in free if self._enables(other, helper)]
             for other in useful:
-                if self._is_possible(other):
+                if self._is_legal(other):
                     return other
             helpers += useful
             free = [other for other in free if other not in useful]
         return None
 
-    def _leads(self, operation: int, following: int) -> bool:
+    def _enables(self, operation: int, following: int) -> bool:
         return self.columns.step(self.columns.b[operation], following) != NOWHERE
 
     # --- repairing a stuck order ---
 
-    def _mend(self, target: int) -> None:
+    def _unblock(self, target: int) -> None:
         """Change the plan of an operation that blocks the target, and rewind to where the change takes effect."""
         called = self._plans[target].called
-        changes = list(filter(None, (self._early(other, called) for other in self._open)))
+        changes = list(filter(None, (self._propose_delay(other, called) for other in self._open)))
         for earlier in range(self._position - 1, called, -1):
             self.meter.tick()
-            if self.events[earlier] < 0 and (change := self._early(~self.events[earlier], called)):
+            if self.events[earlier] < 0 and (change := self._propose_delay(~self.events[earlier], called)):
                 changes.append(change)
-        if self.columns.kind[target] != DIFFERS and (change := self._what_came_between(target)):
+        if self.columns.kind[target] != DIFFERS and (change := self._propose_earlier_value(target)):
             changes.append(change)
         if not changes or self._random.randrange(5) == 0:
             self._plan_at_random()
@@ -167,23 +167,23 @@ class Repair:
         for step in self._taken[first:last]:
             plan = self._plans[step.operation]
             if plan.returns > called:
-                plan.waits = called
+                plan.waits_until = called
             else:
                 plan.hurries = True
-        self._go_back(position)
+        self._rewind(position)
 
-    def _early(self, operation: int, called: int) -> "_Change | None":
+    def _propose_delay(self, operation: int, called: int) -> "_Change | None":
         """Propose delaying the operation if it would help the target, but was taken before the target's call."""
         if self.columns.is_pure(operation) or not self._is_taken(operation):
             return None
         step = self._plans[operation].step
         if self._taken[step].position > called:
             return None
-        if not any(helper != operation and self._leads(operation, helper) for helper in self._helpers):
+        if not any(helper != operation and self._enables(operation, helper) for helper in self._helpers):
             return None
         return self._taken[step].position, step, step + 1
 
-    def _what_came_between(self, target: int) -> "_Change | None":
+    def _propose_earlier_value(self, target: int) -> "_Change | None":
         """Propose a change if the register held the target's expected value earlier.
 
         If it did so after the target's call, the target, a compare-and-set, can hurry. Otherwise, the operations that
@@ -218,13 +218,13 @@ class Repair:
     def _plan_at_random(self) -> None:
         """Rewind by a random, usually short distance, and randomize the plans of the operations open there."""
         below = self._random.randrange
-        self._go_back(max(0, self._position - 1 - below(1 << below(7))))
+        self._rewind(max(0, self._position - 1 - below(1 << below(7))))
         for operation in self._open:
             plan = self._plans[operation]
             plan.hurries = below(5) == 0
-            plan.waits = min(plan.returns, self._position + below(50)) if below(4) == 0 else 0
+            plan.waits_until = min(plan.returns, self._position + below(50)) if below(4) == 0 else 0
 
-    def _go_back(self, position: int) -> None:
+    def _rewind(self, position: int) -> None:
         while self._position > position:
             self.meter.tick()
             self._position -= 1
@@ -249,7 +249,7 @@ class _Plan(Struct):
 
     called: int = 0
     returns: int = NEVER
-    waits: int = 0
+    waits_until: int = 0
     hurries: bool = False
     step: int = 0
 

@@ -34,7 +34,7 @@ class Segment(Struct, frozen=True):
 
 def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: int) -> Segment:
     """Extract up to `width` events before `stuck`, and half as many after. Begin where the fewest updates are open."""
-    begin = _beginning(columns, events, max(0, stuck - width), max(0, stuck - width // 2))
+    begin = _quietest_position(columns, events, max(0, stuck - width), max(0, stuck - width // 2))
     end = min(len(events), stuck + 1 + width // 2)
     positions = {event: number - begin + 1 for number, event in enumerate(events[begin:end], begin)}
     open_at_begin: dict[int, None] = {}
@@ -43,8 +43,8 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
             open_at_begin[event] = None
         else:
             del open_at_begin[~event]
-    before = [each for each in open_at_begin if _changes(columns, each)]
-    inside = [each for each in events[begin:end] if each >= 0 and (~each in positions or _changes(columns, each))]
+    before = [each for each in open_at_begin if _is_update(columns, each)]
+    inside = [each for each in events[begin:end] if each >= 0 and (~each in positions or _is_update(columns, each))]
     numbers = before + inside
     calls = array("i", [0] * len(before) + [positions[each] for each in inside])
     returns = array("i", [NEVER] * len(before) + [positions.get(~each, NEVER) for each in inside])
@@ -62,16 +62,16 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
     return Segment(part, begin, numbers, sorted(starts))
 
 
-def _changes(columns: RegisterColumns, operation: int) -> bool:
+def _is_update(columns: RegisterColumns, operation: int) -> bool:
     return columns.kind[operation] in (WRITE, CAS)
 
 
-def _beginning(columns: RegisterColumns, events: Sequence[int], first: int, last: int) -> int:
+def _quietest_position(columns: RegisterColumns, events: Sequence[int], first: int, last: int) -> int:
     best, open_updates, fewest = first, 0, NEVER
     for position, event in enumerate(events[: last + 1]):
         if position >= first and open_updates <= fewest:
             best, fewest = position, open_updates
         operation = max(event, ~event)
-        if _changes(columns, operation) and columns.times.return_[operation] != NEVER:
+        if _is_update(columns, operation) and columns.times.return_[operation] != NEVER:
             open_updates += 1 if event >= 0 else -1
     return best

@@ -12,17 +12,17 @@ from ..meter import Meter
 def tightened(columns: RegisterColumns, meter: Meter) -> tuple[list[int], list[int], list[int]]:
     """Return the numbers, calls and returns of the remaining operations. May raise LimitReachedError."""
     remaining = _observed(columns)
-    meter.look()
+    meter.check_limits()
     call, return_ = list(columns.times.call), list(columns.times.return_)
     source = _sources(columns, remaining)
-    meter.look()
+    meter.check_limits()
     for reader in sorted(source, key=return_.__getitem__):
         meter.tick()
         operation = reader
         while operation in source and return_[source[operation]] > return_[operation]:
             return_[source[operation]] = return_[operation]
             operation = source[operation]
-    if not _raise(call, source) or any(return_[each] < call[each] for each in remaining):
+    if not _delay_calls(call, source) or any(return_[each] < call[each] for each in remaining):
         # The history is invalid. Keep the original intervals, and let the engine report it.
         call, return_ = list(columns.times.call), list(columns.times.return_)
     return remaining, [call[each] for each in remaining], [return_[each] for each in remaining]
@@ -68,7 +68,7 @@ def _sources(columns: RegisterColumns, operations: list[int]) -> dict[int, int]:
     return {reader: source for reader, source in candidates.items() if source is not None and source != reader}
 
 
-def _raise(call: list[int], source: dict[int, int]) -> bool:
+def _delay_calls(call: list[int], source: dict[int, int]) -> bool:
     """Move each call forward to at least its source's call. Return False if the sources form a cycle."""
     done: set[int] = set()
     for start in source:

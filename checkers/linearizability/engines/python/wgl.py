@@ -19,8 +19,8 @@ from msgspec.structs import replace
 
 from ..columns import RegisterColumns
 from ..meter import NO_LIMITS, LimitReachedError, Limits, Meter, StopReason
-from ..search_result import ALL_RULES, PATIENCE, PruningRule, SearchMethod, SearchResult
-from .configurations import Choice, Columns, Configuration, Seen, Trail, Window, in_order, unwound
+from ..search_result import ALL_RULES, STALL_CONFIGURATIONS, PruningRule, SearchMethod, SearchResult
+from .configurations import Choice, Columns, Configuration, Seen, Trail, Window, ordered_events, trail_to_list
 from .repair import Repair
 from .segments import segment
 
@@ -35,8 +35,8 @@ def search(
     columns: Columns,
     limits: Limits = NO_LIMITS,
     rules: PruningRule = ALL_RULES,
-    way: SearchMethod = SearchMethod.ALL,
-    patience: int = PATIENCE,
+    method: SearchMethod = SearchMethod.ALL,
+    stall_threshold: int = STALL_CONFIGURATIONS,
 ) -> SearchResult:
     """Search for a linearization with the strategies that `method` selects.
 
@@ -46,7 +46,7 @@ def search(
     Exceptions from `columns.step` propagate.
     """
     meter = Meter(limits)
-    return _Search(_with_limit_checks(columns, meter), limits, meter, rules, way, patience).run()
+    return _Search(_with_limit_checks(columns, meter), limits, meter, rules, method, stall_threshold).run()
 
 
 def _with_limit_checks(columns: Columns, meter: Meter) -> Columns:
@@ -56,7 +56,7 @@ def _with_limit_checks(columns: Columns, meter: Meter) -> Columns:
     table = columns
 
     def step(state: int, code: int) -> int:
-        meter.look()
+        meter.check_limits()
         return table.step(state, code)
 
     return replace(table, step=step)
@@ -81,15 +81,15 @@ class _Search:
         self.rules = rules
         self.strategy = strategy
         self.stall_threshold = max(1, stall_threshold)
-        self.events = in_order(columns.times)
+        self.events = ordered_events(columns.times)
         self.meter = meter
         window = Window(columns, self.events, rules)
         self.dfs = DepthFirst(window, self.meter)
-        self.bfs = BreadthFirst(window.at_the_beginning(), self.meter, [columns.initial])
+        self.bfs = BreadthFirst(window.rewound_copy(), self.meter, [columns.initial])
         self.repair: Repair | None = None  # Created on first use.
         self.max_visited = float("inf") if limits.configurations is None else limits.configurations
         self.visited_in_segments = 0
-        self.meter.watch(lambda: BYTES_PER_CONFIGURATION * (self.dfs.configurations + self.bfs.in_memory))
+        self.meter.track_memory(lambda: BYTES_PER_CONFIGURATION * (self.dfs.configurations + self.bfs.in_memory))
 
     @property
     def visited(self) -> int:
@@ -104,7 +104,7 @@ class _Search:
     def run(self) -> SearchResult:
         budget = BASE_BUDGET + len(self.events)
         try:
-            self.meter.look()
+            self.meter.check_limits()
             while self.remaining > 0:
                 if self.strategy is SearchMethod.REPAIR:
                     result = self._run_repair(budget)
@@ -124,7 +124,7 @@ class _Search:
         may_prune_by_lookahead = isinstance(self.columns, RegisterColumns)
         if result.valid or may_prune_by_lookahead or result.operation != self._operation_at(self.dfs.position):
             return result
-        return replace(result, order=unwound(self.dfs.trail))
+        return replace(result, order=trail_to_list(self.dfs.trail))
 
     def _run_depth_first(self, budget: int) -> SearchResult | None:
         if self.strategy is SearchMethod.BREADTH:
@@ -135,7 +135,7 @@ class _Search:
             valid = self.dfs.run(limit, stall_threshold)
             if valid:
                 return SearchResult(
-                    True, SearchMethod.DEPTH, order=unwound(self.dfs.trail), configurations=self.visited
+                    True, SearchMethod.DEPTH, order=trail_to_list(self.dfs.trail), configurations=self.visited
                 )
             if valid is False:
                 operation = self._operation_at(self.dfs.position)
@@ -163,7 +163,9 @@ class _Search:
         if valid is None:
             return None
         if valid:
-            return SearchResult(True, SearchMethod.BREADTH, order=unwound(self.bfs.trail), configurations=self.visited)
+            return SearchResult(
+                True, SearchMethod.BREADTH, order=trail_to_list(self.bfs.trail), configurations=self.visited
+            )
         operation = self._operation_at(self.bfs.position)
         states = self.bfs.states()
         return SearchResult(
@@ -179,7 +181,7 @@ class _Search:
             return None
         width = 4 + self.stall_threshold // 16
         subhistory = segment(self.columns, self.events, self.dfs.position, width)
-        segment_events = in_order(subhistory.columns.times)
+        segment_events = ordered_events(subhistory.columns.times)
         window = Window(subhistory.columns, segment_events, self.rules)
         segment_search = BreadthFirst(window, self.meter, subhistory.starts)
         valid = segment_search.run(min(500 + self.stall_threshold, self.remaining))

@@ -22,7 +22,7 @@ from typing import TypeAlias
 from ..columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns
 from ..meter import Meter
 
-_NOBODY = -1
+_NO_OPERATION = -1
 
 Zone: TypeAlias = tuple[int, bool, int, int, int, int]
 """A block's (start, is forward, first return, first writer, last call, first value). At equal starts, backward blocks
@@ -39,9 +39,9 @@ def decide(columns: RegisterColumns, meter: Meter) -> list[int] | None:
 
     May raise InapplicableError or LimitReachedError.
     """
-    order = _Blocks(columns, meter).arranged()
+    order = _Blocks(columns, meter).linearize()
     if order is not None and DIFFERS in columns.kind:
-        return _with_differing(columns, order)
+        return _insert_rejected_cas(columns, order)
     return order
 
 
@@ -51,9 +51,9 @@ class _Blocks:
     def __init__(self, columns: RegisterColumns, meter: Meter) -> None:
         self.columns = columns
         self.meter = meter
-        self.writer = [_NOBODY] * columns.values
-        self.reader = [_NOBODY] * columns.values
-        self.next_reader = [_NOBODY] * len(columns.kind)
+        self.writer = [_NO_OPERATION] * columns.values
+        self.reader = [_NO_OPERATION] * columns.values
+        self.next_reader = [_NO_OPERATION] * len(columns.kind)
         self.takers: list[int] = []
         calls = columns.times.call
         if any(after < before for before, after in zip(calls, islice(calls, 1, None), strict=False)):
@@ -81,13 +81,13 @@ class _Blocks:
                 if kind == CAS:
                     self.takers.append(operation)
 
-    def arranged(self) -> list[int] | None:
+    def linearize(self) -> list[int] | None:
         """Return a linearization without the compare-and-sets that returned False, or None if there is none."""
         happened = self._happened()
-        if self._is_unwritten_found():
+        if self._has_unwritten_read():
             return None
         taker = self._taker(happened)
-        return None if taker is None else self._in_order(happened, taker)
+        return None if taker is None else self._concatenate(happened, taker)
 
     def _happened(self) -> list[bool]:
         """Flag the operations that took effect: completed ones, and pending ones whose value a flagged one saw."""
@@ -106,13 +106,13 @@ class _Blocks:
                     observed.append(columns.a[operation])
         return happened
 
-    def _is_unwritten_found(self) -> bool:
+    def _has_unwritten_read(self) -> bool:
         pairs = enumerate(zip(self.reader, self.writer, strict=True))
         return any(reader >= 0 > writer and value != self.columns.initial for value, (reader, writer) in pairs)
 
     def _taker(self, happened: list[bool]) -> list[int] | None:
         """Return each value's taker. Return None if a value has two takers, or was taken but never written."""
-        taker = [_NOBODY] * self.columns.values
+        taker = [_NO_OPERATION] * self.columns.values
         for operation in self.takers:
             if happened[operation]:
                 value = self.columns.a[operation]
@@ -121,7 +121,7 @@ class _Blocks:
                 taker[value] = operation
         return taker
 
-    def _in_order(self, happened: list[bool], taker: list[int]) -> list[int] | None:
+    def _concatenate(self, happened: list[bool], taker: list[int]) -> list[int] | None:
         zones = self._zones(happened, taker)
         if zones is None:
             return None
@@ -149,7 +149,7 @@ class _Blocks:
         zones: list[Zone] = []
         chained = 0
         roots = (read for read, kind in enumerate(columns.kind) if kind == WRITE and happened[read])
-        for root in (_NOBODY, *roots):
+        for root in (_NO_OPERATION, *roots):
             value = columns.initial if root < 0 else columns.b[root]
             first, last = (-1, -1) if root < 0 else (return_[root], call[root])
             while True:
@@ -193,7 +193,7 @@ class _Blocks:
             value = self.columns.b[writer]
 
 
-def _with_differing(columns: RegisterColumns, order: list[int]) -> list[int]:
+def _insert_rejected_cas(columns: RegisterColumns, order: list[int]) -> list[int]:
     """Insert each compare-and-set that returned False at its earliest legal index in the order.
 
     Raise InapplicableError if one does not fit, because a different order might admit it.

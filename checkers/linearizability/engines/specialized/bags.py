@@ -13,7 +13,7 @@ from splitbrain.histories.operation import Operation
 from ....models.model import Model
 from ..engine import Conflict, Solution, specialist
 from .queue_items import Item
-from .queues import placed
+from .queues import pair_operations
 
 
 @specialist
@@ -22,7 +22,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 
     Raise InapplicableError if a value is enqueued twice, or if the queue is not initially empty.
     """
-    placement = placed(model, operations, in_order=False)
+    placement = pair_operations(model, operations, is_fifo=False)
     if isinstance(placement, Conflict):
         return placement
     items, empties, gaps = placement
@@ -35,7 +35,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 def _points(items: Iterable[Item], borders: Sequence[float]) -> Iterator[tuple[float, int, int, Operation]]:
     """Yield (gap, period, tie-breaker, operation) for each item's enqueue and dequeue."""
     for item in items:
-        period = bisect_left(borders, item.came)
+        period = bisect_left(borders, item.enqueued_by)
         enqueued_at = max(item.enqueue.call, borders[period - 1] if period else -inf)
         yield enqueued_at, period, 0, item.enqueue
         if item.dequeue is not None:

@@ -47,7 +47,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
         if remainder or step_count < 0:
             return Conflict("value out of bounds", (read,))
         groups.setdefault(step_count, []).append(read)
-    return _fill(steps, [(step_count, by_call(groups[step_count])) for step_count in sorted(groups)])
+    return _assign_slots(steps, [(step_count, by_call(groups[step_count])) for step_count in sorted(groups)])
 
 
 def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], list[Operation]] | Conflict:
@@ -67,7 +67,7 @@ def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], l
     return reads, steps
 
 
-def _fill(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequence[Operation]]]) -> Solution:
+def _assign_slots(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequence[Operation]]]) -> Solution:
     """Assign the steps to slots. Each group is (number of steps before it, reads with the same result)."""
     disorder = first_disorder(reads for _, reads in groups)
     if disorder is not None:

@@ -16,16 +16,16 @@ from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
 
-from ....models.drains import InTurn, Turns
+from ....models.drains import DrainOrderStep, Turns
 from ....models.model import Model
 from ..engine import Conflict
 from .group_order import end_of
 from .queue_items import Item
 
 
-def plain(model: Model) -> tuple[object, Turns]:
+def initial_and_turns(model: Model) -> tuple[object, Turns]:
     """Return the queue's initial contents, and the turns of its dequeues by operation index."""
-    if isinstance(model.step, InTurn):
+    if isinstance(model.step, DrainOrderStep):
         return model.initial[0], model.step.turns  # type: ignore[index]  # it is a pair
     return model.initial, {}
 
@@ -44,7 +44,7 @@ def drains(turns: Turns, items: list[Item], empties: Sequence[Operation]) -> lis
 
     def rank(item: Item) -> int:
         turn = None if item.dequeue is None else turns.get(item.dequeue.index)
-        return 0 if turn is None else turn.place
+        return 0 if turn is None else turn.rank
 
     items.sort(key=rank)
     by_drain: dict[int, Drain] = {}
@@ -57,7 +57,7 @@ def drains(turns: Turns, items: list[Item], empties: Sequence[Operation]) -> lis
     return [*by_drain.values()]
 
 
-def narrow(drains: Iterable[Drain], empties: list[Operation], *, in_order: bool) -> Conflict | None:
+def narrow(drains: Iterable[Drain], empties: list[Operation], *, is_fifo: bool) -> Conflict | None:
     """Narrow the intervals in place to respect each drain's order. Return a conflict if that is impossible.
 
     `is_fifo` means that the queue is FIFO.
@@ -67,7 +67,7 @@ def narrow(drains: Iterable[Drain], empties: list[Operation], *, in_order: bool)
         for item in drain.items:
             assert item.dequeue is not None, "it was drained"
             if latest is not None and latest.enqueue.call > item.enqueue.call:
-                if in_order and end_of(item.enqueue) < latest.enqueue.call:
+                if is_fifo and end_of(item.enqueue) < latest.enqueue.call:
                     involved = item.enqueue, latest.enqueue, latest.dequeue, item.dequeue
                     return Conflict("out of order", tuple(each for each in involved if each is not None))
             else:
@@ -76,21 +76,21 @@ def narrow(drains: Iterable[Drain], empties: list[Operation], *, in_order: bool)
         if latest is not None and drain.empty is not None:
             empty = empties[drain.empty]
             empties[drain.empty] = replace(empty, call=max(empty.call, latest.enqueue.call))
-        if in_order:
-            _come_in_turn(drain.items)
+        if is_fifo:
+            _order_enqueues(drain.items)
     return None
 
 
-def _come_in_turn(items: Sequence[Item]) -> None:
+def _order_enqueues(items: Sequence[Item]) -> None:
     call, end = 0, inf
     for item in items:
         call = max(call, item.enqueue.call)
         item.enqueue = replace(item.enqueue, call=call)
     for item in reversed(items):
-        end = _returned_by(item, end)
+        end = _cap_enqueue_return(item, end)
 
 
-def settle(drains: Iterable[Drain], gaps: Sequence[float]) -> None:
+def align_with_periods(drains: Iterable[Drain], gaps: Sequence[float]) -> None:
     """Narrow enqueues so that no value falls into a later period than the rest of its drain, or than the drain's end.
 
     `gaps` has the gap chosen for each empty response.
@@ -99,12 +99,12 @@ def settle(drains: Iterable[Drain], gaps: Sequence[float]) -> None:
     for drain in drains:
         end = inf if drain.empty is None else gaps[drain.empty]
         for item in reversed(drain.items):
-            _returned_by(item, end)
-            border = bisect_left(borders, item.came)
+            _cap_enqueue_return(item, end)
+            border = bisect_left(borders, item.enqueued_by)
             end = min(end, borders[border]) if border < len(borders) else end
 
 
-def _returned_by(item: Item, end: float) -> float:
+def _cap_enqueue_return(item: Item, end: float) -> float:
     """Cap the return of the item's enqueue at `end`, and return the resulting position."""
     if end < end_of(item.enqueue):
         item.enqueue = replace(item.enqueue, return_=int(end))

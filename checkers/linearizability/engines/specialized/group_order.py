@@ -56,19 +56,19 @@ class Block(Struct, frozen=True):
         return cls(ordered, min(first, min(map(end_of, ordered))), max(map(call_of, ordered)))
 
     @property
-    def corners(self) -> tuple[Operation, ...]:
+    def endpoints(self) -> tuple[Operation, ...]:
         """The operation that returned first, and the one that was called last."""
         return min(self.operations, key=end_of), max(self.operations, key=call_of)
 
 
-class Exclusion(Struct, frozen=True):
+class BlockConflict(Struct, frozen=True):
     """Two blocks that must occupy the same instant."""
 
     one: Block
     other: Block
 
 
-def arrange(blocks: Iterable[Block]) -> tuple[Operation, ...] | Exclusion:
+def arrange(blocks: Iterable[Block]) -> tuple[Operation, ...] | BlockConflict:
     """Concatenate the blocks into a linearization, or return two blocks that conflict.
 
     Two forward blocks conflict if they overlap, and a backward block conflicts with a forward one that contains it. See
@@ -86,7 +86,7 @@ def arrange(blocks: Iterable[Block]) -> tuple[Operation, ...] | Exclusion:
                 forward = block
             order += block.operations
         elif block.first < block.last or block.first < forward.last:
-            return Exclusion(forward, block)
+            return BlockConflict(forward, block)
         else:
             deferred.append(block)
     return (*order, *(operation for backward in deferred for operation in backward.operations))

@@ -58,7 +58,7 @@ Monitor: TypeAlias = Callable[[Part], list[Operation] | Part]
 
 def stack(part: Part) -> list[Operation] | Part:
     timeline = _Timeline(part)
-    if violation := timeline.place_empties():
+    if violation := timeline.linearize_empties():
         return violation
     lives, coverage = timeline.lives, timeline.coverage
     # During a value's own critical interval, an instant is free for its peeks if only one interval covers it.
@@ -90,21 +90,21 @@ def stack(part: Part) -> list[Operation] | Part:
         del unmet[number]
         life = lives[number]
         if life.stays_until <= life.pushed_by:  # All of its operations overlap, so they can be adjacent anywhere.
-            timeline.place(life, life.stays_until, [life.stays_until] * len(life.peeks), life.stays_until)
+            timeline.linearize_on_top(life, life.stays_until, [life.stays_until] * len(life.peeks), life.stays_until)
             continue
         candidates += coverage.remove(life.critical)
         candidates += peek_coverage.remove(life.critical) if peek_coverage else ()
-        timeline.place(life, coverage.free.rfind(1, 0, life.pushed_by + 1), *timeline.free_moments(life))
+        timeline.linearize_on_top(life, coverage.free.rfind(1, 0, life.pushed_by + 1), *timeline.free_instants(life))
     return _deadlock({lives[number]: windows[-1] for number, windows in unmet.items()}) if unmet else timeline.order()
 
 
 def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first: bool) -> list[Operation] | Part:
     """The monitor for priority queues. Values of equal priority do not block each other."""
     timeline = _Timeline(part)
-    if violation := timeline.place_empties():
+    if violation := timeline.linearize_empties():
         return violation
 
-    def priority_of(life: _Life) -> Any:
+    def priority_of(life: _Lifetime) -> Any:
         return priority(life.element.push.input)
 
     lives = sorted(timeline.lives, key=priority_of, reverse=least_first)
@@ -118,26 +118,26 @@ def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first:
             for first, last in life.windows[1:]:
                 if timeline.coverage.free.find(1, first, last + 1) < 0:
                     return _part([life, *_Blockers(lives[removed:]).of((first, last))])
-            peeks, pop = timeline.free_moments(life)
-            timeline.place(life, min(life.pushed_by, pop, *peeks), peeks, pop)
+            peeks, pop = timeline.free_instants(life)
+            timeline.linearize_on_top(life, min(life.pushed_by, pop, *peeks), peeks, pop)
     return timeline.order()
 
 
 def queue(part: Part) -> list[Operation] | Part:
     timeline = _Timeline(part)
-    if violation := timeline.place_empties():
+    if violation := timeline.linearize_empties():
         return violation
     remaining = set(timeline.lives)
     seen_by = {life: min(last for _, last in life.windows[1:]) for life in timeline.lives}
     by_call = sorted(timeline.lives, key=lambda life: -life.pushed_from)
     by_arrival = sorted(timeline.lives, key=lambda life: -life.pushed_by)
     by_front_deadline = sorted(timeline.lives, key=lambda life: -seen_by[life])
-    arrived: list[tuple[int, int, _Life]] = []
+    arrived: list[tuple[int, int, _Lifetime]] = []
     order = []
 
-    def most_urgent(lives: list[_Life]) -> list[_Life]:
+    def most_urgent(lives: list[_Lifetime]) -> list[_Lifetime]:
         """Return up to two remaining values from the end of the list, discarding removed values on the way."""
-        urgent: list[_Life] = []
+        urgent: list[_Lifetime] = []
         while lives and len(urgent) < 2:
             urgent += remaining & {lives.pop()}
         lives += reversed(urgent)
@@ -158,7 +158,7 @@ def queue(part: Part) -> list[Operation] | Part:
         else:
             return _part(dict.fromkeys((arriving, front, *second)))
         remaining.remove(order[-1])
-    timeline.place_in_line(order)
+    timeline.linearize_fifo(order)
     return timeline.order()
 
 
@@ -166,7 +166,7 @@ _Window: TypeAlias = tuple[int, int]
 """The first and the last instant at which an operation can take effect."""
 
 
-class _Life(Struct, eq=False, gc=False):
+class _Lifetime(Struct, eq=False, gc=False):
     """The lifetime of one value, in instants. A value that is never popped stays until the end.
 
     Its push takes effect between `pushed_from` and `pushed_by`, and its pop between `stays_until` and `popped_by`.
@@ -197,52 +197,52 @@ class _Timeline:
     def __init__(self, part: Part) -> None:
         operations = part.operations
         calls = sorted(operation.call for operation in operations)
-        self._limits: list[int] = []  # for each instant, the first return in it
+        self._first_returns: list[int] = []  # for each instant, the first return in it
         called = 0
         for position in sorted(operation.return_ for operation in operations if operation.return_ is not None):
             if called < len(calls) and calls[called] <= position:
-                self._limits.append(position)
+                self._first_returns.append(position)
                 called = bisect_left(calls, position + 1, called)
-        self.end = len(self._limits)
+        self.end = len(self._first_returns)
         self.lives = [*map(self._life, part.elements)]
         self.coverage = Coverage(self.end + 1, (life.critical for life in self.lives))
         self._empties = part.empties
-        self._placed: list[tuple[int, int, Operation]] = []  # (instant, rank within it, operation)
+        self._points: list[tuple[int, int, Operation]] = []  # (instant, rank within it, operation)
 
     def window(self, operation: Operation) -> _Window:
-        first = bisect_left(self._limits, operation.call)
+        first = bisect_left(self._first_returns, operation.call)
         if operation.return_ is None:
             return first, self.end
-        return first, bisect_left(self._limits, operation.return_ + 1, first) - 1
+        return first, bisect_left(self._first_returns, operation.return_ + 1, first) - 1
 
-    def place_empties(self) -> Part | None:
+    def linearize_empties(self) -> Part | None:
         """Place the empty responses, or return the first that has no free instant, with the values that block it."""
         for empty in self._empties:
             first, last = self.window(empty)
             instant = self.coverage.free.find(1, first, last + 1)
             if instant < 0:
                 return _part(_Blockers(self.lives).of((first, last)), empty)
-            self._placed.append((instant, 0, empty))
+            self._points.append((instant, 0, empty))
         return None
 
-    def free_moments(self, life: _Life) -> tuple[list[int], int]:
+    def free_instants(self, life: _Lifetime) -> tuple[list[int], int]:
         """Return the latest free instant for each peek, and the earliest one for the pop."""
         pop = self.coverage.free.find(1, life.stays_until)
         return [self.coverage.free.rfind(1, 0, min(last, pop) + 1) for _, last in life.peeks], pop
 
-    def place(self, life: _Life, push: int, peeks: Sequence[int], pop: int) -> None:
+    def linearize_on_top(self, life: _Lifetime, push: int, peeks: Sequence[int], pop: int) -> None:
         """Place a value above all earlier ones. Within an instant, values leave from the top, then others arrive."""
-        height = len(self._placed) + 1
+        height = len(self._points) + 1
         for operation, instant in zip(life.element.operations, (push, *peeks, pop), strict=False):
             if instant == pop:
                 turn = -height
             else:
                 turn = height if instant == push else 0
-            self._placed.append((instant, turn, operation))
+            self._points.append((instant, turn, operation))
 
-    def place_in_line(self, lives: Sequence[_Life]) -> None:
+    def linearize_fifo(self, lives: Sequence[_Lifetime]) -> None:
         """Place a queue's values as early as possible, each in the first possible period between empty responses."""
-        empty = sorted({instant for instant, _, _ in self._placed})
+        empty = sorted({instant for instant, _, _ in self._points})
         periods = {life: bisect_left(empty, life.stays_until) for life in lives}
         push = pop = 0
         for life in sorted(lives, key=periods.__getitem__):
@@ -251,35 +251,37 @@ class _Timeline:
             peeks = [max(push, pop, first) for first, _ in life.peeks]
             pop = max(push, pop, life.stays_until)
             for operation, instant in zip(life.element.operations, (push, *peeks, pop), strict=False):
-                self._placed.append((instant, 1 if instant == start else -1, operation))
+                self._points.append((instant, 1 if instant == start else -1, operation))
 
     def order(self) -> list[Operation]:
         """Return the linearization. Only timed-out pops can be in the final instant, and they are omitted."""
-        self._placed.sort(key=itemgetter(1))
-        self._placed.sort(key=itemgetter(0))
-        return [operation for instant, _, operation in self._placed if instant < self.end]
+        self._points.sort(key=itemgetter(1))
+        self._points.sort(key=itemgetter(0))
+        return [operation for instant, _, operation in self._points if instant < self.end]
 
-    def _life(self, element: Element) -> _Life:
+    def _life(self, element: Element) -> _Lifetime:
         pushed_from, pushed_by = self.window(element.push)
         stays_until, popped_by = (self.end, self.end) if element.pop is None else self.window(element.pop)
         peeks = []
         for first, last in map(self.window, element.peeks):
             peeks.append((max(first, pushed_from), min(last, popped_by)))
             pushed_by, stays_until = min(pushed_by, last), max(stays_until, first)
-        return _Life(element, pushed_from, min(pushed_by, popped_by), max(stays_until, pushed_from), popped_by, peeks)
+        return _Lifetime(
+            element, pushed_from, min(pushed_by, popped_by), max(stays_until, pushed_from), popped_by, peeks
+        )
 
 
 class _Blockers:
     """Finds the fewest values whose critical intervals cover a window."""
 
-    def __init__(self, lives: Iterable[_Life]) -> None:
-        def longest_two(best: list[_Life], life: _Life) -> list[_Life]:
+    def __init__(self, lives: Iterable[_Lifetime]) -> None:
+        def longest_two(best: list[_Lifetime], life: _Lifetime) -> list[_Lifetime]:
             return sorted((*best, life), key=lambda each: -each.stays_until)[:2]
 
         self._lives = sorted(lives, key=lambda each: each.pushed_by)
-        self._longest = [*accumulate(self._lives, longest_two, initial=list[_Life]())]
+        self._longest = [*accumulate(self._lives, longest_two, initial=list[_Lifetime]())]
 
-    def of(self, window: _Window, owner: _Life | None = None) -> Iterator[_Life]:
+    def of(self, window: _Window, owner: _Lifetime | None = None) -> Iterator[_Lifetime]:
         instant, last = window
         while instant <= last:
             pushed = bisect_left(self._lives, instant, key=lambda each: each.pushed_by)
@@ -289,9 +291,9 @@ class _Blockers:
             instant = blocker.stays_until
 
 
-def _deadlock(blocked: dict[_Life, _Window]) -> Part:
+def _deadlock(blocked: dict[_Lifetime, _Window]) -> Part:
     """Return values that block each other from the stack's bottom: the first value and its transitive blockers."""
-    blockers, reached = _Blockers(blocked), dict[_Life, None]()
+    blockers, reached = _Blockers(blocked), dict[_Lifetime, None]()
     work = [next(iter(blocked))]
     while work:
         if (life := work.pop()) not in reached:
@@ -300,5 +302,5 @@ def _deadlock(blocked: dict[_Life, _Window]) -> Part:
     return _part(reached)
 
 
-def _part(lives: Iterable[_Life], *empties: Operation) -> Part:
+def _part(lives: Iterable[_Lifetime], *empties: Operation) -> Part:
     return Part([life.element for life in lives], empties)

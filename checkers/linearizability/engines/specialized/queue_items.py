@@ -16,7 +16,7 @@ from splitbrain.histories.operation import Operation
 
 from .group_order import end_of
 
-LATE = 2.0**60
+AFTER_ALL_EVENTS = 2.0**60
 """The return position of a pending dequeue that took effect. It is after all events, but finite."""
 
 
@@ -27,19 +27,19 @@ class Item(Struct):
     dequeue: Operation | None = None
 
     @property
-    def came(self) -> float:
+    def enqueued_by(self) -> float:
         """The position by which the value was certainly enqueued."""
-        return min(end_of(self.enqueue), self.left)
+        return min(end_of(self.enqueue), self.dequeued_by)
 
     @property
-    def leaves(self) -> float:
+    def dequeued_from(self) -> float:
         """The earliest position at which the value can be dequeued."""
         return inf if self.dequeue is None else self.dequeue.call
 
     @property
-    def left(self) -> float:
+    def dequeued_by(self) -> float:
         """The position by which the value was certainly dequeued."""
-        return inf if self.dequeue is None else min(LATE, end_of(self.dequeue))
+        return inf if self.dequeue is None else min(AFTER_ALL_EVENTS, end_of(self.dequeue))
 
 
 class Occupied:
@@ -48,7 +48,9 @@ class Occupied:
     def __init__(self, items: Iterable[Item]) -> None:
         self._starts: list[float] = []
         self._ends: list[float] = []
-        for start, end in sorted((item.came, item.leaves) for item in items if item.came < item.leaves):
+        for start, end in sorted(
+            (item.enqueued_by, item.dequeued_from) for item in items if item.enqueued_by < item.dequeued_from
+        ):
             if self._ends and start <= self._ends[-1]:
                 self._ends[-1] = max(self._ends[-1], end)
             else:
@@ -65,8 +67,8 @@ class Occupied:
         return self._ends[bisect_right(self._ends, low) : bisect_right(self._ends, high)]
 
 
-def assign(
-    items: Iterable[Item], pending: Sequence[Operation], empties: Sequence[Operation], *, in_order: bool = True
+def assign_pending_dequeues(
+    items: Iterable[Item], pending: Sequence[Operation], empties: Sequence[Operation], *, is_fifo: bool = True
 ) -> None:
     """Assign pending dequeues to values that no client received, but that must have left the queue.
 
@@ -76,25 +78,29 @@ def assign(
     """
     calls = sorted(operation.call for operation in pending)
     received = [item for item in items if item.dequeue is not None]
-    unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.came)[: len(calls) + 1]
-    overtaken = sorted((item.enqueue.call, item.left) for item in received) if in_order else []
+    unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.enqueued_by)[
+        : len(calls) + 1
+    ]
+    overtaken = sorted((item.enqueue.call, item.dequeued_by) for item in received) if is_fifo else []
     enqueued = [call for call, _ in overtaken]
     earliest_dequeue = [*accumulate((left for _, left in reversed(overtaken)), min, initial=inf)][::-1]
-    deadlines = [earliest_dequeue[bisect_right(enqueued, item.came)] for item in unreceived]
+    deadlines = [earliest_dequeue[bisect_right(enqueued, item.enqueued_by)] for item in unreceived]
     occupied = Occupied(received)
     chosen = [
-        gap for gap in (_gap(empty, occupied, unreceived, deadlines, calls) for empty in empties) if gap is not None
+        gap
+        for gap in (_first_feasible_gap(empty, occupied, unreceived, deadlines, calls) for empty in empties)
+        if gap is not None
     ]
     for gap in sorted(chosen, reverse=True):
         for i, item in enumerate(unreceived):
-            if item.came <= gap:
+            if item.enqueued_by <= gap:
                 deadlines[i] = min(deadlines[i], gap)
     by_deadline = sorted((i for i in range(len(unreceived)) if deadlines[i] < inf), key=deadlines.__getitem__)
     for i, dequeue in zip(by_deadline, sorted(pending, key=lambda operation: operation.call), strict=False):
         unreceived[i].dequeue = dequeue
 
 
-def _gap(
+def _first_feasible_gap(
     empty: Operation, occupied: Occupied, unreceived: Sequence[Item], deadlines: Sequence[float], calls: Sequence[int]
 ) -> float | None:
     """Return the first feasible gap for an empty response, or None. `calls` are the calls of the pending dequeues."""
@@ -103,9 +109,9 @@ def _gap(
     for gap in sorted({empty.call, *occupied.ends(empty.call, end), *inside}):
         if gap < end and occupied.first_free(gap) == gap:
             due = sorted(
-                min(deadline, gap) if item.came <= gap else deadline
+                min(deadline, gap) if item.enqueued_by <= gap else deadline
                 for item, deadline in zip(unreceived, deadlines, strict=True)
-                if deadline < inf or item.came <= gap
+                if deadline < inf or item.enqueued_by <= gap
             )
             if len(due) <= len(calls) and all(call <= limit for call, limit in zip(calls, due, strict=False)):
                 return gap

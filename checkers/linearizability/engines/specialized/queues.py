@@ -19,9 +19,9 @@ from splitbrain.histories.operation import Operation
 from ....models.model import Model
 from ....models.values import canonical
 from ..engine import Conflict, InapplicableError, Solution, specialist
-from .drain_order import drains, narrow, plain, settle
+from .drain_order import align_with_periods, drains, initial_and_turns, narrow
 from .group_order import end_of
-from .queue_items import Item, Occupied, assign
+from .queue_items import Item, Occupied, assign_pending_dequeues
 
 
 @specialist
@@ -30,20 +30,20 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 
     Raise InapplicableError if a value is enqueued twice, or if the queue is not initially empty.
     """
-    placement = placed(model, operations, in_order=True)
+    placement = pair_operations(model, operations, is_fifo=True)
     return placement if isinstance(placement, Conflict) else _order(*placement)
 
 
-Placed: TypeAlias = tuple[Sequence[Item], Sequence[Operation], Sequence[float]]
+Pairing: TypeAlias = tuple[Sequence[Item], Sequence[Operation], Sequence[float]]
 """The items, the empty responses, and the gap chosen for each empty response."""
 
 
-def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> Placed | Conflict:
+def pair_operations(model: Model, operations: Sequence[Operation], *, is_fifo: bool) -> Pairing | Conflict:
     """Pair enqueues with dequeues and choose a gap for each empty response, or return a conflict.
 
     `is_fifo` means that the queue is FIFO. Raise InapplicableError as `decide` does.
     """
-    initial, turns = plain(model)
+    initial, turns = initial_and_turns(model)
     if initial != ():
         raise InapplicableError("the queue is not initially empty")
     contents = contents_of(operations)
@@ -53,17 +53,17 @@ def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> 
     if any(operation.index in turns for operation in contents.pending):
         raise InapplicableError("the values that a drain took are unknown")
     drained = drains(turns, items, empties)
-    conflict = narrow(drained, empties, in_order=in_order)
+    conflict = narrow(drained, empties, is_fifo=is_fifo)
     if contents.pending and conflict is None:
-        assign(items, contents.pending, empties, in_order=in_order)
-    if in_order and conflict is None:
-        conflict = _overtaking(items)
+        assign_pending_dequeues(items, contents.pending, empties, is_fifo=is_fifo)
+    if is_fifo and conflict is None:
+        conflict = _fifo_violation(items)
     if conflict is None:
         occupied = Occupied(items)
         gaps = [occupied.first_free(empty.call) for empty in empties]
         wrong = next((empty for empty, gap in zip(empties, gaps, strict=True) if gap >= end_of(empty)), None)
         if wrong is None:
-            settle(drained, gaps)
+            align_with_periods(drained, gaps)
             return items, empties, gaps
         conflict = false_empty(items, wrong)
     recorded = {operation.index: operation for operation in operations}
@@ -111,16 +111,16 @@ def contents_of(operations: Sequence[Operation]) -> Contents | Conflict:
     return contents
 
 
-def _overtaking(items: Sequence[Item]) -> Conflict | None:
+def _fifo_violation(items: Sequence[Item]) -> Conflict | None:
     """Find a FIFO violation: a value that was still in the queue when a later value had been dequeued."""
-    waiting = sorted(items, key=lambda item: item.came, reverse=True)
+    waiting = sorted(items, key=lambda item: item.enqueued_by, reverse=True)
     last: Item | None = None
     for item in sorted(items, key=lambda item: item.enqueue.call):
-        while waiting and waiting[-1].came < item.enqueue.call:
+        while waiting and waiting[-1].enqueued_by < item.enqueue.call:
             earlier = waiting.pop()
-            if last is None or earlier.leaves > last.leaves:
+            if last is None or earlier.dequeued_from > last.dequeued_from:
                 last = earlier
-        if last is not None and item.dequeue is not None and item.left < last.leaves:
+        if last is not None and item.dequeue is not None and item.dequeued_by < last.dequeued_from:
             involved = last.enqueue, item.enqueue, item.dequeue
             if last.dequeue is None:
                 return Conflict("lost element", involved)
@@ -134,13 +134,13 @@ def false_empty(items: Sequence[Item], empty: Operation) -> Conflict:
     name = "found empty, yet was not"
     gap: float = empty.call
     while gap < end_of(empty):
-        cover = max((item for item in items if item.came <= gap), key=lambda item: item.leaves)
+        cover = max((item for item in items if item.enqueued_by <= gap), key=lambda item: item.dequeued_from)
         involved.append(cover.enqueue)
         if cover.dequeue is None:
             name = "lost element"
         else:
             involved.append(cover.dequeue)
-        gap = cover.leaves
+        gap = cover.dequeued_from
     return Conflict(name, tuple(involved))
 
 
@@ -149,8 +149,8 @@ def _order(items: Sequence[Item], empties: Sequence[Operation], gaps: Sequence[f
     borders = sorted({*gaps})
     points: list[tuple[float, int, int, int, Operation]] = []
     enqueued_at = dequeued_at = -inf
-    for rank, item in enumerate(_queued(items, borders)):
-        period = bisect_left(borders, item.came)
+    for rank, item in enumerate(_in_queue_order(items, borders)):
+        period = bisect_left(borders, item.enqueued_by)
         enqueued_at = max(enqueued_at, item.enqueue.call, borders[period - 1] if period else -inf)
         points.append((enqueued_at, period, 0, rank, item.enqueue))
         if item.dequeue is not None:
@@ -161,7 +161,7 @@ def _order(items: Sequence[Item], empties: Sequence[Operation], gaps: Sequence[f
     return tuple(point[-1] for point in sorted(points, key=lambda point: point[:-1]))
 
 
-def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
+def _in_queue_order(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
     """Yield the items in queue order.
 
     An item is ready if no remaining item must be enqueued or dequeued before it. The ready item with the earliest
@@ -169,10 +169,10 @@ def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
     items, which `_fifo_violation` has ruled out.
     """
     indices = range(len(items))
-    enqueued_by = [item.came for item in items]
-    dequeued_by = [item.left for item in items]
+    enqueued_by = [item.enqueued_by for item in items]
+    dequeued_by = [item.dequeued_by for item in items]
     enqueue_blocked = sorted(indices, key=lambda i: items[i].enqueue.call, reverse=True)
-    dequeue_blocked = sorted(indices, key=lambda i: items[i].leaves, reverse=True)
+    dequeue_blocked = sorted(indices, key=lambda i: items[i].dequeued_from, reverse=True)
     by_enqueue, by_dequeue = (sorted(indices, key=key.__getitem__, reverse=True) for key in (enqueued_by, dequeued_by))
     votes, taken = bytearray(len(items)), bytearray(len(items))
     ready: list[tuple[int, int]] = []
@@ -190,7 +190,7 @@ def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
             by_dequeue.pop()
         while enqueue_blocked and items[enqueue_blocked[-1]].enqueue.call <= enqueued_by[by_enqueue[-1]]:
             vote(enqueue_blocked.pop())
-        while dequeue_blocked and items[dequeue_blocked[-1]].leaves <= dequeued_by[by_dequeue[-1]]:
+        while dequeue_blocked and items[dequeue_blocked[-1]].dequeued_from <= dequeued_by[by_dequeue[-1]]:
             vote(dequeue_blocked.pop())
         _, i = heappop(ready)
         taken[i] = 1

@@ -16,14 +16,14 @@ from ....models.model import Model
 from ....models.values import canonical
 from ..engine import EngineResult, InapplicableError, Problem, result_of_order
 from ..meter import LimitReachedError, Limits, Meter, StopReason
-from .drain_order import plain
+from .drain_order import initial_and_turns
 from .group_order import end_of
 from .used_operations import Used
 
 ANYTHING: Final = object()
 """The value of a pending dequeue, which matches any enqueue."""
 
-OF_A_PLACE: Final = 600
+STATE_BYTES: Final = 600
 """Approximate bytes per search state."""
 
 
@@ -38,7 +38,7 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     Raise InapplicableError if the queue is not initially empty, has peeks or nil values, or if a dequeue returned with
     an unknown value. Raise LimitReachedError at a limit.
     """
-    initial, turns = plain(model)
+    initial, turns = initial_and_turns(model)
     if initial != ():
         raise InapplicableError("the queue is not initially empty")
     if any(operation.f == "peek" for operation in operations):
@@ -51,14 +51,17 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
         raise InapplicableError("a dequeue took an unknown value")
     pairing = _Search(
         _Side(enqueues),
-        _Side([(each, _got(each)) for each in dequeues if each.outcome != "ok" or each.output is not None], turns),
+        _Side(
+            [(each, _dequeued_value(each)) for each in dequeues if each.outcome != "ok" or each.output is not None],
+            turns,
+        ),
         sorted((dequeue for dequeue in dequeues if dequeue.outcome == "ok" and dequeue.output is None), key=end_of),
         limits,
     )
     return pairing.order(), len(pairing.seen)
 
 
-def _got(dequeue: Operation) -> Hashable:
+def _dequeued_value(dequeue: Operation) -> Hashable:
     return canonical(dequeue.output) if dequeue.outcome == "ok" else ANYTHING
 
 
@@ -74,29 +77,29 @@ class _Side:
         self.values = [value for _, value in pairs]
         self.calls = [each.call for each in self.operations]
         self.ends = [*map(end_of, self.operations)]
-        self._next: dict[Used, tuple[list[int], float]] = {}
+        self._candidates_cache: dict[Used, tuple[list[int], float]] = {}
         self._turns = turns or {}
         drains: dict[int, list[tuple[int, int]]] = {}
         for i, operation in enumerate(self.operations):
             if (turn := self._turns.get(operation.index)) is not None:
-                drains.setdefault(turn.drain, []).append((turn.place, i))
-        self._in_turn = {drain: [i for _, i in sorted(members)] for drain, members in drains.items()}
+                drains.setdefault(turn.drain, []).append((turn.rank, i))
+        self._drain_members = {drain: [i for _, i in sorted(members)] for drain, members in drains.items()}
 
     def is_next(self, operation: Operation, used: Used) -> bool:
         """Return whether all earlier operations of the same drain are used."""
         turn = self._turns.get(operation.index)
         if turn is None:
             return True
-        members = self._in_turn.get(turn.drain, ())
-        return all(i in used for i in members if self._turns[self.operations[i].index].place < turn.place)
+        members = self._drain_members.get(turn.drain, ())
+        return all(i in used for i in members if self._turns[self.operations[i].index].rank < turn.rank)
 
-    def next(self, used: Used) -> tuple[list[int], float]:
+    def candidates(self, used: Used) -> tuple[list[int], float]:
         """Return the operations that may come next, earliest return first, and the earliest return of any unused one.
 
         Skip an operation if another with the same value was called and returned no later, because the two can be
         swapped. This does not apply to an operation of a drain.
         """
-        known = self._next.get(used)
+        known = self._candidates_cache.get(used)
         if known is not None:
             return known
         deadline = inf
@@ -113,11 +116,11 @@ class _Side:
                     candidates.append(i)
                 deadline = min(deadline, end)
         candidates = [i for i in candidates if self.calls[i] < deadline]
-        self._next[used] = sorted(candidates, key=self.ends.__getitem__), deadline
-        return self._next[used]
+        self._candidates_cache[used] = sorted(candidates, key=self.ends.__getitem__), deadline
+        return self._candidates_cache[used]
 
 
-class _Place(NamedTuple):
+class _State(NamedTuple):
     """A search state. `empties` counts the used empty responses.
 
     Equally many enqueues and dequeues are used. The next ones cannot take effect before `enqueued_at` and
@@ -127,11 +130,11 @@ class _Place(NamedTuple):
     enqueues: Used
     dequeues: Used
     empties: int
-    came: int
-    left: int
+    enqueued_at: int
+    dequeued_at: int
 
 
-_Done = tuple[tuple[int, Operation], ...]
+_Points = tuple[tuple[int, Operation], ...]
 """Operations in order, with the positions at which they take effect."""
 
 
@@ -142,16 +145,16 @@ class _Search:
         self._enqueues = enqueues
         self._dequeues = dequeues
         self._empties = empties
-        self._most = limits.configurations
+        self._max_states = limits.configurations
         self._meter = Meter(limits)
-        self._meter.watch(lambda: OF_A_PLACE * len(self.seen))
-        self.seen: set[_Place] = set()
+        self._meter.track_memory(lambda: STATE_BYTES * len(self.seen))
+        self.seen: set[_State] = set()
 
     def order(self) -> tuple[Operation, ...] | None:
         """Return a linearization without unneeded pending operations, or None if there is none."""
-        start = _Place(Used(0, 0), Used(0, 0), 0, -1, -1)
-        path: list[_Done] = [()]
-        stack = [self._moves(start)]
+        start = _State(Used(0, 0), Used(0, 0), 0, -1, -1)
+        path: list[_Points] = [()]
+        stack = [self._successors(start)]
         while stack:
             if (move := next(stack[-1], None)) is None:
                 stack.pop()
@@ -163,18 +166,18 @@ class _Search:
                 return tuple(operation for _, operation in sorted(whole, key=lambda each: each[0]))
             if state not in self.seen:
                 self._meter.tick()
-                if len(self.seen) == self._most:
+                if len(self.seen) == self._max_states:
                     raise LimitReachedError(StopReason.CONFIGURATIONS)
                 self.seen.add(state)
                 path.append(done)
-                stack.append(self._moves(state))
+                stack.append(self._successors(state))
         return None
 
-    def _moves(self, state: _Place) -> Iterator[tuple[_Place | None, _Done]]:
+    def _successors(self, state: _State) -> Iterator[tuple[_State | None, _Points]]:
         """Yield each successor state with the operations that it linearizes. A state of None means success."""
         producer, consumer = self._enqueues, self._dequeues
-        enqueues, enqueue_deadline = producer.next(state.enqueues)
-        dequeues, dequeue_deadline = consumer.next(state.dequeues)
+        enqueues, enqueue_deadline = producer.candidates(state.enqueues)
+        dequeues, dequeue_deadline = consumer.candidates(state.dequeues)
         for empties, since, empty_points in self._gaps(state, enqueue_deadline):
             if empties == len(self._empties):
                 if dequeue_deadline == inf:
@@ -186,34 +189,34 @@ class _Search:
                 value = producer.values[enqueue]
                 enqueued_at = max(since, producer.calls[enqueue])
                 for dequeue in dequeues:
-                    dequeued_at = max(state.left, enqueued_at, consumer.calls[dequeue])
+                    dequeued_at = max(state.dequeued_at, enqueued_at, consumer.calls[dequeue])
                     if (
                         consumer.values[dequeue] in (value, ANYTHING)
                         and enqueued_at < enqueue_deadline
                         and dequeued_at < until
                     ):
-                        used = state.enqueues.and_(enqueue), state.dequeues.and_(dequeue)
+                        used = state.enqueues.with_index(enqueue), state.dequeues.with_index(dequeue)
                         pair = (enqueued_at, producer.operations[enqueue]), (dequeued_at, consumer.operations[dequeue])
-                        yield _Place(*used, empties, enqueued_at, dequeued_at), (*empty_points, *pair)
+                        yield _State(*used, empties, enqueued_at, dequeued_at), (*empty_points, *pair)
 
-    def _gaps(self, state: _Place, enqueue_deadline: float) -> Iterator[tuple[int, int, _Done]]:
+    def _gaps(self, state: _State, enqueue_deadline: float) -> Iterator[tuple[int, int, _Points]]:
         """Yield each choice of empty responses before the next pair: (total used, earliest enqueue, their points).
 
         They are used in return order, because taking the one with the earlier return first never hurts.
         """
-        yield state.empties, state.came, ()
-        enqueued_at = state.came
+        yield state.empties, state.enqueued_at, ()
+        enqueued_at = state.enqueued_at
         points = list[tuple[int, Operation]]()
         for number in range(state.empties, len(self._empties)):
             empty = self._empties[number]
-            point = max(empty.call, state.left)
+            point = max(empty.call, state.dequeued_at)
             if not point < min(end_of(empty), enqueue_deadline) or not self._dequeues.is_next(empty, state.dequeues):
                 return
             enqueued_at = max(enqueued_at, point)
             points.append((point, empty))
             yield number + 1, enqueued_at, tuple(points)
 
-    def _rest(self, used: Used, enqueued_at: int) -> _Done:
+    def _rest(self, used: Used, enqueued_at: int) -> _Points:
         """Linearize the remaining completed enqueues, whose values are never dequeued."""
         side = self._enqueues
         unused = [i for i in range(used.first, len(side.calls)) if i not in used]

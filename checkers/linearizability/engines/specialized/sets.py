@@ -25,10 +25,14 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     Raise InapplicableError if an element is added twice, or if the set is not initially empty.
     """
     solution = _decide(model, operations)
-    return replace(solution, elements=_shown(solution, operations)) if isinstance(solution, Conflict) else solution
+    return (
+        replace(solution, elements=_affected_elements(solution, operations))
+        if isinstance(solution, Conflict)
+        else solution
+    )
 
 
-def _shown(conflict: Conflict, operations: Sequence[Operation]) -> tuple[Value, ...]:
+def _affected_elements(conflict: Conflict, operations: Sequence[Operation]) -> tuple[Value, ...]:
     """Return the elements that the conflict adds, and examples of unexpected or differing elements in its reads."""
     added = {canonical(operation.input) for operation in operations if operation.f == "add"}
     selected = {canonical(each.input): each.input for each in conflict.operations if each.f == "add"}
@@ -94,7 +98,7 @@ def _elements(output: tuple[Value, ...]) -> frozenset[Hashable]:
     return frozenset(output) if {*map(type, output)} <= {int, str} else elements_of(output)
 
 
-def _of(read: Operation) -> frozenset[Hashable]:
+def _elements_read(read: Operation) -> frozenset[Hashable]:
     assert isinstance(read.output, tuple)
     return _elements(read.output)
 
@@ -108,17 +112,19 @@ def _disagreement(
     """Classify the conflict between two reads of which neither contains the other."""
     if other.precedes(one):
         one, other = other, one
-    missing = _of(one) - _of(other)
-    with_unknown_elements = [read for read in (one, other) if not _of(read) <= adds.keys()]
+    missing = _elements_read(one) - _elements_read(other)
+    with_unknown_elements = [read for read in (one, other) if not _elements_read(read) <= adds.keys()]
     if with_unknown_elements:
         return Conflict("element nobody added", (with_unknown_elements[0],))
     added = min((adds[element] for element in missing), key=lambda add: add.call)
     if not one.precedes(other) and not added.precedes(other):
         return Conflict("reads disagree", (one, other))
-    return Conflict(_missing(reads, added, other), (added, one, other))
+    return Conflict(_missing_element_anomaly(reads, added, other), (added, one, other))
 
 
-def _missing(reads: Mapping[frozenset[Hashable], Sequence[Operation]], add: Operation, read: Operation) -> str:
+def _missing_element_anomaly(
+    reads: Mapping[frozenset[Hashable], Sequence[Operation]], add: Operation, read: Operation
+) -> str:
     """Name the anomaly of a read that lacks the added element, depending on whether a later read contains it."""
     element = canonical(add.input)
     seen = any(element in elements for elements, readers in reads.items() if readers[-1].call > read.call)
@@ -134,11 +140,13 @@ def _disorder(
     """Classify the conflict in which `late` returned before the call of `early`, which must be linearized first."""
     if early.f == "read":
         if late.f == "add":
-            return Conflict(_missing(reads, late, early), (late, early))
-        added = min((adds[element] for element in _of(late) - _of(early)), key=lambda add: add.call)
-        return Conflict(_missing(reads, added, early), (added, late, early))
+            return Conflict(_missing_element_anomaly(reads, late, early), (late, early))
+        added = min(
+            (adds[element] for element in _elements_read(late) - _elements_read(early)), key=lambda add: add.call
+        )
+        return Conflict(_missing_element_anomaly(reads, added, early), (added, late, early))
     if late.f == "read":
         return Conflict("read before its add", (late, early))
     element = canonical(early.input)
     between = next(readers[0] for elements, readers in reads.items() if element in elements)
-    return Conflict(_missing(reads, late, between), (late, early, between))
+    return Conflict(_missing_element_anomaly(reads, late, between), (late, early, between))

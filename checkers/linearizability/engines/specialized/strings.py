@@ -18,9 +18,9 @@ from ....models.key_values import text
 from ....models.model import Model
 from ....models.stale_or_lost import UNDECIDED
 from ..engine import Conflict, InapplicableError, Solution, specialist
-from .group_order import Block, Exclusion, arrange, by_call, first_disorder
+from .group_order import Block, BlockConflict, arrange, by_call, first_disorder
 
-Cut = Callable[[str], list[str] | None]
+Splitter = Callable[[str], list[str] | None]
 """Splits a string into written texts, or returns None if that is impossible."""
 
 
@@ -41,10 +41,10 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
             if written in writers:
                 raise InapplicableError("a string is written twice")
             writers[written] = operation
-    split, first_text = cutter(writers)
+    split, first_text = splitters(writers)
     finders: dict[str, list[Operation]] = {}
     for operation in operations:
-        if operation.return_ is not None and (operation.f == "get" or _answers(operation)):
+        if operation.return_ is not None and (operation.f == "get" or _is_append_with_result(operation)):
             if not isinstance(operation.output, str):
                 return Conflict("value nobody wrote", (operation,))
             finders.setdefault(operation.output, []).append(operation)
@@ -54,14 +54,14 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
         if head is None:
             return Conflict("value nobody wrote", (finders[output][0],))
         by_put.setdefault(head if head and writers[head].f == "put" else "", []).append(output)
-    return _arranged(writers, finders, by_put, split)
+    return _linearize(writers, finders, by_put, split)
 
 
-def _answers(operation: Operation) -> bool:
+def _is_append_with_result(operation: Operation) -> bool:
     return operation.f == "append" and operation.output is not None
 
 
-def cutter(texts: Mapping[str, Operation]) -> tuple[Cut, Callable[[str], str | None]]:
+def splitters(texts: Mapping[str, Operation]) -> tuple[Splitter, Callable[[str], str | None]]:
     """Return a function that splits a string into texts, and one that returns only its first text.
 
     Raise InapplicableError unless the texts are prefix-free or suffix-free.
@@ -104,11 +104,11 @@ def cutter(texts: Mapping[str, Operation]) -> tuple[Cut, Callable[[str], str | N
     raise InapplicableError("a result can be split into written strings in more than one way")
 
 
-def _arranged(
+def _linearize(
     writers: Mapping[str, Operation],
     finders: Mapping[str, Sequence[Operation]],
     by_put: Mapping[str, Sequence[str]],
-    cut: Cut,
+    cut: Splitter,
 ) -> Solution:
     """Return a linearization or a conflict. `by_put` groups the returned strings by their leading put."""
     unseen = dict(writers)
@@ -137,7 +137,7 @@ def _arranged(
         blocks.append(Block.of(everything) if begin else Block.of(everything, first=-1))
     blocks += (Block.of((writer,)) for writer in unseen.values() if writer.return_ is not None)
     arranged = arrange(blocks)
-    return _exclusion(arranged) if isinstance(arranged, Exclusion) else arranged
+    return _exclusion(arranged) if isinstance(arranged, BlockConflict) else arranged
 
 
 def _wrong_parts(
@@ -168,7 +168,7 @@ def _layers(
     return layers
 
 
-def _fork(string: str, longest: str, finders: Mapping[str, Sequence[Operation]], cut: Cut) -> Conflict:
+def _fork(string: str, longest: str, finders: Mapping[str, Sequence[Operation]], cut: Splitter) -> Conflict:
     """Classify the conflict of a result that is not a prefix of the longest result with the same put."""
     parts = cut(string)
     if parts is None:
@@ -190,8 +190,8 @@ def _disorder(late: Operation, early: Operation, finder: Operation) -> Conflict:
     return Conflict("appends out of order", (late, early, finder))
 
 
-def _exclusion(exclusion: Exclusion) -> Conflict:
+def _exclusion(exclusion: BlockConflict) -> Conflict:
     """Build a conflict from the first and the bounding operations of two overlapping blocks."""
     one, other = exclusion.one, exclusion.other
-    involved = (one.operations[0], *one.corners, other.operations[0], *other.corners)
+    involved = (one.operations[0], *one.endpoints, other.operations[0], *other.endpoints)
     return Conflict(UNDECIDED, tuple({operation.index: operation for operation in involved}.values()))

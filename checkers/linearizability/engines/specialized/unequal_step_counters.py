@@ -24,13 +24,13 @@ from .counters import reads_and_steps, windows_of
 from .group_order import by_call, call_of, end_of, first_disorder
 from .used_operations import Used
 
-AT_FIRST: Final = 500
+FIRST_RESTART_STATES: Final = 500
 """Number of states before the first restart. It grows by 50% with each restart."""
 
-OF_A_SET: Final = 200
+STATE_BYTES: Final = 200
 """Approximate bytes per search state."""
 
-WIDE: Final = 10_000
+MAX_SUBSET_SUM: Final = 10_000
 """The subset-sum test is skipped if a gap's remaining sum is larger than this."""
 
 
@@ -74,23 +74,23 @@ class _Search:
         self._calls = [*map(call_of, steps)]
         self._ends = [*map(end_of, steps)]
         self._windows = windows_of(steps, self._reads)
-        self._most = inf if limits.configurations is None else limits.configurations
+        self._max_states = inf if limits.configurations is None else limits.configurations
         self._meter = Meter(limits)
         self._seen: set[Used] = set()
-        self._meter.watch(lambda: OF_A_SET * len(self._seen))
-        self._looked_at = 0
+        self._meter.track_memory(lambda: STATE_BYTES * len(self._seen))
+        self._visited = 0
         self._random = Random(1)
         self._urgency: list[float] = []
 
     def order(self) -> tuple[tuple[Operation, ...] | None, int]:
         """Return a linearization without unneeded pending steps, or None, and the number of states visited."""
-        restart_after = AT_FIRST
+        restart_after = FIRST_RESTART_STATES
         while True:
             self._shuffle()
             self._seen.clear()
             path = self._path(restart_after)
             if path is not None:
-                return self._whole(path) if path else None, self._looked_at
+                return self._linearization(path) if path else None, self._visited
             restart_after += restart_after // 2
 
     def _shuffle(self) -> None:
@@ -108,10 +108,10 @@ class _Search:
 
     def _path(self, limit: int) -> list[int] | None:
         """Return the steps in order, followed by -1. Return [] if no order exists, or None after `limit` states."""
-        begun = self._looked_at
+        begun = self._visited
         used, total = Used(0, 0), 0
         path: list[int] = []
-        stack = [(used, total, self._next(used, total))]
+        stack = [(used, total, self._next_steps(used, total))]
         while stack:
             used, total, following = stack[-1]
             if following is None:
@@ -122,22 +122,22 @@ class _Search:
                     path.pop()
                 continue
             step = following.pop()
-            used = used.and_(step)
+            used = used.with_index(step)
             if used in self._seen:
                 continue
             self._meter.tick()
-            if self._looked_at >= self._most:
+            if self._visited >= self._max_states:
                 raise LimitReachedError(StopReason.CONFIGURATIONS)
-            if self._looked_at - begun >= limit:
+            if self._visited - begun >= limit:
                 return None
-            self._looked_at += 1
+            self._visited += 1
             self._seen.add(used)
             path.append(step)
             total += self._sizes[step]
-            stack.append((used, total, self._next(used, total)))
+            stack.append((used, total, self._next_steps(used, total)))
         return []
 
-    def _next(self, used: Used, total: int) -> list[int] | None:
+    def _next_steps(self, used: Used, total: int) -> list[int] | None:
         """Return the possible next steps, the most promising last, or None if all reads are satisfied."""
         gap = bisect_right(self._sums, total)
         at_end = gap == len(self._sums)
@@ -159,7 +159,7 @@ class _Search:
             for step in candidates
             if self._calls[step] < deadline and self._windows[step][0] <= gap and self._sizes[step] <= room
         ]
-        if room <= WIDE and not self._adds_up(used, gap, room):
+        if room <= MAX_SUBSET_SUM and not self._adds_up(used, gap, room):
             return []
         # Equal steps can be swapped, so try only the one that was both called and returned first.
         first: list[int] = []
@@ -180,7 +180,7 @@ class _Search:
                 sums |= sums << self._sizes[step]
         return bool(sums >> room & 1)
 
-    def _whole(self, path: list[int]) -> tuple[Operation, ...]:
+    def _linearization(self, path: list[int]) -> tuple[Operation, ...]:
         """Interleave the path's steps with the reads, and append the completed steps that no read observed."""
         order: list[Operation] = []
         total = read = 0

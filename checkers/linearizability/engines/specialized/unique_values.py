@@ -21,13 +21,13 @@ from . import monitors
 from .group_order import by_call
 from .monitors import Element, Monitor, Part
 
-SMALL: Final = 30
+MAX_MINIMIZED_VALUES: Final = 30
 """A violation with at most this many values is minimized, which takes quadratic time."""
 
 BYTES_PER_DEADLINE: Final = 200
 
 _PUSHES, _POPS = ("push", "enqueue"), ("pop", "dequeue")
-_IN_QUEUES: Final = {"element nobody pushed": "element nobody enqueued", "popped twice": "dequeued twice"}
+_QUEUE_ANOMALIES: Final = {"element nobody pushed": "element nobody enqueued", "popped twice": "dequeued twice"}
 
 
 def stacks(problem: Problem, limits: Limits) -> EngineResult:
@@ -48,7 +48,7 @@ def peeked_queues(problem: Problem, limits: Limits) -> EngineResult:
     result = _decide(monitors.queue, problem, limits)
     if (conflict := result.conflict) is None:
         return result
-    return replace(result, conflict=replace(conflict, anomaly=_IN_QUEUES.get(conflict.anomaly, conflict.anomaly)))
+    return replace(result, conflict=replace(conflict, anomaly=_QUEUE_ANOMALIES.get(conflict.anomaly, conflict.anomaly)))
 
 
 def _decide(monitor: Monitor, problem: Problem, limits: Limits) -> EngineResult:
@@ -113,7 +113,7 @@ class _Search:
         waiting: list[tuple[_Deadlines, Part]] = [({}, Part(()))]
         seen: set[Hashable] = set()
         meter = Meter(limits)
-        meter.watch(lambda: len(seen) * len(self._timeouts) * BYTES_PER_DEADLINE)
+        meter.track_memory(lambda: len(seen) * len(self._timeouts) * BYTES_PER_DEADLINE)
         while waiting:
             deadlines, violation = waiting.pop()
             if not self._fails(violation, deadlines):
@@ -127,7 +127,7 @@ class _Search:
                 if (key := frozenset(tighter.items())) not in seen:
                     seen.add(key)
                     waiting.append((tighter, violation))
-            meter.look()
+            meter.check_limits()
             if limits.configurations is not None and self._work > limits.configurations:
                 raise LimitReachedError(StopReason.CONFIGURATIONS)
         return EngineResult(Validity.INVALID, work=self._work)
@@ -146,7 +146,7 @@ class _Search:
     def _minimized(self, violation: Part, deadlines: _Deadlines) -> Part:
         """Return the values that the violation needs, without their assigned pops."""
         elements = [replace(item, pop=None) if item.push.index in deadlines else item for item in violation.elements]
-        if len(elements) <= SMALL:
+        if len(elements) <= MAX_MINIMIZED_VALUES:
             for element in elements:
                 others = [other for other in elements if other is not element]
                 if self._fails(Part(others, violation.empties), deadlines):

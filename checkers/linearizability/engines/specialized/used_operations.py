@@ -9,10 +9,10 @@ class Used(NamedTuple):
     first: int
     others: int
 
-    def and_(self, place: int) -> "Used":
+    def with_index(self, index: int) -> "Used":
         """Return the set with one more index."""
         first = self.first
-        others = self.others | 1 << (place - self.first)
+        others = self.others | 1 << (index - self.first)
         while others & 1:
             first, others = first + 1, others >> 1
         return Used(first, others)

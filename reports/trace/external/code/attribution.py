@@ -74,7 +74,9 @@ class Attribution:
             self._streams[transfer.dst, transfer.connection].append(transfer)
             if transfer not in self._messages.control:
                 self._links[transfer.src, transfer.dst].append(transfer)
-        self._ends = {key: list(accumulate(piece.size for piece in stream)) for key, stream in self._streams.items()}
+        self._end_offsets = {
+            key: list(accumulate(piece.size for piece in stream)) for key, stream in self._streams.items()
+        }
 
         self._readers: dict[Transfer, list[Activity]] = {}
         self._sends: dict[tuple[str, int, int], _Position] = {}  # By server, connection and time.
@@ -147,13 +149,13 @@ class Attribution:
         pieces = []
         for read in reads:
             key = server, read.connection
-            if read.connection and key in self._ends:
-                first = bisect_right(self._ends[key], read.offsets.start)
-                last = bisect_left(self._ends[key], read.offsets.stop)
+            if read.connection and key in self._end_offsets:
+                first = bisect_right(self._end_offsets[key], read.offsets.start)
+                last = bisect_left(self._end_offsets[key], read.offsets.stop)
                 pieces += self._streams[key][first : last + 1]
         return set(map(self._messages.last_piece, pieces)) - self._messages.control
 
-    def _count(self, server: str, reads: Sequence[Step]) -> int:
+    def _message_count(self, server: str, reads: Sequence[Step]) -> int:
         unidentified = sum(not read.connection for read in reads)
         return unidentified + sum(map(self._messages.count, self._messages_of(server, reads)))
 
@@ -165,15 +167,15 @@ class Attribution:
         activities = self._readers[message]
         reads = [read for activity in activities for read in activity.reads]
         readers = {read.task for read in reads if message in self._messages_of(server, [read])}
-        other_readers = {read.task for read in reads if self._count(server, [read])} - readers
+        other_readers = {read.task for read in reads if self._message_count(server, [read])} - readers
         steps = []
         for activity in activities:
             after_read = activity.steps[activity.steps.index(activity.reads[0]) :]
             steps += [step for step in (*after_read, *activity.continued) if step.task not in other_readers]
         if all(step.task in readers for step in steps if step.lines):
             own_reads = [read for read in reads if read.task in readers]
-            return Executed(activities[-1], _lines(steps), self._count(server, own_reads))
-        return Executed(activities[-1], _lines(steps), self._count(server, reads), "all threads after the read")
+            return Executed(activities[-1], _lines(steps), self._message_count(server, own_reads))
+        return Executed(activities[-1], _lines(steps), self._message_count(server, reads), "all threads after the read")
 
     def _before_send(self, message: Transfer) -> Executed | None:
         send = self._send_of(message)
@@ -190,7 +192,7 @@ class Attribution:
             reads = [read for read in reads if read.task == task] or reads
         lines = _lines((*activity.handlers.get(send.step, ()), *steps))
         scope = "all threads before the send" if has_other_tasks else ""
-        return Executed(activity, lines, self._count(activity.server, reads), scope)
+        return Executed(activity, lines, self._message_count(activity.server, reads), scope)
 
     def _of_operation(self, index: int, *, is_request: bool) -> Executed | None:
         """Return the lines for the operation's last request message or last response message."""

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from killable import CYCLES, begin, lines, require_complete, wait_for_a_moment
 
-from splitbrain.bench.runtimes.processes.throttling import tree
-from splitbrain.bench.runtimes.processes.workspace import start_of
+from splitbrain.bench.runtimes.processes.throttling import process_tree
+from splitbrain.bench.runtimes.processes.workspace import start_time_of
 
 pytestmark = pytest.mark.parametrize("seed", range(CYCLES))
 
@@ -21,25 +21,25 @@ def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_worker(seed: int) -> None:
     campaign = begin("--processes", "2")
     wait_for_a_moment(campaign, seed)
-    workers = [process.pid for process in tree(campaign.pid) if process.pid != campaign.pid]
+    workers = [process.pid for process in process_tree(campaign.pid) if process.pid != campaign.pid]
     if workers:  # else all is over
         os.kill(random.Random(seed).choice(workers), signal.SIGKILL)
     assert campaign.wait() == 1
     require_complete()
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_campaign_itself(seed: int) -> None:
     campaign = begin("--processes", "2")
     wait_for_a_moment(campaign, seed)
-    workers = [process for process in tree(campaign.pid) if process.pid != campaign.pid]
+    workers = [process for process in process_tree(campaign.pid) if process.pid != campaign.pid]
     campaign.kill()
     campaign.wait()
-    while any(start_of(worker.pid) == worker.started for worker in workers):
+    while any(start_time_of(worker.pid) == worker.started for worker in workers):
         time.sleep(0.01)  # they end by themselves, or this never does
     before = [line for line in lines() if line.endswith("\n")]
     assert begin("--processes", "2", "--resume").wait() == 1
@@ -48,7 +48,7 @@ def test_the_campaign_itself(seed: int) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small disk")
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_full_disk(seed: int) -> None:
     runs = Path("runs")
     runs.mkdir()

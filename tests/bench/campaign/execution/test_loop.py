@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-from splitbrain.bench.campaign.execution.job import Job, without_result
-from splitbrain.bench.campaign.execution.loop import until, work_off
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
+from splitbrain.bench.campaign.execution.loop import run_jobs, run_until
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.test import Test
 
@@ -21,7 +21,7 @@ class Backwards:
     def busy(self) -> bool:
         return bool(self._running)
 
-    def takes(self, job: Job) -> bool:
+    def can_start(self, job: Job) -> bool:
         return len(self._running) < 3
 
     def begin(self, job: Job) -> None:
@@ -29,24 +29,24 @@ class Backwards:
         self._running.append(job)
 
     def wait(self, seconds: float) -> Sequence[ResultRow]:
-        return [without_result(self._running.pop(), "valid", "")]
+        return [row_without_result(self._running.pop(), "valid", "")]
 
 
 def test_every_test_is_told_of_once() -> None:
     executor, rows = Backwards(), list[ResultRow]()
-    work_off(JOBS, executor, rows.append, lambda: True)
+    run_jobs(JOBS, executor, rows.append, lambda: True)
     assert executor.began == [*range(10)]
     assert sorted(row.number for row in rows) == [*range(10)]
 
 
 def test_those_that_run_are_waited_for_when_no_more_are_wanted() -> None:
     executor, rows = Backwards(), list[ResultRow]()
-    work_off(JOBS, executor, rows.append, lambda: len(rows) < 2)
+    run_jobs(JOBS, executor, rows.append, lambda: len(rows) < 2)
     assert sorted(row.number for row in rows) == executor.began == [0, 1, 2, 3]
 
 
 def test_the_first_in_order_is_found_not_the_first_that_is_over() -> None:
-    rows, found = until(JOBS, Backwards(), lambda row: row.number in (1, 2))
+    rows, found = run_until(JOBS, Backwards(), lambda row: row.number in (1, 2))
     assert ([row.number for row in rows], found) == ([0, 1], True)
-    rows, found = until(JOBS, Backwards(), lambda row: False)
+    rows, found = run_until(JOBS, Backwards(), lambda row: False)
     assert (len(rows), found) == (10, False)

@@ -11,12 +11,12 @@ import pytest
 from stored_plans import stored
 
 from splitbrain.bench.campaign.execution.job import Job
-from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Limits, Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.runtimes.processes.launch import search_path
-from splitbrain.bench.runtimes.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.throttling import process_tree
 
 
 @pytest.fixture(autouse=True)
@@ -37,34 +37,34 @@ def jobs(system: str, seeds: int, operations: int = 100) -> list[Job]:
         ("hangs", Limits(seconds=3), "timed out", "the run did not finish within 3 s"),
     ],
 )
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, grade: str, sentence: str) -> None:
     rows: list[ResultRow] = []
     with Pool(1, limits) as pool:
-        work_off(jobs(f"deadly_systems:{system}", 6, operations=5), pool, rows.append, lambda: True)
+        run_jobs(jobs(f"deadly_systems:{system}", 6, operations=5), pool, rows.append, lambda: True)
     assert sorted(row.number for row in rows) == [*range(6)]
     grades = Counter(row.grade for row in rows)
     assert grades.keys() == {"valid", grade}
     assert {row.sentence for row in rows if row.grade == grade} == {sentence}
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_test_whose_process_is_killed_runs_again() -> None:
     rows: list[ResultRow] = []
     asked = iter(range(1000))
 
     def more() -> bool:
         if next(asked) == 2:
-            (worker,) = [process for process in tree(os.getpid()) if process.pid != os.getpid()]
+            (worker,) = [process for process in process_tree(os.getpid()) if process.pid != os.getpid()]
             os.kill(worker.pid, signal.SIGKILL)
         return True
 
     with Pool(1) as pool:
-        work_off(jobs("raft", 3), pool, rows.append, more)
+        run_jobs(jobs("raft", 3), pool, rows.append, more)
     assert [(row.number, row.grade) for row in rows] == [(0, "valid"), (1, "valid"), (2, "valid")]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pytest.MonkeyPatch) -> None:
     """Their processes are still starting then."""
     monkeypatch.setattr("splitbrain.bench.campaign.execution.pool.MODULE", "late_worker")
@@ -73,7 +73,7 @@ def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pyte
         for job in jobs("raft", 2):
             pool.begin(job)
         pool.interrupt()
-        work_off((), pool, rows.append, lambda: True)
+        run_jobs((), pool, rows.append, lambda: True)
     assert [(row.grade, row.sentence) for row in rows] == [
         ("interrupted", "the run was interrupted during startup")
     ] * 2
@@ -82,10 +82,10 @@ def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pyte
 def test_tests_in_real_time_run_alone() -> None:
     simulated, local = Test(system="ping_pong", seed=1), Test(system="ping_pong", seed=1, world="local")
     with Pool(2) as pool:
-        assert pool.takes(Job(test=local))
+        assert pool.can_start(Job(test=local))
         pool.begin(Job(test=simulated))
-        assert pool.takes(Job(test=simulated))
-        assert not pool.takes(Job(test=local))
+        assert pool.can_start(Job(test=simulated))
+        assert not pool.can_start(Job(test=local))
 
 
 FORKING = """
@@ -102,7 +102,7 @@ with pool.Pool(2, forking=contextlib.nullcontext) as workers:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.skipif(sys.platform != "linux", reason="workers are forked on Linux only")
 def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
     variables = {**os.environ, "PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}
@@ -116,13 +116,13 @@ def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
     }
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_failure_stays_if_its_worker_dies_while_it_explains(monkeypatch, tmp_path) -> None:
     fatal = "import os, splitbrain.reports.html.run_page as page\npage.render = lambda *_, **__: os._exit(7)\n"
     (tmp_path / "sitecustomize.py").write_text(fatal)
     monkeypatch.syspath_prepend(tmp_path)
     job, early, rows = Job(test=stored("stale backup"), directory=str(tmp_path / "run")), [], []
     with Pool(1, early=early.append) as pool:
-        work_off([job], pool, rows.append, lambda: True)
+        run_jobs([job], pool, rows.append, lambda: True)
     assert [row.grade for row in (early[0], *rows)] == ["invalid"] * 2
     assert "the verdict stands, but the process ended with code 7" in rows[0].warnings[0]

@@ -9,13 +9,13 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.execution.store import CampaignMetadata
 from splitbrain.bench.campaign.grouping.examples import ExampleSaver
 from splitbrain.bench.campaign.grouping.explanation import Explanation
-from splitbrain.bench.campaign.grouping.failure_groups import Part, belongs_to, causes_of
+from splitbrain.bench.campaign.grouping.failure_groups import Part, belongs_to, failure_groups_of
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.page import overview
 from splitbrain.bench.campaign.tracking.campaign_run import CampaignRun
@@ -37,7 +37,7 @@ READ, FORWARD = "a.py: on_Request 3-5, read 9", "a.py: on_Request 3 7, forward 1
 
 
 def failed(cause: str, job: Job | None = None, **fields: object) -> ResultRow:
-    row = without_result(job or Job(test=Test("raft")), "invalid", "")
+    row = row_without_result(job or Job(test=Test("raft")), "invalid", "")
     return replace(row, cause=cause, found_by=(cause.partition(":")[0],), **fields)
 
 
@@ -125,30 +125,30 @@ def test_a_cause_has_the_rate_of_its_tests_and_real_time_is_not_shrunk(tmp_path:
     tally = night.tally
     tally.add(failed(STALE, plan.job(0), tested=RunCounts(episodes={"kill": 1, "pause": 2})))
     tally.add(failed(STALE_CAS, plan.job(1), tested=RunCounts(episodes={"pause": 1})))
-    tally.add(without_result(plan.job(2), "valid", ""))
+    tally.add(row_without_result(plan.job(2), "valid", ""))
     (cause,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").groups
     assert (cause.failures, cause.runs) == (2, 2)
     assert dict(cause.details)["Example"] == "Not shrunk, because a real-time run is not deterministic"
     assert dict(cause.details)["Faults in all its runs"] == "pause"
-    assert ExampleSaver(tmp_path, plan, tally, 3, 60, 1).missing() == ([], [])
+    assert ExampleSaver(tmp_path, plan, tally, 3, 60, 1).pending_jobs() == ([], [])
 
 
 def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
     plan = CampaignPlan(tests=(Job(test=Test("raft")),), seconds=120)
     tally = Tally()
-    keeping = ExampleSaver(tmp_path, plan, tally, examples=1, shrink_seconds=60, at_once=2)
-    assert keeping.reserve() == 0
+    keeping = ExampleSaver(tmp_path, plan, tally, examples=1, shrink_seconds=60, concurrency=2)
+    assert keeping.reserved_seconds() == 0
     for number, cause in enumerate((STALE, LOST, VOTED, FORGOT)):
         tally.add(failed(cause, plan.job(number), seconds=0.1))
-    assert 0 < keeping.reserve() < 60
-    first, _ = keeping.missing()
+    assert 0 < keeping.reserved_seconds() < 60
+    first, _ = keeping.pending_jobs()
     assert [keeping.with_share(job, first, 20).wall_seconds for job in first] == [10, 10, 20, 20]
     tally.add(failed(STALE_CAS, plan.job(4), seconds=30))
-    assert keeping.reserve() == 60
-    assert len(causes_of(tally, lambda _: None)) == 4
+    assert keeping.reserved_seconds() == 60
+    assert len(failure_groups_of(tally, lambda _: None)) == 4
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_each_cause_has_a_shrunk_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -176,5 +176,5 @@ def test_a_loss_stays_apart_from_stale_reads_at_the_same_crash_point(known, fail
     tally = Tally(known=known)
     for cause in (STALE, STALE_CAS, LOST):
         tally.add(failed(cause, sites=RunCoverage(blamed=("before sync log",))))
-    groups = {cause.name: cause.count for cause in causes_of(tally, lambda row: None)}
+    groups = {cause.name: cause.count for cause in failure_groups_of(tally, lambda row: None)}
     assert (groups, tally.failures) == ({"stale read": 2, "lost write": 1}, failures)

@@ -7,8 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.bench.campaign.grouping.failure_groups import causes_of
-from splitbrain.bench.campaign.grouping.inconclusive import objection_to
+from splitbrain.bench.campaign.grouping.failure_groups import failure_groups_of
+from splitbrain.bench.campaign.grouping.inconclusive import inconclusive_reason_of
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.terminal import table, totals
@@ -43,7 +43,7 @@ def test_known_patterns_match_released_and_displayed_names(grade: str, cause: st
     tally = Tally(known=[known])
     tally.add(replace(row(0, grade, cause), found_by=("linearizable", "liveness")))
     tally.add(row(1, grade, "other"))
-    assert [group.known for group in tally.groups.values()] == [True, False]
+    assert [group.known for group in tally.buckets.values()] == [True, False]
 
 
 def test_inconclusive_grades_share_a_column() -> None:
@@ -93,7 +93,7 @@ def test_what_is_new_comes_first_and_what_is_known_last() -> None:
     ]
     for each in rows:
         tally.add(each)
-    assert [group.symptom.cause for group in tally.sorted()] == ["new", "inert: …", "often", "old", "known: …"]
+    assert [group.signature.cause for group in tally.sorted()] == ["new", "inert: …", "often", "old", "known: …"]
     assert tally.failures == 5
     assert tally.count == 8
 
@@ -109,9 +109,9 @@ def test_known_failures_do_not_count_for_the_exit_code() -> None:
     tally = Tally(known=["a", "inert: *"])
     tally.add(row(0))
     tally.add(row(1, "inert", "inert: 2 faults"))
-    assert set(tally.codes) == {0}
+    assert set(tally.exit_codes) == {0}
     tally.add(row(2, "unknown", "b"))
-    assert set(tally.codes) == {0, 2}
+    assert set(tally.exit_codes) == {0, 2}
 
 
 def test_a_cause_is_still_known_by_its_former_wording() -> None:
@@ -131,8 +131,8 @@ def test_inconclusive_runs_are_grouped_by_reason_code() -> None:
     tally = Tally()
     for seed, (code, text) in enumerate([("no-write", "one"), ("no-write", "two"), ("few-successes", "one")]):
         tally.add(replace(row(seed, "vacuous", f"vacuous: {text}"), reason_code=code))
-    groups = causes_of(tally, lambda _: None)
-    assert [(each.symptom.origin.reason, each.count) for each in groups] == [("no-write", 2), ("few-successes", 1)]
+    groups = failure_groups_of(tally, lambda _: None)
+    assert [(each.signature.origin.reason, each.count) for each in groups] == [("no-write", 2), ("few-successes", 1)]
 
 
 def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_codes() -> None:
@@ -146,4 +146,4 @@ def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_c
 def test_unclear_responses_are_named_as_the_reason_for_no_verdict() -> None:
     tally = Tally()
     tally.add(replace(row(0, "unknown"), doubts=("unclear-response",)))
-    assert objection_to(tally) == "no verdict in 1 run of raft: some responses need a declaration"
+    assert inconclusive_reason_of(tally) == "no verdict in 1 run of raft: some responses need a declaration"

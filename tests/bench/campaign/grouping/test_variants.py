@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from splitbrain import Test
-from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.store import CampaignMetadata
 from splitbrain.bench.campaign.output.junit import junit
@@ -28,8 +28,8 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
     assert plan.variants == [*named, ""]
     night = CampaignRun(tmp_path, CampaignMetadata(plan=plan, provenance={}), FailureDatabase())
     tally = night.tally
-    for job in plan.left(()):
-        tally.add(without_result(job, "invalid" if job.test.bug else "valid", ""))
+    for job in plan.remaining_jobs(()):
+        tally.add(row_without_result(job, "invalid" if job.test.bug else "valid", ""))
     triage = triage_of(night)
     head, *rows = table(tally)
     assert head[3:5] == ("options", "valid")

@@ -15,15 +15,15 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, Sample, TrackedFailure
-from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_gone, missing_passes
+from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_resolved, missing_passes
 from splitbrain.bench.cli import main
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.throttle
 
 CAUSES = {
     "x": "linearizable: stale read, of get",
@@ -54,7 +54,7 @@ class Scripted:
     def __exit__(self, *_: object) -> None:
         self.busy = False
 
-    def takes(self, job: Job) -> bool:
+    def can_start(self, job: Job) -> bool:
         return not self.busy
 
     def begin(self, job: Job) -> None:
@@ -68,7 +68,7 @@ class Scripted:
             raise KeyboardInterrupt
         cause = CAUSES.get(letter, "" if letter == "." else GRADES.get(letter))
         row = replace(
-            without_result(job, GRADES.get(letter, "invalid"), ""), cause=cause, operations=job.test.operations
+            row_without_result(job, GRADES.get(letter, "invalid"), ""), cause=cause, operations=job.test.operations
         )
         if letter in CAUSES and job.directory:
             Path(job.directory).mkdir(exist_ok=True)
@@ -319,7 +319,7 @@ def remembered(failures: int, runs: int, passes: int, repeats: RerunCounts) -> T
     example = Example(cause="", name="", sentence="", test={})
     sample = Sample(test={}, failures=failures, runs=runs, passes=passes)
     return TrackedFailure(
-        system="", system_name="", examples=(example,), samples=(sample,), repeats=repeats, last_seen=""
+        system="", system_name="", examples=(example,), samples=(sample,), rerun_counts=repeats, last_seen=""
     )
 
 
@@ -341,7 +341,7 @@ def test_a_bug_that_is_still_there_is_seldom_called_gone(of_test: float, of_plan
             sum(random.random() < rate for _ in range(n)) for rate, n in ((of_test, 20), (of_plan, 8))
         )
         both = min(passes(of_test), passes(of_plan))
-        wrong += failures > 0 and is_gone(
+        wrong += failures > 0 and is_resolved(
             remembered(failures, 20, both, RerunCounts(failures=measured, runs=8, passes=both))
         )
     assert wrong / trials <= 0.05

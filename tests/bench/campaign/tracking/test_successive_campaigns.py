@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from splitbrain.bench.campaign.execution.store import read_repeats, read_rows
+from splitbrain.bench.campaign.execution.store import read_reruns, read_rows
 from splitbrain.bench.cli import main
 from splitbrain.bench.web.index import RunIndex
 from splitbrain.reports.html.templating import render_template
@@ -31,7 +31,7 @@ system = replace(graded, name="store", deploy=lambda *_: Deployment({{"s1": Stor
 RARE, SECOND = '"forgets" if luck < 0.25 else None', '"greedy"'
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_six_nights(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
@@ -61,10 +61,10 @@ def test_six_nights(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     assert night(RARE, passing, 1) == (1, "1 failure group still there")
 
     # A change that fixes nothing, and with which the example and the test happen to pass.
-    (example,) = (row for row in read_repeats(Path("runs/n-2")) if row.repeats == "example")
+    (example,) = (row for row in read_reruns(Path("runs/n-2")) if row.purpose == "example")
     draws = next(each for each in range(2, 50) if _passes(each, example.seed))
     assert night(RARE, example.seed, 1, draws) == (1, "1 failure group still there")
-    assert [row.passed for row in read_repeats(Path("runs/n-3")) if row.repeats == "example"] == [True]
+    assert [row.passed for row in read_reruns(Path("runs/n-3")) if row.purpose == "example"] == [True]
 
     assert night("None", 100, 30) == (0, "1 failure group resolved")
     assert night(SECOND, 200, 2) == (1, "1 new failure group")

@@ -13,9 +13,9 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, Test, UsageError, external, run
-from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
-from splitbrain.bench.cli.recorded_runs import recorded_here
+from splitbrain.bench.cli.recorded_runs import load_stored_test
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.failure import cause
 from splitbrain.reports.trace.storage import read_trace
@@ -28,7 +28,7 @@ def simulated(name: str, **options: Any) -> RunResult:
 
 
 @needs_tracer
-@pytest.mark.slow
+@pytest.mark.throttle
 class TestSimulated:
     def test_groups_start_in_steps_and_a_late_worker_passes(self, tmp_path: Path) -> None:
         result = simulated("steps", directory=tmp_path / "run")
@@ -134,7 +134,7 @@ def test_a_recorded_run_brings_its_python_path(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     run("splitbrain.systems.ping_pong:system", tmp_path / "run", seed=1, faults="none", operations=5)
     monkeypatch.delenv("PYTHONPATH")
-    recorded_here(tmp_path / "run")
+    load_stored_test(tmp_path / "run")
     assert os.environ["PYTHONPATH"] == sys.path[0] == str(tmp_path)
 
 
@@ -144,7 +144,7 @@ def test_an_application_seldom_gets_aimed_runs_and_stalls(tmp_path: Path) -> Non
     rare = {}
     for number in range(17):
         job = jobs.planned(Job(number=number, test=test))
-        sites = RunCoverage(tried=tuple(f"site {number}.{each}" for each in range(9) if job.blames), has_sites=True)
-        jobs.tell(msgspec.structs.replace(without_result(job, "valid", ""), sites=sites))
-        rare |= {number: job.effort.kind} if job.effort and job.blames else {}
+        sites = RunCoverage(tried=tuple(f"site {number}.{each}" for each in range(9) if job.localizes), has_sites=True)
+        jobs.on_result(msgspec.structs.replace(row_without_result(job, "valid", ""), sites=sites))
+        rare |= {number: job.effort.kind} if job.effort and job.localizes else {}
     assert rare == {6: "aimed", 8: "stall", 13: "stall", 16: "aimed"}

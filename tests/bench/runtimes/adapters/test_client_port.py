@@ -22,7 +22,7 @@ def test_a_silent_server_that_computes_is_still_starting(load, given_up, tmp_pat
         listens_elsewhere=lambda: "9001, not at 8001",
         processes=lambda: [SimpleNamespace(pid=os.getpid())],
     )
-    wrong = client_port.WrongPort(server)
+    wrong = client_port.WrongPortDetector(server)
 
     def is_given_up(second):
         monkeypatch.setattr(client_port, "_cpu_seconds", lambda pid: load * second)

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.runtimes.processes.server_processes import Processes
+from splitbrain.bench.runtimes.processes.server_processes import ServerProcesses
 from splitbrain.bench.runtimes.processes.workspace import state
 
 
 @pytest.mark.skipif(not Path("/proc").is_dir() or shutil.which("env") is None, reason="needs Linux's /proc, and env")
 def test_processes_that_do_not_bear_the_mark_are_found_by_their_session(tmp_path: Path) -> None:
-    processes = Processes(f"{tmp_path}/", tmp_path / "log")
+    processes = ServerProcesses(f"{tmp_path}/", tmp_path / "log")
     (number,) = processes.start([["env", "-i", "sh", "-c", "while :; do :; done"]], {}, tmp_path)
     try:
         processes.pause()

@@ -15,10 +15,10 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.stale_read_hint import stale_read_hint
 from splitbrain.bench.runtimes.adapters.localhost_ports import localhost_ports
 from splitbrain.bench.runtimes.adapters.server import Server
-from splitbrain.bench.search.churn.planning import walking
+from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
-from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.checkers.data_types.durability import MISSING
 from splitbrain.reports.model.violation import Violation
 from splitbrain.support.units import SECOND
@@ -34,7 +34,7 @@ def simulated(name, **options):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(
     ("name", "tried", "advice"),
     [
@@ -48,13 +48,13 @@ def test_servers_that_never_reach_each_other_are_named(name, tried, advice):
     assert advice in warning
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_servers_without_reads_are_named():
     [warning] = simulated("correct", rate=30).record.warnings
     assert "reads went to n2, n3," in warning
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", ["correct", "localhost", "localhost_ipv6"])
 def test_a_backup_that_catches_up_passes_stale_reads(name):
     result = simulated(name, workload="stale_reads", schedule=CUT)
@@ -62,18 +62,18 @@ def test_a_backup_that_catches_up_passes_stale_reads(name):
     assert result.record.effects[0].count
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("name", ["drops", "localhost_drops"])
 def test_a_backup_that_misses_writes_fails_although_clients_follow_the_primary(name):
     result = simulated(name, workload="stale_reads", schedule=CUT)
     findings = [each for verdict in result.verdicts for each in verdict.details.get("findings", ())]
     readers = {(each["anomaly"], result.history[each["operations"][-1]].node) for each in findings}
     assert (result.grade, readers) == ("invalid", {(MISSING, "c2")})
-    _, with_final_reads, _ = chosen(result)  # Shrinking begins with these tests.
+    _, with_final_reads, _ = pinned_tests(result)  # Shrinking begins with these tests.
     assert run(with_final_reads).found_by == result.found_by
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_server_that_is_paused_as_it_starts_does_not_hold_the_port_of_another():
     schedule = [
         Fault(family="kill", on="n2", at="200ms", lasts="100ms"),
@@ -85,7 +85,7 @@ def test_a_server_that_is_paused_as_it_starts_does_not_hold_the_port_of_another(
     assert not record.crashes
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_failed_warm_up_quotes_the_exception(tmp_path):
     with pytest.raises(UsageError) as raised:
         simulated("raises", clients=1, directory=tmp_path / "run")
@@ -110,7 +110,7 @@ def test_localhost_ports_need_the_simulator():
         simulated("localhost", world="local")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(("name", "servers"), [("blocks", ("n1", "n2")), ("correct", ())])
 def test_a_majority_that_serves_nobody_is_named(name, servers):
     cut = Fault(family="partition", shape="isolate", on="n3", at="500ms", lasts="6s")
@@ -125,10 +125,10 @@ def test_a_store_with_a_lone_primary_begins_with_crash_points_and_has_walks():
     assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.aim is not None
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_walk_stays_within_its_group():
     test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
-    result = run(walking(test, 4))
+    result = run(with_churn_plan(test, 4))
     isolated = [each.detail.removesuffix(" (isolate)").split(" | ") for each in result.record.effects]
     assert result.grade == "valid"
     assert len(isolated) == 4
@@ -145,7 +145,7 @@ def test_a_stale_read_suggests_the_tolerant_workload():
     assert not hint("raft", "stale read")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
     project = tmp_path / "project"
     project.mkdir()
@@ -162,22 +162,22 @@ def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
     assert addresses(tmp_path / "b") == before
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_without_roles_a_write_on_the_other_side_ends_the_first_cut():
     plan = Plan((), Outline(30 * SECOND), aim=Aim(("depose",), None, None, 0))
     [cut] = run(Test(system="lagging_store:everyone_writes", seed=1, clients=3, plan=plan)).record.effects
     assert cut.stopped - cut.started < 5 * SECOND
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_roles_are_polled_less_often_while_nothing_happens(monkeypatch):
-    looks, seen = [], Server._seen
-    monkeypatch.setattr(Server, "_seen", lambda server, call: looks.append(server.name) or seen(server, call))
+    looks, seen = [], Server._poll
+    monkeypatch.setattr(Server, "_poll", lambda server, call: looks.append(server.name) or seen(server, call))
     simulated("correct", time="30s", rate=1, clients=1)
     assert 10 < looks.count("n1") < 30  # At a steady 0.4 s there would be 75.
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("splitbrain.bench.cli.explain.repeated", None)
@@ -187,7 +187,7 @@ def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatc
     assert grades == ["invalid"]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_traffic_without_sql_does_not_load_sqlglot():
     code = "import sys, splitbrain.reports.traffic.accesses; assert 'sqlglot' not in sys.modules"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

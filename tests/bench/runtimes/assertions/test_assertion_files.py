@@ -9,9 +9,9 @@ import pytest
 
 from splitbrain.bench.runtimes.assertions import collector, files
 from splitbrain.bench.runtimes.assertions.collector import Collector
-from splitbrain.bench.runtimes.assertions.files import VARIABLE, AssertionFiles
+from splitbrain.bench.runtimes.assertions.files import OUTPUT_VARIABLE, AssertionFiles
 from splitbrain.bench.runtimes.runtime import RuntimeRecord
-from splitbrain.reports.model.assertions import Assertion, Shares
+from splitbrain.reports.model.assertions import Assertion, AssertionCoverage
 
 END = 1000
 
@@ -26,12 +26,12 @@ class Server:
         self.start()
 
     def start(self) -> None:
-        self.path = Path(self.files.new()[VARIABLE])
+        self.path = Path(self.files.assign_file()[OUTPUT_VARIABLE])
 
     def write(self, text: str, mode: str = "a") -> None:
         with self.path.open(mode) as file:
             file.write(text)
-        self.files.look(0)
+        self.files.poll(0)
 
     def end(self) -> RuntimeRecord:
         self.files.end(0)
@@ -51,9 +51,9 @@ def line(kind: str = "always", message: str = "it holds", **fields: Any) -> str:
 
 
 def doubt(record: RuntimeRecord) -> str:
-    assert record.objection is not None
-    assert record.objection[0] == "unknown"
-    return record.objection[1]
+    assert record.inconclusive_reason is not None
+    assert record.inconclusive_reason[0] == "unknown"
+    return record.inconclusive_reason[1]
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_each_kind(
     server.write(line(assert_type, **fields))
     record = server.end()
     assert record.assertions == (Assertion(kind=kind, message="it holds", met=met),)
-    assert (bool(record.findings), record.objection) == (broken, None)
+    assert (bool(record.findings), record.inconclusive_reason) == (broken, None)
 
 
 def test_a_finding_is_the_first_false_result_with_its_place_and_details(server: Server) -> None:
@@ -107,7 +107,7 @@ def test_other_lines_are_events_except_for_those_of_the_sdk_itself(server: Serve
         (0, "setup complete"),
         (5, 'elected\\x1b[2J {"term": NaN, "by": "\\ud800"}'),
     ]
-    assert record.objection is None
+    assert record.inconclusive_reason is None
 
 
 def test_a_line_may_come_in_pieces_or_share_its_end_with_another(server: Server) -> None:
@@ -115,7 +115,7 @@ def test_a_line_may_come_in_pieces_or_share_its_end_with_another(server: Server)
     for piece in text:
         server.write(piece)
     record = server.end()
-    assert ([each.monitor for each in record.findings], record.objection) == (["one", "two"], None)
+    assert ([each.monitor for each in record.findings], record.inconclusive_reason) == (["one", "two"], None)
 
 
 def test_a_line_that_a_kill_has_cut_is_no_error_and_does_not_reach_the_next_life(server: Server) -> None:
@@ -126,7 +126,7 @@ def test_a_line_that_a_kill_has_cut_is_no_error_and_does_not_reach_the_next_life
     assert server.path != first
     server.write(line(condition=False).rstrip())
     record = server.end()
-    assert (len(record.findings), record.objection) == (1, None)
+    assert (len(record.findings), record.inconclusive_reason) == (1, None)
 
 
 @pytest.mark.parametrize("size", [0, 4096])
@@ -140,7 +140,7 @@ def test_the_numbers_inf_and_nan_of_the_sdk_for_cpp_are_read(server: Server) -> 
     server.write(line(condition=False, details=0).replace("0", details))
     record = server.end()
     assert record.findings[0].sentence.endswith('{"a": Infinity, "b": [-Infinity, NaN, NaN], "an \\" inf": "nan"}')
-    assert record.objection is None
+    assert record.inconclusive_reason is None
 
 
 def test_the_placeholders_of_the_sdk_for_java_are_no_place(server: Server) -> None:
@@ -149,12 +149,12 @@ def test_the_placeholders_of_the_sdk_for_java_are_no_place(server: Server) -> No
 
 
 def test_hints_to_a_fuzzer_have_a_limit_of_their_own(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(files, "LARGEST", 1000)
-    monkeypatch.setattr(files, "MOST_GUIDANCE", 10_000)
+    monkeypatch.setattr(files, "MAX_FILE_BYTES", 1000)
+    monkeypatch.setattr(files, "MAX_GUIDANCE_BYTES", 10_000)
     hint = '{"antithesis_guidance": {"hit": true}}\n'
     server.write(hint * 200 + line(condition=False))
     record = server.end()
-    assert (len(record.findings), record.objection) == (1, None)
+    assert (len(record.findings), record.inconclusive_reason) == (1, None)
     server.start()
     server.write(hint * 300)
     assert "fuzzer guidance" in doubt(server.end())
@@ -195,13 +195,13 @@ def test_a_child_may_have_a_file_beside_that_of_its_parent(server: Server) -> No
     server.write(line(condition=True))
     Path(f"{server.path}.2").write_text(line(condition=False))
     record = server.end()
-    assert (len(record.findings), record.objection) == (1, None)
+    assert (len(record.findings), record.inconclusive_reason) == (1, None)
 
 
 def test_a_file_beyond_the_limit_is_emptied_and_keeps_the_run_from_passing(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(files, "LARGEST", 1 << 20)
+    monkeypatch.setattr(files, "MAX_FILE_BYTES", 1 << 20)
     for _ in range(3):
         server.write(line(condition=True, details="x" * 600_000))
     assert server.path.stat().st_size == 0
@@ -209,8 +209,8 @@ def test_a_file_beyond_the_limit_is_emptied_and_keeps_the_run_from_passing(
 
 
 def test_lists_are_bounded_but_each_assertion_is_judged(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(collector, "MOST_ASSERTIONS", 2)
-    monkeypatch.setattr(collector, "MOST_EVENTS", 4)
+    monkeypatch.setattr(collector, "MAX_ASSERTIONS", 2)
+    monkeypatch.setattr(collector, "MAX_EVENTS", 4)
     for number in range(9):
         server.write(line(message=f"entry {number}", condition=number < 8) + f'{{"step": {number}}}\n')
     record = server.end()
@@ -220,7 +220,7 @@ def test_lists_are_bounded_but_each_assertion_is_judged(server: Server, monkeypa
 
 
 def test_shares_count_all_runs_and_begin_with_what_none_met() -> None:
-    shares = Shares()
+    shares = AssertionCoverage()
     for run in range(4):
         seen = [
             Assertion(kind="sometimes", message="often", met=run > 0),

@@ -18,7 +18,7 @@ from traced import needs_tracer, require
 
 from splitbrain import Fault, Request, RunResult, Trigger, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.runtimes.assertions.files import VARIABLE
+from splitbrain.bench.runtimes.assertions.files import OUTPUT_VARIABLE
 from splitbrain.bench.storage.run_directory import read_record, read_servers
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import ContractError
@@ -143,7 +143,7 @@ def test_a_correct_service_passes_and_says_what_it_has_met() -> None:
 
 def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The SDK writes each result only once in a process, and all simulated servers are in this one."""
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "of the user"))
+    monkeypatch.setenv(OUTPUT_VARIABLE, str(tmp_path / "of the user"))
     first, second = restarted("forgetful"), restarted("forgetful")
     assert_only_the_assertion_shows_it(first, "numbers rise", "journal.py")
     assert first.record == second.record
@@ -151,7 +151,7 @@ def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch
     assert not met(restarted("correct", schedule=(), faults="none"))["a journal is recovered"]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_replay_in_a_new_process_reports_the_same() -> None:
     restarted("forgetful", seed=2)
     recorded = restarted("forgetful", "recorded").record
@@ -185,7 +185,7 @@ def test_a_run_can_stop_at_the_assertion() -> None:
     assert record.findings[0].time <= record.ended_at < record.findings[0].time + 50 * MILLISECOND
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--faults=kill", "--time=2s", "--clients=1", "--rate=20"]
     command(["run", "journals:correct", "--seed=1", "--seeds=2", *options])
@@ -234,14 +234,14 @@ def test_an_installed_library_with_assertions_must_be_named(tmp_path: Path, monk
     assert "the assertions in picky are not checked" in " ".join(record.warnings)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[str]) -> None:
     restarted("forgetful", "recorded")
     assert_shrinks_and_replays(capsys, "forgetful")
 
 
 @pytest.mark.servers
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.long
 @pytest.mark.usefixtures("in_go")
 @needs_tracer
@@ -263,13 +263,13 @@ def test_a_server_in_go_in_real_time(variant: str) -> None:
     assert result.found_by == (("numbers rise",) if variant == "forgetful_go" else ())
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_service_in_real_time() -> None:
     result = run("journals:forgetful", world="local", **around_a_restart("s1", *WRITES))
     assert_only_the_assertion_shows_it(result, "numbers rise", "journal.py")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("world", ["local", pytest.param("simulated", marks=needs_tracer)])
 @pytest.mark.parametrize("variant", ["correct", "forgetful"])
 def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
@@ -292,6 +292,6 @@ def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
 @pytest.mark.parametrize("planner", [2, 3])
 def test_the_runs_of_earlier_releases_keep_their_environment(planner: int) -> None:
     """Otherwise stored runs of real servers would not replay."""
-    node = shlex.join(["sh", "-c", f"echo given: ${VARIABLE}. >&2; exit 1"])
+    node = shlex.join(["sh", "-c", f"echo given: ${OUTPUT_VARIABLE}. >&2; exit 1"])
     with pytest.raises(ContractError, match=r"given: \.$" if planner == 2 else r"given: /sys/nodes/\S+jsonl"):
         run("maelstrom", binaries={"node": node}, workload="echo", world="simulated", planner=planner, seed=1)

@@ -10,16 +10,16 @@ import pytest
 from splitbrain import Fault
 from splitbrain.bench.runtimes.live_cluster.containers.delay_line import with_checksum
 from splitbrain.bench.runtimes.live_cluster.containers.relay import Relay
-from splitbrain.bench.runtimes.live_cluster.containers.rules import outnumbered
+from splitbrain.bench.runtimes.live_cluster.containers.rules import minority_nodes
 from splitbrain.nemesis.fault import Unit
-from splitbrain.nemesis.topology import Grudge, one_way, split
+from splitbrain.nemesis.topology import Grudge, directed_cut, split
 
 
 @pytest.mark.parametrize(
     ("nodes", "grudge", "alone"),
     [
         ("abc", split("a", "bc"), "a"),
-        ("abc", one_way("a", "bc"), "a"),
+        ("abc", directed_cut("a", "bc"), "a"),
         ("abc", split("a", "c"), ""),
         ("ab", split("a", "b"), "a"),
         ("abcde", split("abc", "de"), "de"),
@@ -27,7 +27,7 @@ from splitbrain.nemesis.topology import Grudge, one_way, split
 )
 def test_only_servers_without_a_majority_lose_the_other_containers(nodes: str, grudge: Grudge, alone: str) -> None:
     unit = Unit(fault=Fault(family="partition", at="1s", lasts="1s"), grudge=grudge, chosen=("a",))
-    assert outnumbered(unit, nodes) == list(alone)
+    assert minority_nodes(unit, nodes) == list(alone)
 
 
 @pytest.mark.parametrize("protocol", [socket.IPPROTO_TCP, socket.IPPROTO_UDP])
@@ -53,7 +53,7 @@ def test_a_server_that_does_not_read_holds_up_no_other_in_a_tunnel() -> None:
     def connect(server: socket.socket) -> socket.socket:
         with socket.create_server(("127.0.0.1", 0)) as entrance:
             client = socket.create_connection(entrance.getsockname())
-            near.carry(entrance.accept()[0], *server.getsockname())
+            near.forward(entrance.accept()[0], *server.getsockname())
         return client
 
     with (

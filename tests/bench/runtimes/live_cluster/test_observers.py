@@ -3,8 +3,8 @@
 import pytest
 
 from splitbrain import Invocation
-from splitbrain.bench.runtimes.live_cluster.host_load import Strain, beyond_doubt
-from splitbrain.bench.runtimes.live_cluster.observers import SILENT, SLOW, WINDOW, Observers, Symptom
+from splitbrain.bench.runtimes.live_cluster.host_load import LoadMonitor, has_symptom_beyond_load
+from splitbrain.bench.runtimes.live_cluster.observers import SILENT, SLOW, WINDOW_OPERATIONS, Observers, Symptom
 from splitbrain.histories.operation import Outcome
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.external.cluster_client import Status
@@ -21,11 +21,11 @@ class Watched:
     def symptoms(self, f: str, replica: Status | None, outcome: Outcome = "ok", milliseconds: int = 100) -> set[str]:
         """The new symptoms during a window of such operations."""
         self.now = since = self.now + 1
-        for _ in range(WINDOW):
+        for _ in range(WINDOW_OPERATIONS):
             op = Invocation(operation=0, process=0, f=f, time=self.now)
             self.now += milliseconds * MILLISECOND
-            self.observers.completed("a", op, outcome)
-            self.observers.looked("b", replica, self.now)
+            self.observers.record_completion("a", op, outcome)
+            self.observers.record_poll("b", replica, self.now)
         return set(map(str, self.observers.symptoms(since)))
 
 
@@ -58,7 +58,7 @@ def test_moments_of_slowness_are_no_symptom() -> None:
 def test_a_cluster_with_two_primaries_has_not_recovered() -> None:
     watched = Watched()
     assert watched.symptoms("read", Status("leader")) == {"b became leader"}
-    assert watched.observers.troubles(0) == ["a and b were leaders at the same time"]
+    assert watched.observers.ongoing_problems(0) == ["a and b were leaders at the same time"]
 
 
 def timeouts(text: str, *ends: float) -> list[Symptom]:
@@ -83,6 +83,6 @@ def timeouts(text: str, *ends: float) -> list[Symptom]:
 def test_a_busy_machine_explains_brief_symptoms(
     symptoms: list[Symptom], busy: list[int], stalled: list[int], counts: bool
 ) -> None:
-    strain = Strain(lambda: 0)
+    strain = LoadMonitor(lambda: 0)
     strain.busy, strain.stalled = [time * SECOND for time in busy], [time * SECOND for time in stalled]
-    assert beyond_doubt(symptoms, strain) == counts
+    assert has_symptom_beyond_load(symptoms, strain) == counts

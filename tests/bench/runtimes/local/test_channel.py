@@ -9,29 +9,34 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.runtimes.local.frames import Command, Disturb, Failed, Freeze, Said, State, Thaw
-from splitbrain.bench.runtimes.processes.networks.channel import LONGEST, Channel, ClosedError, GarbledError
+from splitbrain.bench.runtimes.local.frames import Command, Disturb, Failed, Freeze, FromServer, State, Thaw
+from splitbrain.bench.runtimes.processes.networks.channel import (
+    FRAME_LIMIT_BYTES,
+    Channel,
+    ClosedError,
+    InvalidFrameError,
+)
 from splitbrain.nemesis.fault import Fault, Trigger
 
 
 @pytest.fixture
-def ends() -> Iterator[tuple[socket.socket, Channel[Said]]]:
+def ends() -> Iterator[tuple[socket.socket, Channel[FromServer]]]:
     one, other = socket.socketpair()
-    channel: Channel[Said] = Channel(other, Said)
+    channel: Channel[FromServer] = Channel(other, FromServer)
     yield one, channel
     one.close()
     channel.close()
 
 
-def test_frames_arrive_whole_and_in_order(ends: tuple[socket.socket, Channel[Said]]) -> None:
+def test_frames_arrive_whole_and_in_order(ends: tuple[socket.socket, Channel[FromServer]]) -> None:
     bench, server = ends[1], Channel[Command](ends[0], Command)
     fault = Fault(unit=3, family="messages.loss", at=Trigger(moment="role", type="leader"), lasts=5, rate=0.1)
     bench.send(Thaw())
     bench.send(Freeze(memory=True))
     assert server.receive() == Thaw()
-    assert server.waits(), "the second was read together with the first, and nobody else will see that it is there"
+    assert server.poll(), "the second was read together with the first, and nobody else will see that it is there"
     assert server.receive() == Freeze(memory=True)
-    assert not server.waits()
+    assert not server.poll()
     bench.send(Disturb("s1", "s2", fault))
     assert server.receive() == Disturb("s1", "s2", fault)
     state = State("leader", {3: 7}, b"\x00\xff")
@@ -39,12 +44,12 @@ def test_frames_arrive_whole_and_in_order(ends: tuple[socket.socket, Channel[Sai
     assert bench.receive() == state
 
 
-def test_the_end_is_seen_after_what_was_sent_before(ends: tuple[socket.socket, Channel[Said]]) -> None:
+def test_the_end_is_seen_after_what_was_sent_before(ends: tuple[socket.socket, Channel[FromServer]]) -> None:
     bench, server = ends[1], Channel[Command](ends[0], Command)
     server.send(Failed("why"))
     server.close()
     assert bench.receive() == Failed("why")
-    assert bench.waits()
+    assert bench.poll()
     with pytest.raises(ClosedError):
         bench.receive()
     with pytest.raises(ClosedError):
@@ -62,23 +67,23 @@ class Bomb:
 
 
 def test_a_pickle_is_no_frame_and_nothing_comes_of_it(
-    ends: tuple[socket.socket, Channel[Said]], tmp_path: Path
+    ends: tuple[socket.socket, Channel[FromServer]], tmp_path: Path
 ) -> None:
     data = pickle.dumps(("state", "", {}, Bomb(tmp_path / "made")))
     ends[0].sendall(struct.pack(">I", len(data)) + data)
-    with pytest.raises(GarbledError):
+    with pytest.raises(InvalidFrameError):
         ends[1].receive()
     assert not (tmp_path / "made").exists()
 
 
 @pytest.mark.parametrize("data", [b'{"type":"Thaw"}', b'{"type":"Port","port":"1"}', b"\xff", b"[" * 100_000, b""])
-def test_what_no_server_says_is_refused(ends: tuple[socket.socket, Channel[Said]], data: bytes) -> None:
+def test_what_no_server_says_is_refused(ends: tuple[socket.socket, Channel[FromServer]], data: bytes) -> None:
     ends[0].sendall(struct.pack(">I", len(data)) + data)
-    with pytest.raises(GarbledError):
+    with pytest.raises(InvalidFrameError):
         ends[1].receive()
 
 
-def test_a_frame_that_is_too_long_is_not_waited_for(ends: tuple[socket.socket, Channel[Said]]) -> None:
-    ends[0].sendall(struct.pack(">I", LONGEST))
-    with pytest.raises(GarbledError, match="a frame of 268,435,456 bytes"):
+def test_a_frame_that_is_too_long_is_not_waited_for(ends: tuple[socket.socket, Channel[FromServer]]) -> None:
+    ends[0].sendall(struct.pack(">I", FRAME_LIMIT_BYTES))
+    with pytest.raises(InvalidFrameError, match="a frame of 268,435,456 bytes"):
         ends[1].receive()

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.runtimes.processes.workspace import RECORD, Removed, Workspace, clean, start_of
+from splitbrain.bench.runtimes.processes.workspace import PROCESS_LIST_FILE, Removed, Workspace, clean, start_time_of
 from splitbrain.systems import temporary
 
 SLEEPER = [sys.executable, "-c", "import sys; sys.stdin.read()"]
@@ -34,7 +34,7 @@ def left_behind(root: Path, *processes: tuple[int, int]) -> Path:
     workspace = root / "1-gone"
     workspace.mkdir()
     lines = "".join(f"{pid} {started}\n" for pid, started in ((os.getpid(), 1), *processes))
-    (workspace / RECORD).write_text(lines)
+    (workspace / PROCESS_LIST_FILE).write_text(lines)
     return workspace
 
 
@@ -47,7 +47,7 @@ def test_a_workspace_of_a_bench_that_lives_is_left_alone() -> None:
 
 
 def test_processes_of_a_bench_that_is_gone_are_ended(root: Path, sleeper: subprocess.Popen[bytes]) -> None:
-    started = start_of(sleeper.pid)
+    started = start_time_of(sleeper.pid)
     assert started is not None
     workspace = left_behind(root, (sleeper.pid, started))
     assert clean() == Removed(1, 1)
@@ -72,7 +72,7 @@ def test_a_bench_that_did_not_come_to_write_anything_down_is_known_by_the_name(r
 
 def test_a_record_that_was_not_written_to_its_end_counts_as_far_as_it_goes(root: Path) -> None:
     workspace = left_behind(root)
-    with (workspace / RECORD).open("a") as record:
+    with (workspace / PROCESS_LIST_FILE).open("a") as record:
         record.write("123")
     assert clean() == Removed(1, 0)
 
@@ -91,7 +91,7 @@ def test_what_a_simulation_had_on_disk_is_removed_once_it_is_gone(root: Path) ->
 def test_a_bench_that_cannot_be_seen_is_known_by_its_lock(root: Path) -> None:
     """So it looks from another pid namespace: no process has the number in the name or in the record."""
     workspace = Workspace()
-    (workspace.path / RECORD).write_text(f"{2**22 + 1} 1\n")
+    (workspace.path / PROCESS_LIST_FILE).write_text(f"{2**22 + 1} 1\n")
     unseen = workspace.path.rename(root / f"{2**22 + 1}-unseen")
     (root / "notes.txt").write_text("of somebody else")
     assert clean() == Removed(0, 0)
@@ -99,7 +99,7 @@ def test_a_bench_that_cannot_be_seen_is_known_by_its_lock(root: Path) -> None:
     workspace.close()
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_clean_in_another_pid_namespace_leaves_live_runs_alone(root: Path) -> None:
     elsewhere = ["unshare", "--user", "--map-current-user", "--pid", "--fork", "--mount-proc"]
     if subprocess.run([*elsewhere, "true"], capture_output=True).returncode:

@@ -24,7 +24,7 @@ def carry_out(steps: list[tuple[str, ...] | None], disk: Disk) -> None:
             getattr(disk, step[0])(*step[1:])
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @given(STEPS)
 def test_what_is_read_back_is_what_was_written(steps: list[tuple[str, ...] | None]) -> None:
     in_memory = Disk()
@@ -33,7 +33,7 @@ def test_what_is_read_back_is_what_was_written(steps: list[tuple[str, ...] | Non
         path = Path(directory) / "disk"
         in_file = FileDisk(path)
         carry_out(steps, in_file)
-        in_file.write()
+        in_file.flush()
         in_file.close()
         found = read(path)
         assert (found.visible, found.unsynced) == (in_memory.visible, in_memory.unsynced)
@@ -50,7 +50,7 @@ def test_a_write_that_was_cut_short_is_none(tmp_path: Path) -> None:
     disk.put("a", 1)
     disk.finish(disk.mark())
     disk.put("b", 2)
-    disk.write()
+    disk.flush()
     disk.close()
     path.write_bytes(path.read_bytes()[:-1])
     assert read(path).visible == {"a": 1}

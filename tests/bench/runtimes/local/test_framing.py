@@ -11,8 +11,8 @@ import msgspec
 import pytest
 
 from splitbrain.bench.runtimes.processes.networks.framing import (
-    LONGEST,
     LOOPBACK,
+    MESSAGE_LIMIT_BYTES,
     Incoming,
     Outgoing,
     new_socket,
@@ -33,7 +33,7 @@ class Listener:
     async def hears_only(self, expected: tuple[str, bytes]) -> None:
         """Nothing was heard before this message, which s1 sends now."""
         way = Outgoing(asyncio.get_running_loop(), "s1", "s2", new_socket, SECRET)
-        way.goes_to(self.place)
+        way.set_address(self.place)
         way.send(expected[1])
         assert await asyncio.wait_for(self.heard.get(), 20) == expected
         way.close()
@@ -91,7 +91,7 @@ def run(test: Callable[[], Awaitable[None]]) -> None:
         lambda challenge: framed(msgspec.msgpack.encode(("s1", "s2", b""))) + framed(b"forged"),
         lambda challenge: framed(b"") + framed(b"forged"),
         lambda challenge: struct.pack(">I", 1 << 16),
-        lambda challenge: hello(challenge) + struct.pack(">I", LONGEST),
+        lambda challenge: hello(challenge) + struct.pack(">I", MESSAGE_LIMIT_BYTES),
     ],
     ids=[
         "another secret",
@@ -140,14 +140,14 @@ def test_a_hello_cannot_be_used_for_other_names() -> None:
 
 
 def test_who_brings_no_challenge_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.runtimes.processes.networks.framing.CHALLENGED", 0.05)
+    monkeypatch.setattr("splitbrain.bench.runtimes.processes.networks.framing.CHALLENGE_TIMEOUT_SECONDS", 0.05)
 
     async def test() -> None:
         loop = asyncio.get_running_loop()
         with socket.create_server((LOOPBACK, 0)) as silent:
             silent.setblocking(False)
             way = Outgoing(loop, "s1", "s2", new_socket, SECRET)
-            way.goes_to(silent.getsockname())
+            way.set_address(silent.getsockname())
             way.send(b"late")
             mute, _ = await loop.sock_accept(silent)
             end, _ = await asyncio.wait_for(loop.sock_accept(silent), 20)

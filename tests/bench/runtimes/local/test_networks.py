@@ -22,15 +22,15 @@ from splitbrain.bench.runtimes.processes.networks import network
 from splitbrain.bench.runtimes.processes.networks.network import (
     KINDS,
     SWITCHED,
-    WAYS,
+    UNSHARE_PREFIXES,
     Namespaces,
     Network,
     best,
     missing,
     network_of,
 )
-from splitbrain.bench.runtimes.processes.workspace import start_of
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.bench.runtimes.processes.workspace import start_time_of
+from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems import temporary
@@ -71,7 +71,7 @@ def arrives(end: socket.socket, seconds: float = PATIENCE) -> bool:
     return bool(select.select([end], [], [], seconds)[0])
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_cut_connection_stalls_and_goes_on_when_it_is_mended(
     pair: tuple[Network, socket.socket, socket.socket],
 ) -> None:
@@ -79,7 +79,7 @@ def test_a_cut_connection_stalls_and_goes_on_when_it_is_mended(
     made.cut("a", "b", 7)
     one.send(b"late")
     assert not arrives(other, 0.1)
-    made.mend("a", "b", 7)
+    made.restore("a", "b", 7)
     assert arrives(other)
     assert other.recv(10) == b"late"
     counts = made.take_counts()
@@ -107,7 +107,7 @@ def test_a_rejecting_partition_fails_old_and_new_connections(
         with pytest.raises(ConnectionError):
             refused.connect(place) or refused.recv(1)  # A proxy has to accept the connection first.
         assert not arrives(listener, 0)
-        made.mend("a", "b", 7)
+        made.restore("a", "b", 7)
         accepted.connect(place)
         assert arrives(listener)
     assert made.take_counts() == {7: 2}
@@ -122,19 +122,19 @@ def test_a_cut_in_one_direction_lets_the_other_through(pair: tuple[Network, sock
     assert not arrives(other, 0.1)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_what_two_units_cut_is_cut_until_both_have_ended(pair: tuple[Network, socket.socket, socket.socket]) -> None:
     made, one, other = pair
     made.cut("a", "b", 0)
     made.cut("a", "b", 1)
-    made.mend("a", "b", 0)
+    made.restore("a", "b", 0)
     one.send(b"x")
     assert not arrives(other, 0.1)
-    made.mend("a", "b", 1)
+    made.restore("a", "b", 1)
     assert arrives(other)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_share_of_the_packets_is_lost_and_the_rest_arrives(
     pair: tuple[Network, socket.socket, socket.socket],
 ) -> None:
@@ -145,10 +145,10 @@ def test_a_share_of_the_packets_is_lost_and_the_rest_arrives(
         one.sendall(b"x")
         assert other.recv(1) == b"x"
         lost = made.take_counts().get(2, 0)
-    made.mend("a", "b", 2)
+    made.restore("a", "b", 2)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_little_bandwidth_slows_a_connection_down(pair: tuple[Network, socket.socket, socket.socket]) -> None:
     made, one, other = pair
     made.disturb("a", "b", Fault(unit=2, family="packets.bandwidth", at=0, lasts=1, bandwidth=50_000))
@@ -175,7 +175,7 @@ def test_a_proxy_resets_connections_and_follows_a_node_to_its_next_port() -> Non
                 for end in (one, other):
                     with pytest.raises(ConnectionResetError):
                         end.recv(10)
-                made.mend("a", "b", 9)
+                made.restore("a", "b", 9)
                 assert made.take_counts() == {9: 1}
     made.close()
 
@@ -188,7 +188,7 @@ def test_the_best_network_is_found_by_trying(monkeypatch: pytest.MonkeyPatch) ->
 
 
 @needs_namespaces
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_packets_are_lost_late_and_captured(tmp_path: Path) -> None:
     made = Namespaces(["a", "b"], lambda _: None, capture=tmp_path / "network.pcap")
     with made.new_socket("a") as one, made.new_socket("b") as listening:
@@ -212,7 +212,7 @@ def test_packets_are_lost_late_and_captured(tmp_path: Path) -> None:
     assert b"late but whole" in (tmp_path / "network.pcap").read_bytes()
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @needs_namespaces
 def test_a_packet_resets_its_connection() -> None:
     made = Namespaces(["a", "b"], lambda _: None)
@@ -228,7 +228,7 @@ def test_a_packet_resets_its_connection() -> None:
             one.sendall(b"lost")
             with pytest.raises(ConnectionResetError):
                 other.recv(10)
-            made.mend("a", "b", 9)
+            made.restore("a", "b", 9)
             one.sendall(b"is anybody there?")
             with pytest.raises(ConnectionResetError):
                 one.recv(10)
@@ -242,17 +242,22 @@ def test_a_capture_that_cannot_be_written_is_an_error(tmp_path: Path) -> None:
         Namespaces(["a", "b"], lambda _: None, capture=tmp_path / "nowhere" / "network.pcap")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @needs_namespaces
 @pytest.mark.parametrize(
     ("name", "way"),
-    [("namespaces", WAYS[0]), ("namespaces", WAYS[1]), ("nftables", WAYS[1]), ("proxies", ())],
+    [
+        ("namespaces", UNSHARE_PREFIXES[0]),
+        ("namespaces", UNSHARE_PREFIXES[1]),
+        ("nftables", UNSHARE_PREFIXES[1]),
+        ("proxies", ()),
+    ],
     ids=["namespaces, as root", "namespaces, as anybody", "nftables, as anybody", "proxies"],
 )
 def test_a_network_leaves_nothing_behind(
     root: Path, monkeypatch: pytest.MonkeyPatch, name: str, way: Sequence[str]
 ) -> None:
-    monkeypatch.setattr(network, "WAYS", (way,))
+    monkeypatch.setattr(network, "UNSHARE_PREFIXES", (way,))
     if reason := missing(name):
         pytest.skip(reason)
     test = example(network=name)
@@ -273,7 +278,7 @@ def test_a_network_leaves_nothing_behind(
         assert len(spaces) >= 3, "all have one of their own"
         assert os.readlink("/proc/self/ns/net") not in spaces
         assert spaces.isdisjoint(used_namespaces())
-    assert [pid for pid in pids if start_of(pid) is not None] == []
+    assert [pid for pid in pids if start_time_of(pid) is not None] == []
     assert interfaces() == links
     assert sorted(os.listdir("/proc/self/fd")) == descriptors
     assert list(root.iterdir()) == []
@@ -297,11 +302,11 @@ def used_namespaces() -> Iterator[str]:
 @needs_namespaces
 def test_a_switch_that_ends_ends_the_run() -> None:
     made = Namespaces(["a", "b"], lambda pid: os.kill(pid, 0))
-    made._between.process.kill()
-    made._between.process.wait()
-    with pytest.raises(WorldError, match=r"the network helper process \(--network namespaces\) exited"):
+    made._helper.process.kill()
+    made._helper.process.wait()
+    with pytest.raises(BenchError, match=r"the network helper process \(--network namespaces\) exited"):
         made.cut("a", "b", 0)
-    with pytest.raises(WorldError, match=r"the network helper process \(--network namespaces\) exited"):
+    with pytest.raises(BenchError, match=r"the network helper process \(--network namespaces\) exited"):
         made.new_socket("a")
     made.close()
 
@@ -348,7 +353,7 @@ def test_a_capture_needs_packets() -> None:
         run(Test(system="ping_pong", workload="ping", seed=1), pcap=True)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @needs_namespaces
 def test_a_run_keeps_its_packets_where_that_is_asked_for(tmp_path: Path) -> None:
     test = Test(

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.runtimes.processes.networks.packets import DAMAGEABLE, LONGEST, Way
+from splitbrain.bench.runtimes.processes.networks.packets import IP_PAYLOAD_OFFSET, MAX_QUEUE_DELAY_NS, PacketLink
 from splitbrain.bench.runtimes.processes.networks.pcap import Capture
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
@@ -18,17 +18,17 @@ MILLISECOND = 1_000_000
 FRAMES = [bytes([number % 256]) * 1000 for number in range(2000)]
 
 
-def way(family: Family, unit: int = 0, seed: int = 1, **amounts: Any) -> Way:
-    made = Way()
+def way(family: Family, unit: int = 0, seed: int = 1, **amounts: Any) -> PacketLink:
+    made = PacketLink()
     made.disturb(Fault(unit=unit, family=family, at=0, lasts=1, **amounts), random.Random(seed))
     return made
 
 
-def fates(made: Way, every: int = MILLISECOND) -> Iterator[list[tuple[int, bytes]]]:
+def fates(made: PacketLink, every: int = MILLISECOND) -> Iterator[list[tuple[int, bytes]]]:
     """What becomes of each frame, where one is sent each millisecond: how late it is, and what it is then."""
     for number, frame in enumerate(FRAMES):
         now = number * every
-        yield [(due - now, what) for due, what in made.fates(frame, now)]
+        yield [(due - now, what) for due, what in made.apply_faults(frame, now)]
 
 
 @pytest.mark.parametrize("rate", [0.01, 0.3, 1.0])
@@ -69,7 +69,7 @@ def test_packets_that_are_kept_are_overtaken() -> None:
 def test_packets_that_are_damaged_differ_in_one_bit_of_what_they_carry() -> None:
     made = way("packets.corrupt", rate=1.0)
     for frame, ((_, what),) in zip(FRAMES, fates(made), strict=True):
-        assert what[:DAMAGEABLE] == frame[:DAMAGEABLE]
+        assert what[:IP_PAYLOAD_OFFSET] == frame[:IP_PAYLOAD_OFFSET]
         assert sum((one ^ other).bit_count() for one, other in zip(frame, what, strict=True)) == 1
 
 
@@ -77,25 +77,25 @@ def test_bandwidth_is_what_passes_and_a_queue_is_not_endless() -> None:
     made = way("packets.bandwidth", bandwidth=10_000)
     came = [late + number * MILLISECOND for number, fate in enumerate(fates(made)) for late, _ in fate]
     assert came == [passed * SECOND // 10 for passed in range(1, len(came) + 1)]
-    assert all(late <= LONGEST + SECOND // 10 for fate in fates(made) for late, _ in fate)
+    assert all(late <= MAX_QUEUE_DELAY_NS + SECOND // 10 for fate in fates(made) for late, _ in fate)
     assert len(came) < len(FRAMES)
 
 
 def test_units_are_added_up_and_end_one_by_one() -> None:
     made = way("packets.delay", unit=0, delay=3)
     made.disturb(Fault(unit=1, family="packets.delay", at=0, lasts=1, delay=4), random.Random(1))
-    assert made.fates(b"x", 100) == ((107, b"x"),)
-    made.mend(0)
-    assert made.fates(b"x", 200) == ((204, b"x"),)
+    assert made.apply_faults(b"x", 100) == ((107, b"x"),)
+    made.restore(0)
+    assert made.apply_faults(b"x", 200) == ((204, b"x"),)
     made.cut(2)
-    assert made.fates(b"x", 300) == ()
+    assert made.apply_faults(b"x", 300) == ()
     assert made.drops()
-    made.mend(1)
-    made.mend(2)
+    made.restore(1)
+    made.restore(2)
     assert not made.drops()
-    assert made.fates(b"x", 203) == ((204, b"x"),), "what is late is not overtaken when the fault has ended"
+    assert made.apply_faults(b"x", 203) == ((204, b"x"),), "what is late is not overtaken when the fault has ended"
     assert made.faulty
-    assert made.fates(b"x", 400) == ((400, b"x"),)
+    assert made.apply_faults(b"x", 400) == ((400, b"x"),)
     assert not made.faulty
     assert made.take_counts() == {0: 1, 1: 2, 2: 2}
 

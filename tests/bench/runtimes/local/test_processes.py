@@ -16,8 +16,8 @@ from splitbrain.bench.run import run
 from splitbrain.bench.runtimes.local.runtime import LocalRuntime
 from splitbrain.bench.runtimes.processes import workspace as owned
 from splitbrain.bench.runtimes.processes.networks.network import missing
-from splitbrain.bench.runtimes.processes.workspace import start_of
-from splitbrain.errors import ContractError, WorldError
+from splitbrain.bench.runtimes.processes.workspace import start_time_of
+from splitbrain.errors import BenchError, ContractError
 from splitbrain.histories.store import load
 from splitbrain.reports.model.record import NO_PROMISE
 from splitbrain.support.units import SECOND
@@ -40,7 +40,7 @@ def world() -> LocalRuntime:
     return LocalRuntime(example(), deploy(2, None), system.fault_model)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None:
     with world():
         pass  # so that whatever is opened once has been
@@ -50,12 +50,12 @@ def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None
         with world() as opened:
             pids += opened.pids().values()
             assert Driver(opened).told("look", "s2") == "0:"
-    assert [pid for pid in pids if start_of(pid) is not None] == []
+    assert [pid for pid in pids if start_time_of(pid) is not None] == []
     assert sorted(os.listdir("/proc/self/fd")) == before
     assert list(root.iterdir()) == []
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
 def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.local.machines.ThisMachine.log", lambda *_: Path("/dev/full"))
@@ -64,7 +64,7 @@ def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytes
         assert [driver.told("look", "s2") for _ in range(3)] == ["0:", "0:", "0:"]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_failed_sync_ends_the_run_without_a_response(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     disk = tmp_path / "disk"
     disk.symlink_to(os.devnull)  # It accepts writes, but fdatasync fails with EINVAL.
@@ -72,11 +72,11 @@ def test_a_failed_sync_ends_the_run_without_a_response(tmp_path: Path, monkeypat
     with world() as opened:
         driver = Driver(opened)
         assert driver.told("note", "s1", "a") == "noted"
-        with pytest.raises(WorldError, match="disk: cannot be written: Invalid argument"):
+        with pytest.raises(BenchError, match="disk: cannot be written: Invalid argument"):
             driver.told("note-synced", "s1", "b")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_server_that_ends_by_itself_ends_the_run() -> None:
     with world() as opened:
         driver = Driver(opened)
@@ -85,7 +85,7 @@ def test_a_server_that_ends_by_itself_ends_the_run() -> None:
             driver.silence(20 * SECOND)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
     test = example(system="no_such_module:system")
     with (
@@ -95,7 +95,7 @@ def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
         pass
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.local.node.LONGEST", 1000)
     with world() as opened:
@@ -111,7 +111,7 @@ def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monk
     ids=["Ctrl-C", "kill -9"],
 )
 @pytest.mark.parametrize(("network", "processes"), [("loopback", 3), ("namespaces", 4)])
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_processes_do_not_outlive_the_bench(
     tmp_path: Path,
     root: Path,
@@ -134,7 +134,7 @@ def test_processes_do_not_outlive_the_bench(
     assert bench.returncode == code
     assert len(servers) == processes
     # The kernel ends them at once, but not before the bench is reported dead.
-    while any(start_of(server.pid) == server.started for server in servers):
+    while any(start_time_of(server.pid) == server.started for server in servers):
         os.sched_yield()
     owned.clean()
     assert list(root.iterdir()) == []
@@ -143,10 +143,10 @@ def test_processes_do_not_outlive_the_bench(
 
 
 def recorded(root: Path) -> list[str]:
-    return [line for record in root.glob(f"*/{owned.RECORD}") for line in record.read_text().splitlines()]
+    return [line for record in root.glob(f"*/{owned.PROCESS_LIST_FILE}") for line in record.read_text().splitlines()]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> None:
     test = Test(
         system="primary_backup", workload="kv", seed=1, faults="partition,kill", world="local", operations=60, rate=100

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.runtimes.processes.networks.bridge import dropped
-from splitbrain.bench.runtimes.processes.networks.link import AGAIN, Link
+from splitbrain.bench.runtimes.processes.networks.bridge import packet_selector
+from splitbrain.bench.runtimes.processes.networks.link import INITIAL_RTO_NS, Link
 from splitbrain.bench.runtimes.processes.networks.nft import counters
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
@@ -33,7 +33,7 @@ def test_nothing_is_late_on_a_link_without_faults() -> None:
 def test_what_is_lost_comes_when_tcp_would_send_it_again() -> None:
     made = link("packets.loss", rate=0.5)
     late = [made.due(100, 0) for _ in range(1000)]
-    assert set(late) == {0, AGAIN, 3 * AGAIN, 7 * AGAIN, 15 * AGAIN}
+    assert set(late) == {0, INITIAL_RTO_NS, 3 * INITIAL_RTO_NS, 7 * INITIAL_RTO_NS, 15 * INITIAL_RTO_NS}
     assert made.take_counts() == {3: sum(bool(one) for one in late)}
 
 
@@ -52,7 +52,7 @@ def test_bandwidth_is_a_queue() -> None:
 def test_a_reset_ends_the_connection() -> None:
     made = link("packets.reset", rate=1.0)
     assert made.due(100, 0) is None
-    made.mend(3, 0)
+    made.restore(3, 0)
     assert made.due(100, 0) == 0
     assert made.take_counts() == {3: 1}
 
@@ -67,7 +67,7 @@ def test_a_reset_ends_the_connection() -> None:
     ],
 )
 def test_rules_select_what_is_dropped(given: Fault, words: str) -> None:
-    assert words in dropped(given)
+    assert words in packet_selector(given)
 
 
 def test_counters_are_read_from_what_nft_lists() -> None:

@@ -10,9 +10,9 @@ import pytest
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.runtimes.maelstrom.node import parsed
+from splitbrain.bench.runtimes.maelstrom.node import parse_message
 from splitbrain.bench.runtimes.maelstrom.operations import RequestedOperation, operations_of, reply_of
-from splitbrain.bench.runtimes.maelstrom.requests import answer, request
+from splitbrain.bench.runtimes.maelstrom.requests import parse_reply, request
 from splitbrain.bench.runtimes.maelstrom.services import services
 from splitbrain.bench.runtimes.maelstrom.topology import TOPOLOGIES
 from splitbrain.errors import ContractError, UsageError
@@ -56,7 +56,7 @@ def op(f: str, value: Value = None, key: Value = None) -> Invocation:
     return Invocation(operation=7, process=0, f=f, key=key, input=value, time=0, node="c0")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))  # where no other run leaves anything
@@ -66,7 +66,7 @@ def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.Monkey
     assert ("messages", "130, 0 of them between nodes: 0.00 per operation") in result.record.facts
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 def test_ids_that_are_given_out_twice_are_found() -> None:
     assert ran("echo.py", "unique_ids").record.grade == "valid"
@@ -74,7 +74,7 @@ def test_ids_that_are_given_out_twice_are_found() -> None:
 
 
 @linux
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_proxy_is_no_more_consistent_than_its_service() -> None:
     assert ran("proxy.py lww-kv", "lin_kv", operations=150).record.grade == "invalid"
     stale = ran("proxy.py seq-kv", "lin_kv", operations=150)
@@ -83,7 +83,7 @@ def test_a_proxy_is_no_more_consistent_than_its_service() -> None:
 
 
 @linux
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_broadcast_that_is_told_once_does_not_survive_a_partition() -> None:
     faults = {"faults": "partition", "operations": 120, "rate": 100, "options": (("settle", "3s"),)}
     assert ran("broadcast.py", "broadcast", **faults).record.grade == "valid"
@@ -91,7 +91,7 @@ def test_a_broadcast_that_is_told_once_does_not_survive_a_partition() -> None:
 
 
 @linux
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
     result = ran(
         "proxy.py lin-kv", "lin_kv", system="maelstrom_restarts", faults="kill,pause,partition,messages", operations=150
@@ -102,7 +102,7 @@ def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
         ran("proxy.py lin-kv", "lin_kv", faults="kill")
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 @pytest.mark.parametrize(
     ("program", "problem"),
@@ -131,7 +131,7 @@ def test_a_program_that_is_not_there_is_an_error_of_one_line() -> None:
 
 
 @linux
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_bundled_system_as_a_node() -> None:
     result = ran(f"{sys.executable} -m splitbrain maelstrom-node raft", "lin_kv", rate=100, faults="partition")
     assert result.record.grade == "valid"
@@ -139,7 +139,7 @@ def test_a_bundled_system_as_a_node() -> None:
 
 def test_errors_say_whether_the_operation_has_happened() -> None:
     def outcome(workload: str, asked: Invocation, code: int) -> tuple[str, Value]:
-        ended = answer(workload, asked, {"type": "error", "code": code, "text": "why"}).completed
+        ended = parse_reply(workload, asked, {"type": "error", "code": code, "text": "why"}).completed
         return ended.outcome, ended.output
 
     write = op("write", 1, "x")
@@ -148,7 +148,7 @@ def test_errors_say_whether_the_operation_has_happened() -> None:
     assert outcome("lin_kv", op("read", None, "x"), 20) == ("ok", None)
     assert outcome("lin_kv", op("read", None, "x"), 13)[0] == "fail"
     assert [outcome("lin_kv", op("cas", (1, 2), "x"), code) for code in (20, 22)] == [("ok", False)] * 2
-    assert answer("lin_kv", op("read", None, "x"), {"type": "read_ok"}).completed.outcome == "fail"
+    assert parse_reply("lin_kv", op("read", None, "x"), {"type": "read_ok"}).completed.outcome == "fail"
 
 
 @pytest.mark.parametrize(
@@ -187,7 +187,7 @@ def test_several_logs_are_asked_for_at_once(f: str, value: tuple[Value, ...], ou
     assert [each.key for each in operations] == ["0", "2"]
     assert [each.input for each in operations] == ([None, None] if f == "committed" else [3, 0])
     given = [None, None] if output is None else [found for _, found in cast("Sequence[tuple[str, Value]]", output)]
-    ended = answer("maelstrom_kafka", asked, reply_of(body, operations, given)).completed
+    ended = parse_reply("maelstrom_kafka", asked, reply_of(body, operations, given)).completed
     assert (ended.outcome, ended.output) == ("ok", output)
 
 
@@ -197,7 +197,7 @@ def test_replies_of_bundled_systems_are_those_of_the_protocol() -> None:
         operations = operations_of(body)
         assert operations is not None
         reply = reply_of(body, operations, [output], "messages" if workload == "broadcast" else "value")
-        ended = answer(workload, asked, reply).completed
+        ended = parse_reply(workload, asked, reply).completed
         return ended.outcome, ended.output
 
     assert there_and_back("broadcast", op("read"), (1, 2)) == ("ok", (1, 2))
@@ -210,34 +210,34 @@ def test_replies_of_bundled_systems_are_those_of_the_protocol() -> None:
 @pytest.mark.parametrize("name", SERVICES[:3])
 def test_stores_answer_what_the_protocol_says(name: str) -> None:
     store = services({service: Random(1) for service in SERVICES})[name]
-    missing = store.answer("n0", {"type": "read", "key": "k"})
+    missing = store.respond("n0", {"type": "read", "key": "k"})
     assert (missing["type"], missing["code"]) == ("error", 20)
-    assert store.answer("n0", {"type": "cas", "key": "k", "from": 1, "to": 2})["code"] == 20
+    assert store.respond("n0", {"type": "cas", "key": "k", "from": 1, "to": 2})["code"] == 20
     create = {"type": "cas", "key": "k", "to": 2, "create_if_not_exists": True}
     if name == "lww-kv":  # which has never heard of that
-        assert store.answer("n0", create)["code"] == 20
+        assert store.respond("n0", create)["code"] == 20
     else:
-        assert store.answer("n0", create)["type"] == "cas_ok"
-        assert store.answer("n0", create)["code"] == 22
-    assert store.answer("n0", {"type": "write", "key": "k"})["code"] == 12
-    assert store.answer("n0", {"type": "delete", "key": "k"})["code"] == 10
-    assert store.answer("n0", {"type": "write", "key": "k", "value": [1]})["type"] == "write_ok"
+        assert store.respond("n0", create)["type"] == "cas_ok"
+        assert store.respond("n0", create)["code"] == 22
+    assert store.respond("n0", {"type": "write", "key": "k"})["code"] == 12
+    assert store.respond("n0", {"type": "delete", "key": "k"})["code"] == 10
+    assert store.respond("n0", {"type": "write", "key": "k", "value": [1]})["type"] == "write_ok"
 
 
 def test_the_sequential_store_shows_everybody_a_past_that_goes_on() -> None:
     store = services({service: Random(1) for service in SERVICES})["seq-kv"]
     for value in range(20):
-        store.answer("n0", {"type": "write", "key": "k", "value": value})
-    assert store.answer("n0", {"type": "read", "key": "k"})["value"] == 19
-    seen = [store.answer("n1", {"type": "read", "key": "k"}).get("value", -1) for _ in range(20)]
+        store.respond("n0", {"type": "write", "key": "k", "value": value})
+    assert store.respond("n0", {"type": "read", "key": "k"})["value"] == 19
+    seen = [store.respond("n1", {"type": "read", "key": "k"}).get("value", -1) for _ in range(20)]
     assert seen == sorted(seen)
     assert seen[0] < 19
-    assert store.answer("n1", {"type": "cas", "key": "k", "from": 19, "to": 20})["type"] == "cas_ok"
+    assert store.respond("n1", {"type": "cas", "key": "k", "from": 19, "to": 20})["type"] == "cas_ok"
 
 
 def test_timestamps_grow() -> None:
     oracle = services({service: Random(1) for service in SERVICES})["lin-tso"]
-    assert [oracle.answer(src, {"type": "ts"})["ts"] for src in ("n0", "n1", "n0")] == [0, 1, 2]
+    assert [oracle.respond(src, {"type": "ts"})["ts"] for src in ("n0", "n1", "n0")] == [0, 1, 2]
 
 
 @pytest.mark.parametrize("name", OPTIONS["topology"])
@@ -267,14 +267,14 @@ def test_a_grid_is_a_grid() -> None:
 
 def test_a_line_that_is_no_message_is_shown_in_part() -> None:
     with pytest.raises(ContractError, match=r"x{100}…"):
-        parsed(b"x" * 500, "n0")
+        parse_message(b"x" * 500, "n0")
 
 
 @pytest.mark.parametrize("name", ["lin-kv", "seq-kv"])
 @pytest.mark.parametrize(("number", "boolean"), [(1, True), ({"a": [0]}, {"a": [False]})])
 def test_stores_distinguish_booleans_from_numbers(name, number, boolean):
     store = services({service: Random(1) for service in SERVICES})[name]
-    store.answer("n0", {"type": "write", "key": 0, "value": number})
-    assert store.answer("n0", {"type": "cas", "key": 0, "from": boolean, "to": 5})["code"] == 22
-    store.answer("n0", {"type": "write", "key": 0, "value": boolean})
-    assert repr(store.answer("n0", {"type": "read", "key": 0})["value"]) == repr(boolean)
+    store.respond("n0", {"type": "write", "key": 0, "value": number})
+    assert store.respond("n0", {"type": "cas", "key": 0, "from": boolean, "to": 5})["code"] == 22
+    store.respond("n0", {"type": "write", "key": 0, "value": boolean})
+    assert repr(store.respond("n0", {"type": "read", "key": 0})["value"]) == repr(boolean)

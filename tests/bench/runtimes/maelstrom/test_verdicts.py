@@ -15,14 +15,14 @@ from splitbrain.bench.definition.generators import DONE, Context, Generator, Req
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
 from splitbrain.bench.runner.preparation import plan_of, resolve
-from splitbrain.bench.runtimes.crash import cause_of
+from splitbrain.bench.runtimes.crash import error_or_tail_of
 from splitbrain.bench.runtimes.maelstrom.clients import clients_of
 from splitbrain.bench.runtimes.maelstrom.command import command_of, folders_of
-from splitbrain.bench.runtimes.maelstrom.propagation import Everywhere
-from splitbrain.bench.runtimes.maelstrom.requests import answer, request
+from splitbrain.bench.runtimes.maelstrom.propagation import PropagationLatency
+from splitbrain.bench.runtimes.maelstrom.requests import parse_reply, request
 from splitbrain.bench.runtimes.maelstrom.services import NAMES, services
-from splitbrain.bench.runtimes.maelstrom.unresponsive_nodes import Silence
-from splitbrain.bench.workloads.consumers import CaughtUp, Consumers
+from splitbrain.bench.runtimes.maelstrom.unresponsive_nodes import UnresponsiveNodes
+from splitbrain.bench.workloads.consumers import CatchUp, Consumers
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Completion, Invocation
@@ -58,7 +58,7 @@ TRANSACTION = op("txn", (("r", 1, None), ("w", 1, 3)))
 # Programs
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 def test_requests_are_passed_on_under_the_clients_name_and_nodes_talk_as_they_like() -> None:
     result = ran("passes_on.py", "lin-kv", faults="swarm", timeout=60 * SECOND)
@@ -68,7 +68,7 @@ def test_requests_are_passed_on_under_the_clients_name_and_nodes_talk_as_they_li
 
 @linux
 @pytest.mark.parametrize(("how", "validity"), [(" late", Validity.INVALID), ("", Validity.VALID)])
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validity: Validity, tmp_path: Path) -> None:
     cut = Fault(unit=0, family="partition", at=0, lasts=60 * SECOND, on="n0,n1", shape="isolate")
     result = ran(
@@ -90,7 +90,7 @@ def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validit
         assert {event.sender for event in selected(trace_of(result), type="merge_ok")} & {"n0", "n1"}
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 def test_the_node_that_asks_the_others_most_is_taken_for_the_leader() -> None:
     when = Trigger(moment="role", n=1)
@@ -100,7 +100,7 @@ def test_the_node_that_asks_the_others_most_is_taken_for_the_leader() -> None:
     assert effect.detail == "n0 n2 n3 n4 | n1 (isolate)"
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 @pytest.mark.parametrize("workload", ["txn-list-append", "txn-rw-register"])
 @pytest.mark.parametrize(("how", "grade"), [(" torn", "invalid"), ("", "valid")])
@@ -109,7 +109,7 @@ def test_transactions_take_effect_at_once(workload: str, how: str, grade: str) -
     assert result.record.grade == grade
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 def test_answers_of_the_wrong_type_are_a_finding() -> None:
     result = ran("echo.py same", "echo", operations=5, timeout=100 * MILLISECOND)
@@ -118,7 +118,7 @@ def test_answers_of_the_wrong_type_are_a_finding() -> None:
 
 
 @linux
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_how_much_must_be_answered_can_be_said() -> None:
     total = (("availability", "total"),)
     assert ran("echo.py", "echo", options=total).record.grade == "valid"
@@ -227,17 +227,17 @@ def test_faults_are_those_of_maelstrom_unless_others_are_named(system: str, fami
 def test_answers_have_the_type_and_the_fields_of_the_protocol(
     workload: str, asked: Invocation, reply: dict[str, object], problem: str
 ) -> None:
-    ended, said, _ = answer(workload, asked, reply)
+    ended, said, _ = parse_reply(workload, asked, reply)
     assert problem in said
     assert ended.outcome in ("fail", "info")
 
 
 def test_what_does_no_harm_is_taken() -> None:
-    found = answer("txn_rw_register", TRANSACTION, {"type": "txn_ok", "txn": [["r", 1, 0], ["w", 1, 3]]})
+    found = parse_reply("txn_rw_register", TRANSACTION, {"type": "txn_ok", "txn": [["r", 1, 0], ["w", 1, 3]]})
     assert found.completed.output == TRANSACTION.input  # 0 is what Go has where there is nothing
 
     def output(workload: str, asked: Invocation, reply: dict[str, object]) -> Value:
-        ended, problem, _ = answer(workload, asked, reply)
+        ended, problem, _ = parse_reply(workload, asked, reply)
         assert (ended.outcome, problem) == ("ok", "")
         return ended.output
 
@@ -249,25 +249,25 @@ def test_what_does_no_harm_is_taken() -> None:
     given = [output("unique_ids", op("generate"), {"type": "generate_ok", "id": each}) for each in ids]
     assert given[0] == given[1]
     assert len(set(given)) == 5
-    _, _, odd = answer("g_set", op("add", 1), {"type": "add_ok", "value": 1})
+    _, _, odd = parse_reply("g_set", op("add", 1), {"type": "add_ok", "value": 1})
     assert odd == "add_ok has the field value, which Maelstrom does not accept"
-    ended, problem, odd = answer("broadcast", op("read"), {"type": "read_ok", "messages": [3, 0, 3]})
+    ended, problem, odd = parse_reply("broadcast", op("read"), {"type": "read_ok", "messages": [3, 0, 3]})
     assert (ended.output, problem, odd) == ((3, 0), "", "messages of read_ok contains a duplicate element")
 
 
 def test_how_long_a_value_is_missing() -> None:
-    everywhere = Everywhere("values")
+    everywhere = PropagationLatency("values")
 
     def take(f: str, asked: int, now: int, value: Value = None, output: Value = None) -> None:
         call = Invocation(operation=0, process=0, f=f, input=value, time=asked * SECOND)
-        everywhere.take(call, output, now * SECOND)
+        everywhere.record(call, output, now * SECOND)
 
     take("add", 0, 1, value=7)
     take("read", 0, 2, output=())  # which was asked for too early to know it
-    assert everywhere.sentence.endswith("0.000 s at most")
+    assert everywhere.summary.endswith("0.000 s at most")
     take("read", 3, 4, output=())
     take("read", 5, 6, output=(7,))
-    assert everywhere.sentence.endswith("2.000 s at most")
+    assert everywhere.summary.endswith("2.000 s at most")
 
 
 # Services
@@ -279,10 +279,10 @@ def test_requests_that_change_nothing_may_act_on_an_old_state_of_the_sequential_
         for seed in range(40):
             store = services({name: Random(f"{seed} {name}") for name in NAMES})["seq-kv"]
             for value in (1, 2):
-                store.answer("n0", {"type": "write", "key": "k", "value": value})
-            reply = store.answer("n1", {"key": "k", **body})
-            store.answer("n0", {"type": "write", "key": "other", "value": 1})  # from which on n0 sees the newest state
-            now = store.answer("n0", {"type": "read", "key": "k"})["value"]
+                store.respond("n0", {"type": "write", "key": "k", "value": value})
+            reply = store.respond("n1", {"key": "k", **body})
+            store.respond("n0", {"type": "write", "key": "other", "value": 1})  # from which on n0 sees the newest state
+            now = store.respond("n0", {"type": "read", "key": "k"})["value"]
             found.add(f"{reply.get('code', reply['type'])}, then {now}")
         return found
 
@@ -304,7 +304,7 @@ def consumed(shows: bool, operations: int = 300) -> tuple[list[Request], list[Re
     time that they took then."""
     logs: dict[Value, list[Value]] = {"x": [], "y": []}
     consumers = Consumers(["x", "y"], Random(1))
-    generators: tuple[Generator, Generator] = (consumers, CaughtUp(consumers))
+    generators: tuple[Generator, Generator] = (consumers, CatchUp(consumers))
     requests: tuple[list[Request], list[Request]] = ([], [])
     now, threads = 0, (0, 1, 2)
 
@@ -365,7 +365,7 @@ def test_messages_that_nobody_was_shown_are_asked_for_again_for_a_while() -> Non
 # The command, and what is said of its end
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @linux
 def test_a_node_that_answers_nobody_any_more_is_named_with_the_error_in_its_log() -> None:
     result = ran("deaf.py", "echo", servers=1, operations=10, timeout=50 * MILLISECOND)
@@ -375,15 +375,15 @@ def test_a_node_that_answers_nobody_any_more_is_named_with_the_error_in_its_log(
 
 
 def test_whoever_passes_requests_on_is_not_silent(tmp_path: Path) -> None:
-    silence = Silence()
+    silence = UnresponsiveNodes()
     for number in range(6):
-        silence.asked("n0", number, number)
-        silence.asked("n1", number, number)  # which answers the first of them only
-    silence.answered(0)
-    silence.asked("n1", 6, 6 * SECOND)
-    silence.asked("n1", 7, 7 * SECOND)
-    silence.asked("n0", 8, 8 * SECOND)
-    assert [*silence.sentences(dict.fromkeys(("n0", "n1"), tmp_path / "none"))] == [
+        silence.record_request("n0", number, number)
+        silence.record_request("n1", number, number)  # which answers the first of them only
+    silence.record_response(0)
+    silence.record_request("n1", 6, 6 * SECOND)
+    silence.record_request("n1", 7, 7 * SECOND)
+    silence.record_request("n0", 8, 8 * SECOND)
+    assert [*silence.warnings(dict.fromkeys(("n0", "n1"), tmp_path / "none"))] == [
         "n1 responded to none of its last 2 requests, since 6.000 s"
     ]
 
@@ -454,4 +454,4 @@ FRAMES = "".join(f"\tat some.Frame.number{number}(Frame.java:{number})\n" for nu
 def test_the_line_with_the_cause_is_found(log: str, cause: str, tmp_path: Path) -> None:
     file = tmp_path / "n0.log"
     file.write_text(log)
-    assert cause_of(file) == cause
+    assert error_or_tail_of(file) == cause

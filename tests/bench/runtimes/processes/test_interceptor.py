@@ -12,7 +12,7 @@ import pytest
 
 from splitbrain.bench.runtimes.processes.networks.proxy_probe import proxy_obstacle
 from splitbrain.bench.runtimes.processes.shims.interceptor import Interceptor
-from splitbrain.bench.runtimes.processes.shims.power import Outage, written_through
+from splitbrain.bench.runtimes.processes.shims.power import Outage, synchronously_written_file
 
 WRITER = """
 import os, sys
@@ -51,7 +51,7 @@ def test_no_sync_returns_for_a_write_that_is_lost(tmp_path: Path, sync: str) -> 
 def test_a_file_that_needs_no_sync_is_noticed(tmp_path: Path) -> None:
     for flag, expected in ((0, None), (os.O_DSYNC, tmp_path / "log")):
         with open(os.open(tmp_path / "log", os.O_WRONLY | os.O_CREAT | flag), "wb"):
-            assert written_through(tmp_path, [os.getpid()]) == expected
+            assert synchronously_written_file(tmp_path, [os.getpid()]) == expected
 
 
 @pytest.mark.parametrize("timeout", [None, 30])

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from splitbrain.bench.runtimes.adapters.listening import instead_of, listening, reaches
+from splitbrain.bench.runtimes.adapters.listening import describe_wrong_endpoint, listening_endpoints, reaches
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads the kernel's tables")
@@ -17,7 +17,7 @@ def test_addresses_are_readable_though_a_library_has_replaced_what_writes_them(
     monkeypatch.setattr(socket, "inet_ntop", None)
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        assert f"127.0.0.1:{port}" in listening([os.getpid()])
+        assert f"127.0.0.1:{port}" in listening_endpoints([os.getpid()])
 
 
 def test_who_listens_elsewhere_is_not_reached() -> None:
@@ -35,4 +35,4 @@ def test_who_listens_elsewhere_is_not_reached() -> None:
     ],
 )
 def test_a_server_at_the_wrong_place_is_described(found: list[str], said: str) -> None:
-    assert instead_of("198.18.0.1", 8001, found) == said
+    assert describe_wrong_endpoint("198.18.0.1", 8001, found) == said

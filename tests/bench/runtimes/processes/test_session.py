@@ -58,7 +58,7 @@ def opened(database, site=SITE):
 
 
 def write(session, error=None):
-    return Completed(0, *session.carry_out(Invocation(operation=0, process=0, f="write", input=error, time=0)))
+    return Completed(0, *session.execute(Invocation(operation=0, process=0, f="write", input=error, time=0)))
 
 
 def test_a_connection_that_was_silent_for_long_is_made_anew(monkeypatch):

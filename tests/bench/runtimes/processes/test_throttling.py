@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.runtimes.processes.throttling import FileLimit, Slow, tree
-from splitbrain.bench.runtimes.processes.workspace import start_of
+from splitbrain.bench.runtimes.processes.throttling import CpuThrottle, FileLimit, process_tree
+from splitbrain.bench.runtimes.processes.workspace import start_time_of
 
 pytestmark = pytest.mark.skipif(not Path("/proc/self/task").exists(), reason="Linux only")
 
@@ -70,13 +70,13 @@ def see(pid: int, wanted: str) -> None:
 
 def test_a_tree_is_a_process_and_its_children() -> None:
     with parent() as one:
-        assert [process.pid for process in tree(one.process.pid)] == [one.process.pid, one.child]
-    assert tree(one.process.pid) == []
+        assert [process.pid for process in process_tree(one.process.pid)] == [one.process.pid, one.child]
+    assert process_tree(one.process.pid) == []
 
 
 def test_slow_processes_stand_still_again_and_again_and_go_on() -> None:
     with parent() as one:
-        slow = Slow(partial(tree, one.process.pid), 0.8, period=0.01)
+        slow = CpuThrottle(partial(process_tree, one.process.pid), 0.8, period=0.01)
         for _ in range(3):
             for pid in (one.process.pid, one.child):
                 see(pid, "T")
@@ -90,12 +90,12 @@ def test_slow_processes_stand_still_again_and_again_and_go_on() -> None:
 def test_what_was_slow_may_end_meanwhile() -> None:
     before = sorted(os.listdir("/proc/self/fd"))
     with parent() as one:
-        slow = Slow(partial(tree, one.process.pid), 0.5, period=0.002)
+        slow = CpuThrottle(partial(process_tree, one.process.pid), 0.5, period=0.002)
         see(one.process.pid, "T")
         os.kill(one.child, signal.SIGKILL)
         one.process.kill()
         one.process.wait()
-        assert start_of(one.process.pid) is None
+        assert start_time_of(one.process.pid) is None
         assert slow.end() > 0
     assert sorted(os.listdir("/proc/self/fd")) == before
 
@@ -103,7 +103,7 @@ def test_what_was_slow_may_end_meanwhile() -> None:
 def test_nothing_more_is_opened_until_the_limit_is_lifted() -> None:
     with parent() as one:
         assert one.ask() == "opened"
-        limit = FileLimit(partial(tree, one.process.pid))
+        limit = FileLimit(partial(process_tree, one.process.pid))
         assert limit.count == 2
         assert one.ask() == "Too many open files"
         limit.end()
@@ -113,6 +113,6 @@ def test_nothing_more_is_opened_until_the_limit_is_lifted() -> None:
 def test_what_has_ended_is_not_limited() -> None:
     with parent() as one:
         pass
-    limit = FileLimit(partial(tree, one.process.pid))
+    limit = FileLimit(partial(process_tree, one.process.pid))
     assert limit.count == 0
     limit.end()

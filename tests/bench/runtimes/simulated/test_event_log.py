@@ -14,7 +14,7 @@ MOST = "splitbrain.bench.runtimes.simulated.runtime.MOST"
 RAFT = Test(system="raft", seed=3, operations=200)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_long_run_keeps_the_same_events_compressed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     plain = run(RAFT, tmp_path / "plain")
     monkeypatch.setattr(MOST, 2_000)
@@ -40,7 +40,7 @@ def test_an_interrupted_compression_leaves_every_event_once(monkeypatch: pytest.
     def interrupted(rows: object) -> bytes:
         raise KeyboardInterrupt
 
-    events = log.EventLog(keep=True, most=10)
+    events = log.EventLog(retain=True, max_objects=10)
     events.pending += [(time, "timer", "s1", None, "tick", time) for time in range(20)]
     monkeypatch.setattr(log, "compressed", interrupted)
     with pytest.raises(KeyboardInterrupt):

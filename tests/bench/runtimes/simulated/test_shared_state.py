@@ -170,5 +170,5 @@ def test_what_is_only_read_may_lie_anywhere() -> None:
 
 @pytest.mark.parametrize("name", ["primary_backup", "raft_membership", "mapreduce", "transactions", "broadcast"])
 def test_bundled_systems_which_are_not_looked_into_share_nothing(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(runtime, "_OURS", "nobody")
+    monkeypatch.setattr(runtime, "_SPLITBRAIN_PACKAGE", "nobody")
     assert passing(name, operations=40)

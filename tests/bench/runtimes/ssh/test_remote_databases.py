@@ -17,7 +17,7 @@ from splitbrain.bench.runtimes.ssh.ssh import connect
 from splitbrain.support.units import SECOND
 from splitbrain.systems.external.etcd.server import Etcd
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.throttle
 ALIASES = Remote(hosts=("db1", "db2", "db3"), python=sys.executable)
 
 if reason := sshd.missing():
@@ -32,7 +32,7 @@ def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts
     except UsageError as error:
         pytest.skip(str(error))
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr("splitbrain.bench.runtimes.ssh.agent_connection.PLACE", f"{tmp_path}/agent-")
+    monkeypatch.setattr("splitbrain.bench.runtimes.ssh.agent_connection.DIRECTORY_PREFIX", f"{tmp_path}/agent-")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     with sshd.hosts(tmp_path, 3) as started:
         (tmp_path / ".ssh").mkdir()

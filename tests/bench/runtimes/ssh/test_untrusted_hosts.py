@@ -18,7 +18,7 @@ from splitbrain.bench.definition.catalogue import system as system_called
 from splitbrain.bench.runtimes.local.machines import ThisMachine
 from splitbrain.bench.runtimes.local.memory import memory_excerpt, reader_of
 from splitbrain.bench.runtimes.local.runtime import LocalRuntime
-from splitbrain.bench.runtimes.processes.networks.channel import End
+from splitbrain.bench.runtimes.processes.networks.channel import SocketLike
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import FaultModel
@@ -27,7 +27,7 @@ from splitbrain.systems.system import FaultModel
 class Elsewhere(ThisMachine):
     """Servers of this machine, which the bench takes for those of others."""
 
-    elsewhere = True
+    is_remote = True
 
 
 class Liar:
@@ -38,7 +38,7 @@ class Liar:
 
     def __init__(self, answer: bytes) -> None:
         mine, its = socket.socketpair()
-        self.line: End = mine
+        self.line: SocketLike = mine
         self._end = its
         self._thread = threading.Thread(target=self._lie, args=(answer,))
         self._thread.start()
@@ -102,7 +102,7 @@ def test_a_host_that_answers_with_a_pickle_ends_the_run_and_nothing_else(tmp_pat
 def test_of_bundled_systems_only_excerpts_are_asked_for(name: str, tmp_path: Path) -> None:
     tested = system_called(name)
     model = tested.fault_model
-    read = reader_of(model, elsewhere=True)
+    read = reader_of(model, is_remote=True)
     assert read is not None
     assert model.excerpt is not None
     for make in tested.deploy(tested.servers, None).servers.values():
@@ -117,7 +117,7 @@ def any_can_be_spared(nodes: Mapping[str, Node], name: str) -> bool:
     return name in nodes
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_whole_node_is_asked_for_on_this_machine_only() -> None:
     model = replace(system.fault_model, spare=any_can_be_spared)
     with world(model, ThisMachine) as here:

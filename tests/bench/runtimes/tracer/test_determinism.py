@@ -16,7 +16,7 @@ import pytest
 from traced import PROGRAMS, needs_fixed_addresses, needs_namespaces, needs_tracer
 
 from splitbrain.bench.runtimes.provenance import Provenance, host_changes
-from splitbrain.bench.runtimes.tracer.environment import of_program
+from splitbrain.bench.runtimes.tracer.environment import program_environment
 from splitbrain.bench.runtimes.tracer.self_test import best_isolation
 from splitbrain.bench.runtimes.tracer.tracer import Tracer
 
@@ -75,7 +75,7 @@ def test_the_files_of_proc_are_equal_in_each_run(tmp_path: Path) -> None:
     assert "diskstats" not in first
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize(("flags", "arguments"), [((), ()), ((), ("untrapped",)), (("-static-libstdc++",), ())])
 def test_the_seed_decides_the_random_device_of_cpp(tmp_path: Path, flags: tuple[str], arguments: tuple[str]) -> None:
     if shutil.which("c++") is None or (flags and "cpuid_fault" not in Path("/proc/cpuinfo").read_text()):
@@ -119,10 +119,10 @@ def test_a_program_gets_only_the_search_paths_that_it_may_need(tmp_path: Path) -
     caller = {"PATH": "/venv/bin:/usr/bin:/bin", "HOME": "/home/a", "VIRTUAL_ENV": "/venv", "PYTHONPATH": "/code"}
     in_go = str(script(tmp_path / "node", "\x7fELF \4\0\0\0Go\0\0" + " " * 9000 + "python"))
     for command in (["cat", "file"], [in_go]):
-        assert of_program(caller, command) == of_program({}, command)
+        assert program_environment(caller, command) == program_environment({}, command)
     start = str(script(tmp_path / "start", "#!/bin/sh"))
     for command in ([sys.executable], ["env", sys.executable], ["sh", "-c", "serve"], [start]):
-        assert of_program(caller, command) == of_program({}, command) | {"PYTHONPATH": "/code"}
+        assert program_environment(caller, command) == program_environment({}, command) | {"PYTHONPATH": "/code"}
 
 
 def test_the_limit_of_open_files_holds_and_is_inherited(tmp_path: Path) -> None:
@@ -150,7 +150,7 @@ def run_node(command: str, **how: object) -> str:
     return splitbrain("run", "maelstrom", "--bin", command, *options.split(), **how)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
     def confine() -> None:
         os.sched_setaffinity(0, [max(os.sched_getaffinity(0))])
@@ -173,7 +173,7 @@ def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
     assert hashes[0] == hashes[1]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path: Path) -> None:
     outside = script(tmp_path / "outside", "before")
     script(tmp_path / "node.py", ECHO % str(outside))

@@ -13,8 +13,8 @@ from typing import NamedTuple
 import pytest
 from traced import PROGRAMS, needs_tracer
 
-from splitbrain.bench.runtimes.tracer.changes import Naming
-from splitbrain.bench.runtimes.tracer.disk import REMOVED
+from splitbrain.bench.runtimes.tracer.changes import SyncScope
+from splitbrain.bench.runtimes.tracer.disk import REMOVED_FOLDER
 from splitbrain.bench.runtimes.tracer.power_cut import cut_power
 from splitbrain.bench.runtimes.tracer.self_test import best_isolation
 from splitbrain.bench.runtimes.tracer.surviving_writes import Survivors, Unsynced
@@ -67,7 +67,7 @@ class Machine:
     def __init__(self, tracer: Tracer, folder: Path, command: Sequence[str], *, has_journal: bool = False) -> None:
         self.tracer, self.folder = tracer, filled(folder)
         self.slices: list[Slice] = []
-        self.naming = Naming.JOURNAL if has_journal else Naming.DIRECTORY
+        self.naming = SyncScope.JOURNAL if has_journal else SyncScope.DIRECTORY
         tracer.mount(0, folder.name, 1, self.naming)
         tracer.start(0, command, folder.name, folder.with_suffix(".log"), 1)
 
@@ -78,7 +78,7 @@ class Machine:
             self.slices.append(done := self.tracer.advance(0, time, 0))
             assert not done.code, self.folder.with_suffix(".log").read_text()
             if (asked := done.output.decode().strip()) in FAILING:
-                self.tracer.fail(0, *FAILING[asked])
+                self.tracer.set_failure_rates(0, *FAILING[asked])
             time = None if until(done) else done.next
         return b"".join(each.output for each in self.slices).decode()
 
@@ -89,7 +89,9 @@ class Machine:
             return unsynced.after_kill(family, draw)
 
         self.tracer.kill(0)
-        losses = cut_power(self.folder, self.folder.parent / REMOVED, self.tracer.unsynced(0), self.naming, choose)
+        losses = cut_power(
+            self.folder, self.folder.parent / REMOVED_FOLDER, self.tracer.unsynced(0), self.naming, choose
+        )
         self.lost = {loss.path: loss.what for loss in losses}
         return files_in(self.folder)
 
@@ -302,7 +304,7 @@ def test_an_overwrite_that_syncs_all_metadata_keeps_the_rename_of_its_file(write
 def test_a_slice_ends_where_a_kill_matters(moment: object, written: bytes, durable: bytes, start: Start) -> None:
     program = "os.write(1, b'early'); os.write(f := opened(), b'newer'); os.fsync(f); os.write(1, b' late')"
     machine = start("-c", PRELUDE + program)
-    assert machine.run(until=lambda done: done.moment == moment) == "early"
+    assert machine.run(until=lambda done: done.disk_event == moment) == "early"
     assert files_in(machine.folder)["d/b"] == written
     assert machine.cut()["d/b"] == durable
 
@@ -350,7 +352,7 @@ def test_a_write_with_o_direct_needs_a_sync(start: Start) -> None:
 
 def test_a_write_with_o_dsync_can_be_torn_until_it_returns(start: Start) -> None:
     machine = start("-c", PRELUDE + "os.write(opened(os.O_DSYNC, 'a'), b'new' * 2000); print('late')")
-    machine.tracer.stall(0)
+    machine.tracer.block_syncs(0)
     assert machine.run() == ""
     assert [(change.start, change.count) for change in machine.tracer.unsynced(0)] == [(0, 6000)]
 
@@ -413,7 +415,7 @@ for data in [b'x', b''] * 50:
 )
 def test_no_sync_returns_on_a_disk_that_has_stopped(call: str, start: Start) -> None:
     machine = start("-c", f"{PRELUDE}os.write(opened(), b'wrong'); os.write(1, b'early'); {call}; print('late')")
-    machine.tracer.stall(0)
+    machine.tracer.block_syncs(0)
     assert machine.run() == "early"
     assert machine.cut()["d/b"] == b"older"
 

@@ -12,7 +12,7 @@ from traced import PROGRAMS, needs_tracer
 
 from splitbrain import Fault, RunResult, Test, Trigger, run
 from splitbrain.bench.run import Recording
-from splitbrain.bench.runtimes.tracer.changes import Naming
+from splitbrain.bench.runtimes.tracer.changes import SyncScope
 from splitbrain.bench.runtimes.tracer.disk import TracedDisk
 from splitbrain.bench.runtimes.tracer.file_calls import FileCalls
 from splitbrain.bench.runtimes.tracer.machine import Machine
@@ -21,7 +21,7 @@ from splitbrain.bench.storage.run_directory import read_plan
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND, SECOND
 
-pytestmark = [needs_tracer, pytest.mark.slow]
+pytestmark = [needs_tracer, pytest.mark.throttle]
 
 STORE = PROGRAMS / "durable_store.py"
 SERVER = Path(__file__).resolve().parents[3] / "helpers" / "single_server"
@@ -117,7 +117,7 @@ def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Pat
     with closing(Simulation(tmp_path, seed=1)) as simulation:
         machine = Machine(simulation, "n1")
         machine.file_calls = log = FileCalls(simulation, "n1")
-        TracedDisk(simulation, machine.number, "n1", Naming.JOURNAL).mount()
+        TracedDisk(simulation, machine.number, "n1", SyncScope.JOURNAL).mount()
         machine.start([[sys.executable, "-IS", "-c", program]], "n1", tmp_path / "log")
         machine.wake()
         while len(log.calls) < 5:

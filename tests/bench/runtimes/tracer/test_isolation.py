@@ -18,9 +18,14 @@ import pytest
 from traced import ADDRESS, Host, needs_namespaces, needs_tracer
 
 from splitbrain.bench.runtimes.permission_hints import proxy_remedy
-from splitbrain.bench.runtimes.tracer.isolation import ISOLATIONS, VARIABLE, allowed_isolations, as_recorded
+from splitbrain.bench.runtimes.tracer.isolation import (
+    ISOLATION_VARIABLE,
+    ISOLATIONS,
+    allowed_isolations,
+    recorded_isolation,
+)
 from splitbrain.bench.runtimes.tracer.machine import Machine
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.errors import BenchError, UsageError
 
 pytestmark = needs_tracer
 
@@ -96,7 +101,7 @@ print(libc.semctl(1, 0, 16, 7), libc.semctl(1, 0, 12), libc.msgget(9, 0))  # SET
 
 @pytest.fixture
 def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Host]:
-    monkeypatch.setenv(VARIABLE, "translation")
+    monkeypatch.setenv(ISOLATION_VARIABLE, "translation")
     with closing(Host(tmp_path)) as made:
         yield made
 
@@ -113,11 +118,11 @@ def test_programs_see_the_same_machine(name: str, tmp_path: Path, monkeypatch: p
     monkeypatch.setenv("HOME", str(cache.parent))
     outputs = {}
     for isolation in ISOLATIONS:
-        monkeypatch.setenv(VARIABLE, isolation)
+        monkeypatch.setenv(ISOLATION_VARIABLE, isolation)
         (tmp_path / isolation).mkdir()
         with closing(Host(tmp_path / isolation)) as host:
             outputs[isolation] = host.run(*PYTHON, PRELUDE + PROGRAMS[name])
-            assert host.machine.code == 0, outputs[isolation]
+            assert host.machine.exit_code == 0, outputs[isolation]
     assert outputs["translation"] == outputs["namespaces"]
     assert {path.name: path.read_text() for path in cache.iterdir()} == contents
 
@@ -143,7 +148,7 @@ attempt(socket.socket().connect, {tcp.getsockname()})
 attempt(socket.socket(socket.AF_UNIX).connect, {abstract_name!r})"""
         assert host.run(*PYTHON, PRELUDE + connects) == "ECONNREFUSED\n" * 2
         host.machine.kill()
-        with pytest.raises(WorldError, match=f"^{ADDRESS} used UDP, .* namespaces: set {VARIABLE}=auto$"):
+        with pytest.raises(BenchError, match=f"^{ADDRESS} used UDP, .* namespaces: set {ISOLATION_VARIABLE}=auto$"):
             host.run(*PYTHON, PRELUDE + f"socket.socket(type=socket.SOCK_DGRAM).sendto(b'x', {udp.getsockname()})")
         assert select.select([tcp, unix, udp], [], [], 0)[0] == []
 
@@ -153,7 +158,7 @@ def test_a_maelstrom_node_cannot_reach_a_real_listener(host: Host, tmp_path: Pat
         node = Machine(host.simulation, "node")
         node.start([(*PYTHON, PRELUDE + f"socket.socket().connect({listener.getsockname()})")], ".", tmp_path / "log")
         node.wake()
-        with pytest.raises(WorldError, match=r"^a Maelstrom node used TCP"):
+        with pytest.raises(BenchError, match=r"^a Maelstrom node used TCP"):
             host.run()
         assert select.select([listener], [], [], 0)[0] == []
 
@@ -210,18 +215,18 @@ def test_a_server_cannot_remove_a_real_ipc_object(host: Host) -> None:
 
 
 def test_a_replay_uses_the_recorded_isolation_unless_one_is_chosen(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(VARIABLE, raising=False)
-    with as_recorded("translation"):
+    monkeypatch.delenv(ISOLATION_VARIABLE, raising=False)
+    with recorded_isolation("translation"):
         assert allowed_isolations() == ("translation",)
-    with as_recorded("namespaces"):
+    with recorded_isolation("namespaces"):
         assert allowed_isolations() == ISOLATIONS
-    monkeypatch.setenv(VARIABLE, "namespaces")
-    with as_recorded("translation"):
+    monkeypatch.setenv(ISOLATION_VARIABLE, "namespaces")
+    with recorded_isolation("translation"):
         assert allowed_isolations() == ("namespaces",)
 
 
 def test_an_unknown_isolation_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(VARIABLE, "none")
+    monkeypatch.setenv(ISOLATION_VARIABLE, "none")
     with pytest.raises(UsageError, match="set it to auto, namespaces or translation"):
         allowed_isolations()
 

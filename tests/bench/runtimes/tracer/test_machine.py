@@ -16,11 +16,11 @@ from splitbrain.bench.diagnosis.divergence import RunObservation, divergence
 from splitbrain.bench.runtimes.permission_hints import remedy
 from splitbrain.bench.runtimes.processes.clients import openssl
 from splitbrain.bench.runtimes.tracer import call_log
-from splitbrain.bench.runtimes.tracer.changes import Naming
+from splitbrain.bench.runtimes.tracer.changes import SyncScope
 from splitbrain.bench.runtimes.tracer.disk import TracedDisk
 from splitbrain.bench.runtimes.tracer.isolation import has_random_addresses
 from splitbrain.bench.runtimes.tracer.simulation import require_tracer, with_subjects
-from splitbrain.errors import UsageError, WorldError
+from splitbrain.errors import BenchError, UsageError
 from splitbrain.support.units import SECOND
 
 pytestmark = needs_tracer
@@ -34,7 +34,7 @@ class Server(Host):
     def __init__(self, folder: Path) -> None:
         (folder / "a").mkdir(parents=True)
         super().__init__(folder)
-        self.disk = TracedDisk(self.simulation, self.machine.number, "a", Naming.JOURNAL)
+        self.disk = TracedDisk(self.simulation, self.machine.number, "a", SyncScope.JOURNAL)
         self.disk.mount()
 
 
@@ -60,7 +60,7 @@ def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
 )
 def test_an_accident_ends_the_run(accident: str, sentence: str, server: Server, tmp_path: Path) -> None:
     """The program keeps computing. The simulator would skip an idle loop, and finish before the next quota check."""
-    with pytest.raises(WorldError, match=sentence):
+    with pytest.raises(BenchError, match=sentence):
         server.run(*PYTHON, f"{accident}\nn = 0\nwhile True: n += 1")
     assert (tmp_path / "run" / "log").stat().st_size <= 10**6
 
@@ -106,11 +106,11 @@ def test_a_real_path_that_a_server_uses_is_named(deed: str, remark: str, server:
     folder = tmp_path.resolve() / "home"
     with chdir(folder), socket.create_server("admin", family=socket.AF_UNIX):
         server.run(*PYTHON, f"import os, socket; os.chdir('{folder}'); {deed}")
-    assert server.machine.code == 0
+    assert server.machine.exit_code == 0
     named = [f"a {remark.format(folder)}, which is outside the run"] * bool(remark)
     assert [each.partition(":")[0] for each in server.simulation.remarks] == named
     server.simulation.close()
-    seen = RunObservation((), server.simulation.calls())
+    seen = RunObservation((), server.simulation.call_log())
     unnamed = "addresses are random" if has_random_addresses() else "rdrand"
     assert (named or [unnamed])[0] in divergence(seen, seen)[-1]
 
@@ -179,7 +179,7 @@ def test_each_call_in_the_log_has_a_name() -> None:
     table = Path(call_log.__file__).with_name("_native").joinpath("calls", "table.hpp").read_text()
     rows = re.findall(r"^    \{\{(SYS_.*?)\},(.*)", table, re.MULTILINE)
     timed = {name for names, rest in rows if rest and ", 0" not in rest for name in re.findall(r"SYS_(\w+)", names)}
-    assert "set_tid_address" in timed <= {*call_log.NAMES.values()}
+    assert "set_tid_address" in timed <= {*call_log.SYSCALL_NAMES.values()}
 
 
 def test_a_remark_names_all_its_servers() -> None:

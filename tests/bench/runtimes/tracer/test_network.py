@@ -54,11 +54,11 @@ def test_sockets_behave_as_on_linux(case: str, address: str, host: Host) -> None
     program = (*PYTHON, str(PROGRAMS / "sockets.py"), case)
     on_linux = subprocess.run([*program, LOOPBACK], capture_output=True, text=True, check=True).stdout
     assert host.run(*program, address) == on_linux
-    assert (host.machine.code, host.simulation.remarks) == (0, [])
+    assert (host.machine.exit_code, host.simulation.remarks) == (0, [])
 
 
 def test_the_names_of_the_run_resolve_and_no_others(host: Host) -> None:
-    host.simulation.tracer.name_hosts({"a": ADDRESS, "b": "198.19.7.2"})
+    host.simulation.tracer.set_host_names({"a": ADDRESS, "b": "198.19.7.2"})
     program = """
 import socket
 print(socket.gethostname(), socket.gethostbyname("b"), {each[4][0] for each in socket.getaddrinfo("localhost", 1)})
@@ -195,7 +195,7 @@ signal.signal(signal.SIGTERM, lambda *_: print(os.environ["GREETING"]) or os._ex
 signal.pause()
 """
     host.run(*PYTHON, "-c", program)
-    assert (host.machine.code, host.machine.listens_at()) == (None, ["0.0.0.0:80"])
+    assert (host.machine.exit_code, host.machine.listening_endpoints()) == (None, ["0.0.0.0:80"])
     host.machine.terminate()
     assert host.run() == "hello\n"
-    assert (host.machine.code, host.machine.listens_at()) == (7, [])
+    assert (host.machine.exit_code, host.machine.listening_endpoints()) == (7, [])

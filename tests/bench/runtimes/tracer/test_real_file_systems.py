@@ -17,9 +17,9 @@ from random import Random
 import pytest
 from traced import needs_tracer, require
 
-from splitbrain.bench.runtimes.tracer.changes import Naming
-from splitbrain.bench.runtimes.tracer.disk import REMOVED, WRITE_BACK
-from splitbrain.bench.runtimes.tracer.losses import COMMIT
+from splitbrain.bench.runtimes.tracer.changes import SyncScope
+from splitbrain.bench.runtimes.tracer.disk import REMOVED_FOLDER, WRITE_BACK_NS
+from splitbrain.bench.runtimes.tracer.losses import EXT4_COMMIT_NS
 from splitbrain.bench.runtimes.tracer.power_cut import cut_power
 from splitbrain.bench.runtimes.tracer.self_test import best_isolation
 from splitbrain.bench.runtimes.tracer.surviving_writes import Survivors, Unsynced
@@ -31,7 +31,7 @@ pytestmark = needs_tracer
 SEQUENCES = int(os.environ.get("SPLITBRAIN_TEST_SEQUENCES", "0"))
 real = pytest.mark.skipif(not SEQUENCES, reason="mounts real file systems: bash .ci/long file_systems")
 
-NAMINGS = {"ext4": Naming.JOURNAL, "xfs": Naming.JOURNAL, "btrfs": Naming.FILE}
+NAMINGS = {"ext4": SyncScope.JOURNAL, "xfs": SyncScope.JOURNAL, "btrfs": SyncScope.FILE}
 """Btrfs reorders changes of names, which the simulator does with `Tolerance(reorder=True)`."""
 DRAWS = 20_000
 FIRST = {"data": b"old", "wal": b"." * 8192, "d/log": b"-" * 4000}
@@ -208,7 +208,7 @@ def simulated(kind: str, calls: str, folder: Path, draws: int = DRAWS) -> Iterat
             done = tracer.advance(0, done.next, 0)
         assert done.code == 0
         after_kill = files_in(directory)
-        cut_power(directory, folder / REMOVED, tracer.unsynced(0), NAMINGS[kind], nothing)
+        cut_power(directory, folder / REMOVED_FOLDER, tracer.unsynced(0), NAMINGS[kind], nothing)
     yield after_kill
     [(unsynced, durable)] = found
     for turn in range(draws):
@@ -257,7 +257,7 @@ def test_each_loss_is_real(loss: str, tmp_path: Path) -> None:
     ("kind", "calls"),
     [
         ("ext4", f"put('new', b'new'); rename('new', 'data'); {COMMITS}"),
-        ("ext4", f"{REPLACE}; time.sleep({COMMIT / SECOND})"),
+        ("ext4", f"{REPLACE}; time.sleep({EXT4_COMMIT_NS / SECOND})"),
     ],
 )
 def test_what_is_said_to_be_kept_is_kept(kind: str, calls: str, tmp_path: Path) -> None:
@@ -269,7 +269,7 @@ def test_what_is_said_to_be_kept_is_kept(kind: str, calls: str, tmp_path: Path) 
 def test_linux_writes_back_in_time(kind: str, tmp_path: Path) -> None:
     if int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text()) > 3000:
         pytest.skip("this machine writes back later than Linux does by default")
-    assert really_left(kind, f"put('new', b'new'); time.sleep({WRITE_BACK / SECOND})", tmp_path)["new"] == b"new"
+    assert really_left(kind, f"put('new', b'new'); time.sleep({WRITE_BACK_NS / SECOND})", tmp_path)["new"] == b"new"
 
 
 @real

@@ -106,7 +106,7 @@ def test_a_cut_keeps_back_data_and_handshakes_until_it_is_mended(pair: Pair) -> 
         pair.run(second)
         pair.relay.cut("client", "server", second)
         pair.run(second + 1)
-        pair.relay.mend("client", "server", second)
+        pair.relay.restore("client", "server", second)
     assert pair.run(5) == [["echoed", 2], ["in", 4]]
     assert pair.relay.take_counts() == {1: 1, 3: 1}
 
@@ -119,7 +119,7 @@ def test_after_a_long_cut_only_the_old_connection_waits_for_its_backoff(mended: 
     pair.run(1)
     pair.relay.cut("client", "server", 0)
     pair.run(mended)
-    pair.relay.mend("client", "server", 0)
+    pair.relay.restore("client", "server", 0)
     assert dict(pair.run(60)) == {"old": echoed, "new": mended + 1}
 
 
@@ -130,7 +130,7 @@ def test_a_rejecting_partition_fails_calls_and_spares_idle_connections(direction
     pair.run(1)
     pair.relay.disturb(*direction, Fault(unit=0, family="partition", at=0, lasts=1, reject=True))
     assert [word for word, _ in pair.run(2)] == ["ConnectionResetError", "ConnectionRefusedError"]
-    pair.relay.mend(*direction, 0)
+    pair.relay.restore(*direction, 0)
     assert pair.run(4)[2:] == [["ok", 3]]
     assert pair.relay.take_counts()[0] >= 2
 
@@ -152,7 +152,7 @@ def test_a_unix_socket_at_an_endpoint_travels_over_the_network(pair: Pair) -> No
     pair.run(1)
     pair.relay.cut("client", "server", 0)
     pair.run(2)
-    pair.relay.mend("client", "server", 0)
+    pair.relay.restore("client", "server", 0)
     assert pair.run(3) == [["198.18.0.1:7001", 2]]
 
 
@@ -169,7 +169,7 @@ def test_data_behind_a_cut_is_lost_with_the_power_of_its_sender(pair: Pair) -> N
     pair.run(2)
     pair.cut_power()
     pair.run(3)
-    pair.relay.mend("server", "client", 0)
+    pair.relay.restore("server", "client", 0)
     pair.run(4)
     pair.relay.restore_power("server")
     assert pair.run(5) == [["ConnectionResetError", 4]]
@@ -225,7 +225,7 @@ def test_keep_alive_outlasts_a_short_cut_and_a_paused_peer(pair: Pair) -> None:
     pair.machines["server"].pause()
     pair.relay.cut("client", "server", 0)
     pair.run(3)
-    pair.relay.mend("client", "server", 0)
+    pair.relay.restore("client", "server", 0)
     pair.run(30)
     pair.machines["server"].resume()
     assert pair.run(31) == [["echoed", 30]]
@@ -248,7 +248,7 @@ def test_the_relay_notes_the_bytes_that_a_hold_has_kept_back(pair: Pair) -> None
     pair.run(1)
     pair.disturb("links.hold")
     pair.run(2)
-    pair.relay.mend("client", "server", 0)
+    pair.relay.restore("client", "server", 0)
     pair.run(3)
     assert [(each.src, each.data, each.is_late, each.arrived // SECOND) for each in pair.relay.transfers] == [
         ("client", b"x", False, 0),
@@ -280,7 +280,7 @@ def test_data_for_a_killed_server_does_not_count_as_arrived(pair: Pair) -> None:
     assert [each.data for each in pair.relay.undelivered] == [b"too late"]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.skipif(not shutil.which("tshark"), reason="needs tshark")
 def test_tshark_reads_large_writes_datagrams_and_refusals(tmp_path: Path) -> None:
     with closing(Simulation(tmp_path, seed=1)) as simulation:
@@ -371,7 +371,7 @@ say("echoed")
 """
     pair.start("client", program)
     pair.run(2)
-    pair.relay.mend("client", "server", 0)
+    pair.relay.restore("client", "server", 0)
     assert pair.run(4) == [["in", 1], ["echoed", 2.5]]
 
 
@@ -403,11 +403,11 @@ for second in (1, 3):
     else:
         pair.disturb(fault, rate=1.0)
     pair.run(1.1)
-    pair.relay.mend("client", "server", 0)
+    pair.relay.restore("client", "server", 0)
     assert pair.run(5) == [["TimeoutError", 2], ["echoed", 3]]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_stream_larger_than_the_window_arrives_whole_and_in_order_despite_losses(pair: Pair) -> None:
     program = """
 at(1); end, data, got = dial(), bytes(range(251)) * 40_000, bytearray()

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from splitbrain.bench.runtimes.tracer.changes import Overwrite
-from splitbrain.bench.runtimes.tracer.sectors import SECTOR, pieces_of, some_of
+from splitbrain.bench.runtimes.tracer.sectors import SECTOR_BYTES, choose_survivors, pieces_of
 from splitbrain.systems.file_log import Write
 
 Call = tuple[int, bytes]
@@ -26,7 +26,7 @@ def after_power_failure(durable: bytes, calls: list[Call], seed: int, *, holes: 
         overwrite = Overwrite(number, 7, start, len(data), len(before), replaced)
         pieces += pieces_of(overwrite, Write(7, start, data, len(after)), holes=holes)
     content = bytearray(durable)
-    for piece in some_of([(len(durable), pieces)], Random(seed)):
+    for piece in choose_survivors([(len(durable), pieces)], Random(seed)):
         piece.write.apply(content)
     return bytes(content)
 
@@ -40,12 +40,12 @@ def test_each_sector_is_as_the_file_once_had_it(holes: bool, share: float) -> No
         calls = [(random.randrange(3000), bytes([1 + number]) * length) for number, length in enumerate(lengths)]
         versions = [*accumulate(calls, after_call, initial=durable)]
         found = after_power_failure(durable, calls, seed, holes=holes)
-        assert len(found) % SECTOR == 0 or len(found) in map(len, versions), seed
-        for start in range(0, len(found), SECTOR):
-            sector = found[start : start + SECTOR]
+        assert len(found) % SECTOR_BYTES == 0 or len(found) in map(len, versions), seed
+        for start in range(0, len(found), SECTOR_BYTES):
+            sector = found[start : start + SECTOR_BYTES]
             once = [version[start : start + len(sector)].ljust(len(sector), b"\0") for version in versions]
             # A truncation that survives makes zeros of the rest of its sector, whichever version that has.
-            cuts = [size - start for size, data in calls if not data and start < size < start + SECTOR]
+            cuts = [size - start for size, data in calls if not data and start < size < start + SECTOR_BYTES]
             once += [each[:cut].ljust(len(sector), b"\0") for each in once for cut in cuts]
             assert sector in once, seed
 
@@ -54,11 +54,11 @@ def outcomes(durable: str, *calls: tuple[int, str], holes: bool = False) -> set[
     """Each letter is a sector, and "." is one of zeros."""
 
     def sectors(letters: str) -> bytes:
-        return b"".join(letter.encode() * SECTOR for letter in letters)
+        return b"".join(letter.encode() * SECTOR_BYTES for letter in letters)
 
-    in_bytes = [(start * SECTOR, sectors(letters)) for start, letters in calls]
+    in_bytes = [(start * SECTOR_BYTES, sectors(letters)) for start, letters in calls]
     found = (after_power_failure(sectors(durable), in_bytes, seed, holes=holes) for seed in range(200))
-    return {content[::SECTOR].decode().replace("\0", ".") for content in found}
+    return {content[::SECTOR_BYTES].decode().replace("\0", ".") for content in found}
 
 
 def test_an_overwrite_is_torn_anywhere() -> None:

@@ -21,7 +21,7 @@ from splitbrain.reports.events.schema import Event, Trace
 from splitbrain.reports.html.viewer.redaction import redacted
 from splitbrain.reports.model.checked_run import CheckedRun
 
-pytestmark = [needs_tracer, pytest.mark.slow]
+pytestmark = [needs_tracer, pytest.mark.throttle]
 
 MODULE = "splitbrain.bench.diagnosis.source_lines"
 C = BUILDS["C"][0]
@@ -198,13 +198,13 @@ def test_missing_source_is_explained_without_a_replay(
 
 
 def test_recording_replaces_the_determinism_check(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rerun, "repeat_differences", None)
+    monkeypatch.setattr(rerun, "rerun_differences", None)
     assert failure(C)[1].functions
 
 
 def test_lines_of_a_different_replay_are_discarded(monkeypatch: pytest.MonkeyPatch) -> None:
     def differing(*arguments: Any) -> Any:
-        record, events = rerun.replayed(*arguments)
+        record, events = rerun.replay_programs(*arguments)
         return replace(record, trace=replace(record.trace, hash="another")), events
 
     promise = failure(C)[0].record.again

@@ -17,7 +17,7 @@ from traced import PROGRAMS, Host, needs_tracer, require
 from splitbrain.nemesis.injection.suspension_points import SuspensionDecision, SuspensionPoint
 from splitbrain.support.units import MILLISECOND
 
-pytestmark = [needs_tracer, pytest.mark.slow]
+pytestmark = [needs_tracer, pytest.mark.throttle]
 names = pytest.importorskip("splitbrain.bench.runtimes.tracer.suspension.names")
 
 
@@ -44,10 +44,10 @@ def stalled(folder: Path, *command: str, chance: float | None = 0.5, longest: in
     (folder / "log").unlink(missing_ok=True)
     with closing(Host(folder)) as host:
         if chance is not None:
-            host.simulation.ask_at_stall_points(decide)
+            host.simulation.report_stall_points(decide)
         output = host.run(*command, seconds=3600)
     assert not [each for each in host.simulation.warnings if re.search(r"refused|cannot be analyzed", each)]
-    return Stalled(output, host.machine.code, stalls, host.simulation.calls(), host.simulation.forced)
+    return Stalled(output, host.machine.exit_code, stalls, host.simulation.call_log(), host.simulation.forced)
 
 
 def built(folder: Path, command: str, source: str | Path) -> str:

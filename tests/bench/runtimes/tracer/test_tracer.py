@@ -15,7 +15,7 @@ from traced import PROGRAMS, needs_fixed_addresses, needs_tracer
 from splitbrain.bench.runtimes.tracer import self_test, tracer
 from splitbrain.bench.runtimes.tracer.self_test import best_isolation
 from splitbrain.bench.runtimes.tracer.tracer import Tracer
-from splitbrain.errors import WorldError
+from splitbrain.errors import BenchError
 from splitbrain.support.units import SECOND
 
 pytestmark = needs_tracer
@@ -120,7 +120,7 @@ def test_programs_see_what_they_see_on_linux(case: str, probe: str, tmp_path: Pa
     assert traced(tmp_path, probe, case) == (AS_ON_LINUX[case], 0, [], False)
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("case", LOOPS)
 def test_a_loop_that_never_waits_is_paused_and_named(case: str, probe: str, tmp_path: Path) -> None:
     ended, (output, remark) = traced(tmp_path, probe, case), LOOPS[case]
@@ -168,7 +168,7 @@ def test_a_call_that_is_not_simulated_is_named(probe: str, tmp_path: Path) -> No
     assert ended.remarks == ["called mq_open, which is not simulated, and got the error ENOSYS"]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 @pytest.mark.parametrize("case", ["spins on memory", "spins under a mutex"])
 def test_a_thread_that_spins_gives_way_and_repeats(case: str, probe: str, tmp_path: Path) -> None:
     ended = traced(tmp_path, probe, case)
@@ -176,14 +176,14 @@ def test_a_thread_that_spins_gives_way_and_repeats(case: str, probe: str, tmp_pa
     assert traced(tmp_path, probe, case) == ended
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_thread_that_counts_its_spins_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
     ended = traced(tmp_path, probe, "counts its spins")
     assert (ended.output, ended.forced) == ("done\n", True)
     assert "without a system call, and was interrupted by force" in ended.remarks[0]
 
 
-@pytest.mark.slow
+@pytest.mark.throttle
 def test_a_thread_that_blocks_in_the_kernel_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
     ended = traced(tmp_path, probe, "message queue")
     assert (ended.output, ended.forced) == ("received\n", True)
@@ -223,7 +223,7 @@ def test_a_program_that_cannot_be_loaded_says_why(tmp_path: Path) -> None:
 def test_a_failure_of_the_tracer_is_one_sentence(tmp_path: Path) -> None:
     with (
         closing(Tracer(tmp_path, best_isolation())) as running,
-        pytest.raises(WorldError, match=r"^absent cannot be entered \(No such"),
+        pytest.raises(BenchError, match=r"^absent cannot be entered \(No such"),
     ):
         running.start(0, ("true",), "absent", tmp_path / "log", 1)
 
@@ -231,7 +231,7 @@ def test_a_failure_of_the_tracer_is_one_sentence(tmp_path: Path) -> None:
 def test_the_self_test_names_a_platform_without_a_tracer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tracer.platform, "machine", lambda: "aarch64")
     assert (
-        self_test.obstacle_to.__wrapped__("namespaces")
+        self_test.isolation_unavailable_reason.__wrapped__("namespaces")
         == "the tracer needs Linux on x86-64, but this is linux on aarch64"
     )
 

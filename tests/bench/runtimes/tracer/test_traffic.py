@@ -11,11 +11,11 @@ from traced import needs_tracer
 
 from splitbrain import RunResult, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.runtimes.tracer.capture import MIDNIGHT
+from splitbrain.bench.runtimes.tracer.capture import CAPTURE_EPOCH_NS
 from splitbrain.support.units import SECOND
 
 MISSING = [name for name in ("redis-server", "tshark", "gdb") if not shutil.which(name)]
-pytestmark = [needs_tracer, pytest.mark.slow, pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}")]
+pytestmark = [needs_tracer, pytest.mark.throttle, pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}")]
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +47,7 @@ def test_tshark_decodes_each_write_within_its_times(
         time, _, strings = line.partition("\t")
         words = [bytes.fromhex(each.replace(":", "")) for each in strings.split(",")]
         if words[0].upper() == b"SET":
-            arrivals[int(words[2])] = int(time.replace(".", "")) - MIDNIGHT
+            arrivals[int(words[2])] = int(time.replace(".", "")) - CAPTURE_EPOCH_NS
     writes = [each for each in recorded.history.operations if each.f == "write"]
     assert len(writes) > 5
     assert all(each.invoked < arrivals[each.input] < each.completed for each in writes)  # type: ignore[index, operator]

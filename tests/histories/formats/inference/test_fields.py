@@ -6,7 +6,7 @@ import pytest
 
 from splitbrain import History, check
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.formats.parsers.times import nanoseconds, span, unit_of
+from splitbrain.histories.formats.parsers.times import duration_ns, nanoseconds, unit_of
 from splitbrain.histories.formats.parsers.variants import without_variants
 from splitbrain.histories.formats.vocabulary import UNITS, known_meaning
 
@@ -87,9 +87,9 @@ def test_times_of_any_unit(times: list[Any], first: int) -> None:
     ("text", "expected"), [("1.5ms", 1_500_000), ("700µs", 700_000), ("1m2s", 62 * 10**9), ("PT0.5S", 5 * 10**8)]
 )
 def test_durations_in_words(text: str, expected: int) -> None:
-    assert span(text, 1) == expected
-    assert span("0:01:02.5", 1) == 62_500_000_000
-    assert span(5, 10**6) == 5_000_000
+    assert duration_ns(text, 1) == expected
+    assert duration_ns("0:01:02.5", 1) == 62_500_000_000
+    assert duration_ns(5, 10**6) == 5_000_000
 
 
 def test_what_is_no_time_is_refused() -> None:

@@ -161,7 +161,9 @@ def test_the_command_loads_a_model_from_a_module(tmp_path, monkeypatch, capsys):
 
 @pytest.mark.parametrize("engine", ["search", "porcupine"])
 def test_a_verdict_without_evidence_names_where_the_search_stopped(engine, monkeypatch):
-    monkeypatch.setattr("splitbrain.checkers.linearizability.checker._patience", lambda *_: -1000)  # no time at all
+    monkeypatch.setattr(
+        "splitbrain.checkers.linearizability.checker._explain_seconds", lambda *_: -1000
+    )  # no time at all
     history = History.from_records(timed({"op": "write", "in": 1}, *({"op": "read", "out": n} for n in (1, 2, 1))))
     verdict = linearizable(REGISTER, engine).check(history, Budget())
     assert "the search stopped at operation 2" in verdict.reason

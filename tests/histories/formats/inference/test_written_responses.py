@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from splitbrain.errors import HistoryError
-from splitbrain.histories.formats.mapping.responses import Answers
+from splitbrain.histories.formats.mapping.responses import ResponseViews
 from splitbrain.histories.general_reader import read
 
 VALUES: tuple[object, ...] = (None, "", "a", "ab", "abcd", "timeout", "nil", "1", 0, 1, -1, True, [], [1])
@@ -34,13 +34,13 @@ def loaded(data: bytes) -> object:
 def test_the_shortcut_changes_no_reading(monkeypatch: pytest.MonkeyPatch, share: float) -> None:
     files = [*map(drawn, range(round(5_000 * share)))]
     quick = [*map(loaded, files)]
-    shortcut, taken = Answers.are_all_written, []
+    shortcut, taken = ResponseViews.are_all_written, []
 
-    def never(answers: Answers) -> bool:
+    def never(answers: ResponseViews) -> bool:
         taken.append(shortcut(answers))
         return False
 
-    monkeypatch.setattr(Answers, "are_all_written", never)
+    monkeypatch.setattr(ResponseViews, "are_all_written", never)
     for data, expected in zip(files, quick, strict=True):
         assert loaded(data) == expected, data
     assert sum(taken) > len(files) / 4

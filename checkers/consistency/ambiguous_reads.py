@@ -20,10 +20,10 @@ from ..orders.read_maps import ReadMap, ReadMaps
 from ..orders.versions import Versions
 from ..verdict import Evidence, Validity
 
-WORK: Final = 100_000
+MAX_CHECKED_OPERATIONS: Final = 100_000
 """The search budget: the number of operations checked, summed over all read maps."""
 
-CASES: Final = 3
+MAX_EXPLAINED_SOURCES: Final = 3
 """The maximum number of a read's sources that a counterexample explains."""
 
 
@@ -34,7 +34,7 @@ class Finding(Struct, frozen=True):
     """
 
     validity: Validity
-    why: str = ""
+    reason: str = ""
     evidence: Evidence | None = None
     lacks_premise: bool = False
 
@@ -46,7 +46,7 @@ class Finding(Struct, frozen=True):
 def decide(
     model: Model,
     registers: Sequence[Versions],
-    judge: Callable[[Sequence[Versions]], Finding],
+    check: Callable[[Sequence[Versions]], Finding],
     budget: Budget,
     is_implied: Callable[[], bool] = lambda: False,
 ) -> Finding:
@@ -54,8 +54,8 @@ def decide(
 
     `is_implied` returns whether a stronger guarantee holds, in which case the search is skipped.
     """
-    search = _Search(model, ReadMaps(registers), judge, budget)
-    certain, unclear = search.judged({})
+    search = _Search(model, ReadMaps(registers), check, budget)
+    certain, unclear = search.check_read_map({})
     if certain.validity is not Validity.VALID or not unclear:
         return certain
     if certain.holds:
@@ -77,7 +77,7 @@ def violation(anomaly: str, sentences: Iterable[str], operations: Iterable[Opera
     return Finding(Validity.INVALID, evidence=evidence)
 
 
-def named(model: Model, operation: Operation) -> str:
+def describe_operation(model: Model, operation: Operation) -> str:
     """Describe the operation with its process and key."""
     return f"{model.describe(operation)} by process {operation.process}{on_key(operation.key)}"
 
@@ -88,47 +88,47 @@ class _LimitReachedError(Exception):
 
 class _Search:
     def __init__(
-        self, model: Model, maps: ReadMaps, judge: Callable[[Sequence[Versions]], Finding], budget: Budget
+        self, model: Model, maps: ReadMaps, check: Callable[[Sequence[Versions]], Finding], budget: Budget
     ) -> None:
         self._model = model
         self._maps = maps
-        self._judge = judge
-        self._end = None if budget.seconds is None else monotonic() + budget.seconds
-        self._tries = 2 + WORK // max(len(maps), 1)
+        self._check = check
+        self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
+        self._attempts_left = 2 + MAX_CHECKED_OPERATIONS // max(len(maps), 1)
 
-    def judged(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
+    def check_read_map(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
         """Check a partial read map. Return the finding and the reads that still have no source."""
         registers, unclear = self._maps.applied(chosen)
         for read in unclear:
             if not any(True for _ in self._maps.sources(read)):
-                what = f"{named(self._model, read)} observed a value with no possible writer"
+                what = f"{describe_operation(self._model, read)} observed a value with no possible writer"
                 return violation("value nobody wrote", [what], [read]), []
-        return self._judge(registers), unclear
+        return self._check(registers), unclear
 
     def run(self, unclear: Sequence[Operation]) -> Finding:
         """Try the likeliest read map, then each read alone (for a short counterexample), and then all read maps."""
         likeliest = {read.index: next(self._maps.sources(read)) for read in unclear}
-        finding, unassigned = self._tried(likeliest)
+        finding, unassigned = self._attempt(likeliest)
         if finding.holds and not unassigned:
             return finding
         for read in unclear:
-            finding = self._with_any_source(read, {}, lambda chosen: self._tried(chosen)[0])
+            finding = self._try_sources(read, {}, lambda chosen: self._attempt(chosen)[0])
             if not finding.holds:
                 return finding
-        return self._completed({})
+        return self._search_extensions({})
 
-    def _tried(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
-        self._tries -= 1
-        if self._tries < 0 or (self._end is not None and monotonic() > self._end):
+    def _attempt(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
+        self._attempts_left -= 1
+        if self._attempts_left < 0 or (self._deadline is not None and monotonic() > self._deadline):
             raise _LimitReachedError
-        return self.judged(chosen)
+        return self.check_read_map(chosen)
 
-    def _completed(self, chosen: ReadMap) -> Finding:
+    def _search_extensions(self, chosen: ReadMap) -> Finding:
         """Return the best finding among the read maps that extend `chosen`."""
-        finding, unclear = self._tried(chosen)
-        return self._with_any_source(unclear[0], chosen, self._completed) if finding.holds and unclear else finding
+        finding, unclear = self._attempt(chosen)
+        return self._try_sources(unclear[0], chosen, self._search_extensions) if finding.holds and unclear else finding
 
-    def _with_any_source(self, read: Operation, chosen: ReadMap, check: Callable[[ReadMap], Finding]) -> Finding:
+    def _try_sources(self, read: Operation, chosen: ReadMap, check: Callable[[ReadMap], Finding]) -> Finding:
         """Extend `chosen` with each source of the read. Return the first finding that holds, or why none does."""
         failures: list[tuple[Operation | None, Finding]] = []
         for source in self._maps.sources(read):
@@ -142,15 +142,19 @@ class _Search:
             return undecided[0]
         if not cases:  # Each source only violates a premise.
             return failures[0][1]
-        return self._in_each_case(read, len(failures), cases[:CASES])
+        return self._explain_cases(read, len(failures), cases[:MAX_EXPLAINED_SOURCES])
 
-    def _in_each_case(
+    def _explain_cases(
         self, read: Operation, sources: int, cases: Sequence[tuple[Operation | None, Evidence]]
     ) -> Finding:
-        sentences = [f"{named(self._model, read)} matches {sources} versions, and each one leads to a violation"]
+        sentences = [
+            f"{describe_operation(self._model, read)} matches {sources} versions, and each one leads to a violation"
+        ]
         operations = [read]
         for source, evidence in cases:
-            version = "the initial value" if source is None else f"the value of {named(self._model, source)}"
+            version = (
+                "the initial value" if source is None else f"the value of {describe_operation(self._model, source)}"
+            )
             sentences.append(f"If it observed {version}: {evidence.sentences[0]}.")
             operations += [*evidence.operations, *filter(None, [source])]
         return violation(cases[0][1].anomaly, sentences, operations)

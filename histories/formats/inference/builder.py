@@ -15,13 +15,13 @@ from ...field_mapping import (
     UnsupportedChoice,
     option_token,
 )
-from ..vocabulary import READ_OPS, VAGUE, WRITE_OPS, known_meaning, operation, set_operations
+from ..vocabulary import READ_OPS, VAGUE_ALIASES, WRITE_OPS, known_meaning, operation, set_operations
 
 UNUSED_ARGUMENT: Final = UnsupportedChoice(
     "an argument that matters", "no bundled model supports it: use a custom model with --model module:NAME"
 )
 
-_SHARED: Final = ("rounded", "retry")
+_SHARED_MEANINGS: Final = ("rounded", "retry")
 """A field with one of these meanings may have another one too."""
 
 
@@ -40,46 +40,46 @@ class MappingBuilder:
         self.units = dict(known.units)
         self.invocations = known.invocations
         self.outcomes: dict[str, dict[str, str]] = {}
-        self.answers: dict[str, dict[str, str]] = {}
+        self.responses: dict[str, dict[str, str]] = {}
         self.names: dict[str, str] = {}
         self.is_set = False
         """Whether the history tests a set with `remove` or `contains`."""
-        self.doubted: tuple[str, ...] = ()
-        self.questions: dict[str, Ambiguity] = {}
+        self.ambiguous_names: tuple[str, ...] = ()
+        self.ambiguities: dict[str, Ambiguity] = {}
         self.spellings: dict[str, str] = {}
         self.conditions: dict[str, str] = {}
-        self.used: set[str] = set()
+        self.used_tokens: set[str] = set()
         """The entries of `--answers` that were looked up."""
 
-    def reading(self) -> FieldMapping:
+    def build(self) -> FieldMapping:
         """Return the mapping built so far."""
-        fields = {meaning: names for meaning, names in self.fields.items() if names or self.is_given(meaning)}
+        fields = {meaning: names for meaning, names in self.fields.items() if names or self.is_user_specified(meaning)}
         return FieldMapping(
             self.format,
             fields,
             self.units,
             self.invocations,
             self.outcomes,
-            self.answers,
+            self.responses,
             self.names,
-            tuple(self.questions.values()),
+            tuple(self.ambiguities.values()),
             self.records,
-            self.doubted,
+            self.ambiguous_names,
             self.spellings,
-            tuple(self._unused()),
+            tuple(self._unused_options()),
             self.conditions,
-            tuple(self._literal()),
+            tuple(self._literal_tokens()),
         )
 
-    def _literal(self) -> list[str]:
+    def _literal_tokens(self) -> list[str]:
         """Return the tokens that the user, or an ambiguity's first choice, maps to themselves."""
-        decided = {(flag, key): meaning for (flag, key), meaning in self.options.items() if key in self.used}
-        for ambiguity in self.questions.values():
+        decided = {(flag, key): meaning for (flag, key), meaning in self.options.items() if key in self.used_tokens}
+        for ambiguity in self.ambiguities.values():
             decided |= next(iter(ambiguity.choices.values()), {})
         token_meanings = {key: meaning for (flag, key), meaning in decided.items() if flag == "answers"}
         return [key for key, meaning in token_meanings.items() if key.rpartition(":")[2] == meaning]
 
-    def _unused(self) -> Iterator[tuple[str, str]]:
+    def _unused_options(self) -> Iterator[tuple[str, str]]:
         """Yield the options that name absent tokens or operations, unless they only restate the default meaning.
 
         `--f` may list all of a recorder's operations, as long as one of them is in the file.
@@ -89,38 +89,38 @@ class MappingBuilder:
         for (flag, name), meaning in self.options.items():
             if flag == "f" and not renames and meaning not in (name, operation(name)):
                 yield flag, name
-            elif flag == "answers" and name not in self.used and name not in self.invocations:
+            elif flag == "answers" and name not in self.used_tokens and name not in self.invocations:
                 token = name.rpartition(":")[2].strip('"')
                 if meaning not in ("value", known_meaning(token)):
                     yield flag, name
 
-    def is_given(self, meaning: str) -> bool:
+    def is_user_specified(self, meaning: str) -> bool:
         """Whether the user has said which field has this meaning."""
         return ("fields", meaning) in self.options
 
-    def having(self, *meanings: str) -> list[str]:
+    def fields_for(self, *meanings: str) -> list[str]:
         """The fields with these meanings."""
         return [field for meaning in meanings for field in self.fields.get(meaning, ())]
 
     def free(self, fields: Iterable[str]) -> list[str]:
         """Return the fields that have no meaning yet."""
-        taken = {field for meaning, names in self.fields.items() if meaning not in _SHARED for field in names}
+        taken = {field for meaning, names in self.fields.items() if meaning not in _SHARED_MEANINGS for field in names}
         return [field for field in fields if field not in taken and f"{field}.0" not in taken]
 
-    def give(self, meaning: str, *fields: str) -> None:
+    def assign(self, meaning: str, *fields: str) -> None:
         """Add fields to a meaning, unless the user has specified that meaning's fields."""
-        if fields and not self.is_given(meaning):
-            self.fields[meaning] = (*self.having(meaning), *fields)
+        if fields and not self.is_user_specified(meaning):
+            self.fields[meaning] = (*self.fields_for(meaning), *fields)
 
-    def ask(self, subject: str, choices: Mapping[str, Options], doubt: UnsupportedChoice | None = None) -> None:
+    def ask(self, subject: str, choices: Mapping[str, Options], unsupported: UnsupportedChoice | None = None) -> None:
         """Record an ambiguity if there are several choices or an unsupported one.
 
         The caller applies the first choice.
         """
-        if len(choices) > 1 or doubt:
-            self.questions.setdefault(subject, Ambiguity(subject, choices, doubt))
+        if len(choices) > 1 or unsupported:
+            self.ambiguities.setdefault(subject, Ambiguity(subject, choices, unsupported))
 
-    def choose(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
+    def choose_fields(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
         """Apply the first choice that agrees with the user's options, and ask about the rest.
 
         A choice maps meanings to fields, as in `{"call": "start", "return": "end"}`. "" means no field.
@@ -136,13 +136,15 @@ class MappingBuilder:
         self.ask(subject, options_by_label)
 
         for meaning, field in allowed[0].items():
-            if not self.is_given(meaning):
+            if not self.is_user_specified(meaning):
                 self.fields[meaning] = tuple(filter(None, field.split("+")))
 
     def _agrees_with_user(self, choice: Mapping[str, str]) -> bool:
-        return all(field in self.having(meaning) for meaning, field in choice.items() if self.is_given(meaning))
+        return all(
+            field in self.fields_for(meaning) for meaning, field in choice.items() if self.is_user_specified(meaning)
+        )
 
-    def name(self, functions: Iterable[str]) -> None:
+    def assign_kinds(self, functions: Iterable[str]) -> None:
         """Determine the kind of each recorded operation name."""
         if self.is_for_own_model:
             self.names = dict.fromkeys(sorted(functions), OWN)
@@ -153,37 +155,39 @@ class MappingBuilder:
         self.is_set = bool(of_set)
         self.names |= {f: of_set[name] for f, name in called.items() if name in of_set}
         for kind, others in (("read", READ_OPS), ("write", WRITE_OPS)):
-            vague = [f for f in self.names if f.lower() in VAGUE[kind] and ("f", f) not in self.options]
+            vague = [f for f in self.names if f.lower() in VAGUE_ALIASES[kind] and ("f", f) not in self.options]
             if len(vague) == 1 and others.isdisjoint(ours for f, ours in self.names.items() if f not in vague):
                 self.names[vague[0]] = kind
 
-    def given_meaning(self, f: str, said: str, *, anywhere: bool = True) -> str | None:
+    def user_meaning(self, f: str, token: str, *, anywhere: bool = True) -> str | None:
         """Return the user's meaning for a token of operation `f`. With `anywhere`, entries without `f:` count too."""
         if not self.options:
             return None
-        keys = [f"{option_token(f)}:{said}", f"{self.names.get(f)}:{said}"]
+        keys = [f"{option_token(f)}:{token}", f"{self.names.get(f)}:{token}"]
         if anywhere:
-            keys += [said, said.strip('"'), f'"{said}"']
+            keys += [token, token.strip('"'), f'"{token}"']
         matching_keys = [key for key in keys if ("answers", key) in self.options]
-        self.used.update(matching_keys)
+        self.used_tokens.update(matching_keys)
         return self.options["answers", matching_keys[0]] if matching_keys else None
 
-    def meaning(self, said: str, meanings: Sequence[str], f: str = "", doubt: UnsupportedChoice | None = None) -> str:
+    def choose_meaning(
+        self, token: str, meanings: Sequence[str], f: str = "", unsupported: UnsupportedChoice | None = None
+    ) -> str:
         """Return a token's first possible meaning, and ask about the others.
 
         `f` limits the question to one operation.
         """
-        if len(meanings) == 1 and not doubt:
+        if len(meanings) == 1 and not unsupported:
             return meanings[0]
-        if said == ALL:
+        if token == ALL:
             subject = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
-        elif said == ECHO:
+        elif token == ECHO:
             subject = f"why {f} returns its input"
         else:
-            subject = f"what `{said}` means for {f}" if f else f"what `{said}` means"
+            subject = f"what `{token}` means for {f}" if f else f"what `{token}` means"
 
-        key = f"{option_token(f)}:{said}" if f else said
+        key = f"{option_token(f)}:{token}" if f else token
         choices = {MEANINGS.get(meaning, meaning): {("answers", key): meaning} for meaning in meanings}
-        only_relaxes = [*meanings] == ["false", "info"] and not doubt  # An unknown outcome includes a rejection.
-        self.questions.setdefault(subject, Ambiguity(subject, choices, doubt, only_relaxes))
+        only_relaxes = [*meanings] == ["false", "info"] and not unsupported  # An unknown outcome includes a rejection.
+        self.ambiguities.setdefault(subject, Ambiguity(subject, choices, unsupported, only_relaxes))
         return meanings[0]

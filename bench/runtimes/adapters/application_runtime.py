@@ -18,7 +18,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
-from splitbrain.nemesis.effects import detail
+from splitbrain.nemesis.effects import describe_targets
 from splitbrain.nemesis.family import REQUESTS
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.injection.application_injector import ApplicationInjector
@@ -33,31 +33,33 @@ from ..crash import CrashError, origin_of
 from ..kind import RuntimeConfig
 from ..runtime import RuntimeRecord
 from ..tracer.interceptor import Interceptor
-from .application_contract import CUT_SHORT, QUIET_FILE
-from .first_start import FirstStart
+from .application_contract import ABORTED_ERROR_TEXT, QUIET_FILE
+from .first_start import FirstStartKiller
 from .runtime import AdapterRuntime
-from .server import POLL_INTERVAL
-from .simulated_backend import VirtualTime
+from .server import POLL_INTERVAL_SECONDS
+from .simulated_backend import SimulatedBackend
 from .traced_server import TracedServer
 
-SETTLE: Final = 1.0
+SETTLE_SECONDS: Final = 1.0
 """Seconds to wait before the checks, so that delayed requests take effect."""
 
 
-class ApplicationWorld(AdapterRuntime):
-    _backend: VirtualTime
+class ApplicationRuntime(AdapterRuntime):
+    _backend: SimulatedBackend
     _injector: ApplicationInjector
 
     def __init__(self, setting: RuntimeConfig) -> None:
-        super().__init__(setting, VirtualTime, ApplicationInjector)
+        super().__init__(setting, SimulatedBackend, ApplicationInjector)
         faults = setting.plan.faults if setting.plan else ()
-        self._traced = {name: server for name, server in self._servers.items() if isinstance(server, TracedServer)}
+        self._traced_servers = {
+            name: server for name, server in self._servers.items() if isinstance(server, TracedServer)
+        }
         self._interceptor = Interceptor(self._backend.simulator, setting.deployment.groups)
         self._connect_injector(faults)
-        self._first_start = FirstStart(
+        self._first_start = FirstStartKiller(
             faults,
             servers=self._killable_servers(setting),
-            is_job=lambda call: all(server.machine.number != call.machine for server in self._traced.values()),
+            is_job=lambda call: all(server.machine.number != call.machine for server in self._traced_servers.values()),
             workspace=self._workspace.path,
             restart=lambda name: self._clock.spawn(self._servers[name].start),
         )
@@ -65,50 +67,54 @@ class ApplicationWorld(AdapterRuntime):
             advice = ". Correct its `ports`, or increase the `start_period` of its `healthcheck`"
             self._diagnostics.readiness_advice = advice
 
-        self._failed_start: CrashError | None = None
+        self._start_error: CrashError | None = None
         """Set if the first start failed after a kill. `advance` raises it once the runner has recorded the kills."""
-        self._has_served = False
+        self._has_successful_operation = False
         self._needs_start_control = False
         self._ends_with_checks = bool(setting.plan and setting.plan.outline.ends_with_checks)
         """Whether the checks follow fault injection immediately, without further requests."""
-        self._unfinished: dict[int, str] = {}
+        self._unfinished_operations: dict[int, str] = {}
         """The name of each operation that is still pending or was aborted, by operation number."""
 
     def perform(self, action: Action) -> None:
         if isinstance(action, Invoke):
-            self._unfinished[action.op.operation] = action.op.f
-        if not self._failed_start:
+            self._unfinished_operations[action.op.operation] = action.op.f
+        if not self._start_error:
             super().perform(action)
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Advance the run. If a kill made the first start fail, report the pending events and then raise that error."""
-        if self._failed_start:
-            if self._reports:
-                return self._reports.take()
-            raise self._failed_start
+        if self._start_error:
+            if self._events:
+                return self._events.take()
+            raise self._start_error
         events = super().advance(until)
         for event in events:
-            if isinstance(event, Completed) and CUT_SHORT not in (event.error or ""):
-                self._unfinished.pop(event.operation, None)
-                self._has_served |= event.outcome == "ok"
+            if isinstance(event, Completed) and ABORTED_ERROR_TEXT not in (event.error or ""):
+                self._unfinished_operations.pop(event.operation, None)
+                self._has_successful_operation |= event.outcome == "ok"
         return events
 
     def record(self) -> RuntimeRecord:
-        return replace(super().record(), needs_start_control=self._needs_start_control)
+        return replace(super().record(), needs_control_run=self._needs_start_control)
 
     def _connect_injector(self, faults: Sequence[Fault]) -> None:
         """Let the injector and the interceptor call each other, and intercept the traffic if a fault needs that."""
         self._injector.requests = self._interceptor
-        self._injector.is_shutting_down = lambda name: self._traced[name].is_shutting_down
-        self._interceptor.caught = partial(self._soon, self._injector.caught)
-        self._interceptor.finished = partial(self._soon, self._injector.undo)
+        self._injector.is_shutting_down = lambda name: self._traced_servers[name].is_shutting_down
+        self._interceptor.on_caught = partial(self._call_on_main_loop, self._injector.on_request_caught)
+        self._interceptor.on_finished = partial(self._call_on_main_loop, self._injector.undo)
         if any(fault.family in REQUESTS or fault.in_first_start for fault in faults):  # Decoding costs time.
             self._backend.network.interceptor = self._interceptor
 
     def _killable_servers(self, setting: RuntimeConfig) -> dict[str, TracedServer]:
         groups = setting.deployment.groups
         model = setting.system.fault_model.among(groups)
-        return {name: server for name, server in self._traced.items() if limit("kill", model.tolerance(groups[name]))}
+        return {
+            name: server
+            for name, server in self._traced_servers.items()
+            if limit("kill", model.tolerance(groups[name]))
+        }
 
     def _start(self) -> None:
         """Start the servers with first-start kills enabled, then record those kills as past faults."""
@@ -116,17 +122,17 @@ class ApplicationWorld(AdapterRuntime):
         try:
             super()._start()
         except ContractError as error:
-            kills = self._first_start.units
+            kills = self._first_start.kills
             if not kills:
                 raise
-            message = f"the start failed after a kill of {detail(kills[-1])}: {error}"
-            self._failed_start = CrashError(message, origin_of(error))
+            message = f"the start failed after a kill of {describe_targets(kills[-1])}: {error}"
+            self._start_error = CrashError(message, origin_of(error))
             self._clock.origin += self._clock.now  # Reset the run's clock to 0, as a successful start does.
             self._needs_start_control = True
         self._interceptor.interrupts = None
 
-        for kill in self._first_start.units:
-            self._injector.add_past(kill)
+        for kill in self._first_start.kills:
+            self._injector.record_past_fault(kill)
         self._grant_quiet_periods()
 
     def _grant_quiet_periods(self) -> None:
@@ -136,38 +142,38 @@ class ApplicationWorld(AdapterRuntime):
         if requests:
             file.unlink()
             longest_seconds = max(map(float, requests))
-            self._injector.be_quiet(round(longest_seconds * SECOND) + SECOND)
-        self._timers.call(round(2 * POLL_INTERVAL * SECOND), self._grant_quiet_periods)
+            self._injector.start_quiet_period(round(longest_seconds * SECOND) + SECOND)
+        self._timers.call(round(2 * POLL_INTERVAL_SECONDS * SECOND), self._grant_quiet_periods)
 
     def _heal(self) -> None:
         """Heal twice: the first time lets a terminating server finish its work, and the second restarts it."""
-        if self._first_start.units and not self._has_served:
+        if self._first_start.kills and not self._has_successful_operation:
             self._needs_start_control = True
         self._injector.heal()
-        while any(server.is_shutting_down for server in self._traced.values()):
-            self._clock.sleep(POLL_INTERVAL)
+        while any(server.is_shutting_down for server in self._traced_servers.values()):
+            self._clock.sleep(POLL_INTERVAL_SECONDS)
         super()._heal()
 
-    def _failed_check(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
+    def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Skip the checks that need finished work if some is unfinished. If all are skipped, the run cannot pass."""
         reason = self._why_unfinished()
         skipped = [check.name for check in checks if check.needs_finished_work and reason]
         if skipped:
             message = f"{', '.join(skipped)} did not run, because {reason}"
             if len(skipped) == len(checks):
-                self._final_checks.objection = "unknown", message
+                self._final_checks.inconclusive_reason = "unknown", message
             else:
                 self._notes.append(message)
-        self._clock.sleep(SETTLE)
-        return super()._failed_check([check for check in checks if check.name not in skipped])
+        self._clock.sleep(SETTLE_SECONDS)
+        return super()._run_checks([check for check in checks if check.name not in skipped])
 
     def _why_unfinished(self) -> str:
-        if self._unfinished:
-            oldest_operation = next(iter(self._unfinished.values()))
+        if self._unfinished_operations:
+            oldest_operation = next(iter(self._unfinished_operations.values()))
             return f"{oldest_operation} timed out: raise --timeout or `within`"
         return "this seed runs the other checks immediately after the faults" if self._ends_with_checks else ""
 
-    def _soon(self, function: Callable[..., None], *arguments: object) -> None:
+    def _call_on_main_loop(self, function: Callable[..., None], *arguments: object) -> None:
         """Schedule a call on the main loop, because a server cannot be killed or started during a delivery."""
         self._timers.call(0, function, *arguments)
-        self._backend.simulator.timers.call(0, self._backend.mailbox.ring)
+        self._backend.simulator.timers.call(0, self._backend.mailbox.wake)

@@ -10,17 +10,17 @@ from ...verdict import Validity, weakened
 from ..engines import choose
 from ..prepare import relevant
 from ..remaining_budget import Deadline
-from .confirm import LOOK
+from .confirm import REFERENCE_BUDGET
 from .excerpt import prefix
 
-MOST_SUSPECTS: Final = 20
+MAX_SUSPECTS: Final = 20
 """If there are more candidate writes, none is tried."""
 
-LONGEST: Final = 5_000
+MAX_PREFIX_OPERATIONS: Final = 5_000
 """Maximum number of operations in the prefix that is checked."""
 
 
-def explaining_refusals(
+def explaining_failed_writes(
     model: Model, operations: Sequence[Operation], culprit: Operation, clock: Deadline
 ) -> tuple[Operation, ...]:
     """Return each failed write that alone makes the register linearizable if it is allowed to take effect.
@@ -41,13 +41,13 @@ def explaining_refusals(
     ]
     overwrite_returns = (each.return_ or 0 for each in changes if culprit.precedes(each) and access(each).reads is ANY)
     cut = min(overwrite_returns, default=max(operation.return_ or operation.call for operation in operations)) + 1
-    checked_prefix = prefix(model, relevant(model, operations), cut) if 0 < len(suspects) <= MOST_SUSPECTS else []
-    if not 0 < len(checked_prefix) <= LONGEST:
+    checked_prefix = prefix(model, relevant(model, operations), cut) if 0 < len(suspects) <= MAX_SUSPECTS else []
+    if not 0 < len(checked_prefix) <= MAX_PREFIX_OPERATIONS:
         return ()
     explaining = []
     for write in suspects:
         together = sorted((*checked_prefix, weakened(write)), key=lambda operation: operation.index)
-        validity = choose.decide(model, together, clock.within(LOOK)).validity
+        validity = choose.decide(model, together, clock.within(REFERENCE_BUDGET)).validity
         if validity is Validity.UNKNOWN:
             return ()
         if validity is Validity.VALID:
