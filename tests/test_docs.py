@@ -16,6 +16,7 @@ import splitbrain
 from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
+from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import TriggerEvent
@@ -161,7 +162,8 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
         rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
-        assert [argument.lstrip("*") for argument in rows] == list(parameters), name
+        current = [parameter for parameter in parameters if parameter not in KEYWORD_OF_FIELD]
+        assert [argument.lstrip("*") for argument in rows] == current, name
         for argument, (kind, default, meaning) in rows.items():
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"
             assert (kind and default) or argument.startswith("**"), (name, argument)

@@ -95,7 +95,7 @@ def step_only(name: str, count: int) -> Comparison:
         mistake = ""
         for engine in (kernel.search, wgl.search):
             for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
-                answer = engine(table_columns(model, present), way=way)
+                answer = engine(table_columns(model, present), method=way)
                 order = [present[number].index for number in answer.order]
                 if answer.valid is not expected or (expected and not is_linearization(model, operations, order)):
                     mistake = f"{engine.__module__} {way}: {operations}"

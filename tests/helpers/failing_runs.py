@@ -33,7 +33,6 @@ EVERY_SYSTEM = [
 def failing_run(name: str, directory: Path) -> RunResult:
     """The run that finds a bug of the system; if possible one that only clients see."""
     test = finding(name, SEEN_BY_CLIENTS.get(name) or next(iter(system(name).bugs))).test
-    with patch(
-        "splitbrain.bench.diagnosis.trace_rerun.MAX_CPU_SECONDS", inf
-    ):  # The story must not depend on the machine's speed.
+    # The trace must not depend on the machine's speed.
+    with patch("splitbrain.bench.diagnosis.trace_rerun.MAX_CPU_SECONDS", inf):
         return run(test, directory, budget=Budget(None), trials=False)

@@ -71,7 +71,7 @@ def test_segments_find_what_is_wrong() -> None:
     found = {kernel.search: 0, wgl.search: 0}
     for columns in histories("stuck", 1_000, medium):
         for search in found:
-            answer = search(columns, patience=1)
+            answer = search(columns, stall_threshold=1)
             if answer.method is SearchMethod.SEGMENT:
                 assert answer.valid is False
                 assert answer.operation is not None
@@ -155,7 +155,7 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
         possible = final_states(prefix(columns, events[:end]))
         for search in (kernel.search, wgl.search):
             for way in EVERY_WAY:
-                answer = search(columns, rules=ALL_RULES & ~PruningRule.LIVE, way=way, patience=1)
+                answer = search(columns, rules=ALL_RULES & ~PruningRule.LIVE, method=way, stall_threshold=1)
                 assert answer.valid is False
                 assert answer.operation == ~events[end]
                 if answer.method is SearchMethod.BREADTH:
@@ -178,7 +178,7 @@ def test_more_open_operations_and_more_crashed_ones_than_a_word_has_bits() -> No
             assert expected is not None
             for search in (kernel.search, wgl.search):
                 for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
-                    answer = search(columns, Limits(configurations=1_000), way=way)
+                    answer = search(columns, Limits(configurations=1_000), method=way)
                     assert answer.valid in (None, expected.valid)
                     assert not answer.valid or is_linearization(columns, answer.order)
                     if answer.valid is not None:
@@ -192,7 +192,7 @@ def test_limits(search: object, way: SearchMethod) -> None:
     assert callable(search)
     hard = Shape(size=400, values=5, clients=40, crash=0.02, wrong=0, unique=False, cas=True, ties=False)
     (columns,) = histories("hard", 1, lambda _: hard)
-    answer = search(columns, Limits(configurations=50), way=way)
+    answer = search(columns, Limits(configurations=50), method=way)
     assert (answer.valid, answer.reason) == (None, StopReason.CONFIGURATIONS)
     assert answer.operation is not None
     assert answer.configurations <= 50

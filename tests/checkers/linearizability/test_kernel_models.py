@@ -37,7 +37,7 @@ def test_tables_give_the_verdicts_of_the_oracle(name: str, hint: bool, share: fl
             for way in SearchMethod.DEPTH, SearchMethod.BREADTH:
                 columns = table_columns(model, present)
                 for rules in ALL_RULES, ALL_RULES & ~PruningRule.GREEDY:
-                    answer = engine(columns, rules=rules, way=way)
+                    answer = engine(columns, rules=rules, method=way)
                     assert answer.valid is expected, (operations, answer)
                     order = [present[number].index for number in answer.order]
                     assert not expected or is_linearization(model, operations, order)

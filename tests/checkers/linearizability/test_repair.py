@@ -24,7 +24,7 @@ def limited(configurations: int) -> Limits:
 def test_small_histories(search: Callable[..., SearchResult]) -> None:
     found = possible = 0
     for columns in histories("repair", 400):
-        answer = search(columns, limited(500), way=SearchMethod.REPAIR)
+        answer = search(columns, limited(500), method=SearchMethod.REPAIR)
         assert answer.valid in (True, None)
         if answer.valid:
             assert is_linearization(columns, answer.order)
@@ -59,7 +59,7 @@ def test_crashed_operations_are_taken_where_they_help() -> None:
 def test_an_impossible_history_uses_up_its_limit() -> None:
     wrong = next(each for each in histories("impossible", 100, medium) if kernel.search(each).valid is False)
     for search in SEARCHES:
-        answer = search(wrong, limited(1_000), way=SearchMethod.REPAIR)
+        answer = search(wrong, limited(1_000), method=SearchMethod.REPAIR)
         assert answer.valid is None
         assert answer.configurations >= 1_000
 

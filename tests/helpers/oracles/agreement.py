@@ -69,9 +69,9 @@ def check_kernel(columns: RegisterColumns, expected: bool) -> None:
 def check_search(columns: RegisterColumns, expected: bool, search: Callable[..., SearchResult]) -> None:
     """Each way to search gives the expected verdict."""
     for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
-        check(columns, search(columns, way=way), expected)
+        check(columns, search(columns, method=way), expected)
     for patience in (1, STALL_CONFIGURATIONS):
-        check(columns, search(columns, patience=patience), expected)
+        check(columns, search(columns, stall_threshold=patience), expected)
 
 
 def by_porcupine(columns: RegisterColumns) -> bool:

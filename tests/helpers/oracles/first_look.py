@@ -31,7 +31,7 @@ def compared(name: str, count: int) -> Iterator[tuple[bool, str]]:
     model, parts = by_name("kv" if name == "strings" else name), _objects(name, count)
     for three in zip(parts, parts, parts, strict=False):
         history = _interleaved(three)
-        with patch.object(columnar_pass, "MIN_OPERATIONS", 0), patch.multiple(objects, REPEATED=0):
+        with patch.object(columnar_pass, "MIN_OPERATIONS", 0), patch.multiple(objects, MIN_AVERAGE_OCCURRENCES=0):
             known = columnar_pass.check_columns(model, history, UNLIMITED)
         for key, operations in history.by_key().items():
             present = relevant(model, operations)
