@@ -63,7 +63,10 @@ class Recording:
 
 @dataclass(frozen=True, kw_only=True)
 class RunSettings:
-    """The options of `run`, which documents them. `on_result` is its `tell`, and `find_required_faults` `find_required_faults`."""
+    """The options of `run`, which documents them.
+
+    There, `on_result` is called `tell`, and `find_required_faults` is called `trials`.
+    """
 
     directory: Path | None
     progress: Callable[[Progress], None] | None

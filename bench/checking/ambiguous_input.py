@@ -191,9 +191,8 @@ class _InterpretationSearch:
         interpretations = []
         for choice in choices:
             interpretation = self.interpret({**parent.options_with_defaults(index), **choice})
-            if (
-                index and not interpretation.grade
-            ):  # The default for an earlier ambiguity may conflict with this choice.
+            if index and not interpretation.grade:
+                # The default for an earlier ambiguity may conflict with this choice.
                 interpretation = self.interpret({**parent.options, **choice})
             interpretations.append(interpretation)
         return interpretations

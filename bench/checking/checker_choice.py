@@ -40,8 +40,8 @@ class CheckerChoice(Struct, frozen=True):
     Attributes:
         history: The history, adapted to `model` if there is one.
         notes: The assumptions that were made.
-        guessed: Whether the checkers were inferred from the operations.
-        from_run: Whether the checkers come from a workload.
+        is_inferred: Whether the checkers were inferred from the operations.
+        is_from_workload: Whether the checkers come from a workload.
         requested: Whether that workload generated the operations, so that a malformed response is the system's fault.
     """
 

@@ -47,7 +47,8 @@ def check_in_stages(
     partial result. Each checker may use the budget, including its counterexample search. The remaining time is for the
     weaker guarantees.
 
-    The checkers run through `gated`, which defines `requested`. Its exceptions and the checkers' propagate.
+    The checkers run through `validate_and_check`, which receives `requested` as `from_workload`. Its exceptions and
+    the checkers' propagate.
     """
     started_at = monotonic()
     staged = validate_and_check(checkers, history, budget, from_workload=requested)

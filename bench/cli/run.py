@@ -71,7 +71,8 @@ UNTIL_FAILURE_SEEDS: Final = 1000
 )
 @integer_option(
     "--seeds",
-    help=f"Number of runs, with consecutive seeds starting at --seed. [default: 1; with --until-failure {UNTIL_FAILURE_SEEDS}]",
+    help="Number of runs, with consecutive seeds starting at --seed. "
+    f"[default: 1; with --until-failure {UNTIL_FAILURE_SEEDS}]",
 )
 @duration_option("--for", help="Run consecutive seeds for this much wall-clock time, then finish the runs in progress.")
 @click.option("--until-failure", is_flag=True, help="Stop at the first run that is invalid or crashes, and explain it.")
@@ -177,7 +178,7 @@ def run_one(
 
 
 def run_many(job: Job, series: Series, seed_note: str) -> RunResult | None:
-    """Run every seed of the series, save the runs that do not pass, and return `Search.last_failure`."""
+    """Run every seed of the series, save the runs that do not pass, and return `SeriesRunner.last_failure`."""
     name = series.tally.name_of(job.test.system)
     extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
     announce(f"running {name}{extent} seeds starting at {job.test.seed}{seed_note}")

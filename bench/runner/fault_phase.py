@@ -177,7 +177,7 @@ class FaultPhase:
         "due_at",
         "timeouts",
         "units",
-    )  # fmt: skip
+    )
 
     def __init__(
         self,

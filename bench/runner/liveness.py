@@ -203,8 +203,9 @@ class AnyClientProbes:
         end = first_tried_at + self._bound
         if now >= end:
             self.since = first_tried_at
+            seconds = self._bound / SECOND
             self.missed = (
-                f"no {self._current_f} from any client succeeded within {self._bound / SECOND:g} s{self._last_rejection}",
+                f"no {self._current_f} from any client succeeded within {seconds:g} s{self._last_rejection}",
             )
             return DONE
         self.uses_all_clients = self.uses_all_clients or now >= half
@@ -227,7 +228,7 @@ class AnyClientProbes:
             return
         if completion.outcome == "ok":
             self._guard.drop_postponed()
-            self._passed_count = self._passed_count + 1
+            self._passed_count += 1
             self._first_tried_at = None
             self._last_rejection = ""
             return

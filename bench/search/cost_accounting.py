@@ -81,9 +81,8 @@ class WorkLedger:
             and self._point_weight == 1
             and not self._is_exhausted
         )
-        if (
-            takes_turns and started_runs["aimed"] <= started_runs["drawn"]
-        ):  # Tiny random-fault runs would use up the user's --seeds.
+        if takes_turns and started_runs["aimed"] <= started_runs["drawn"]:
+            # Tiny random-fault runs would use up the user's --seeds.
             return "aimed"
         return min(kinds, key=work) if kinds else "drawn"
 

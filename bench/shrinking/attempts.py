@@ -28,7 +28,7 @@ ATTEMPT_OVERHEAD_EVENTS: Final = 100
 
 
 class ShrinkAttempts:
-    """`result` is the smallest run so far with the original failure. `on_result` is called after each attempt.
+    """`result` is the smallest run so far with the original failure. `on_result` gets each attempt that runs.
 
     `events_left` is the budget in simulation events, so it is the same on every machine. No attempt starts once it is
     spent. Methods raise OutOfTime if an attempt would exceed the time limit, or if more than `max_time_share` of that

@@ -177,7 +177,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
         ("execution.warnings_of", 1, "INVALID  invariant "),  # A monitor failed before the history was checked.
         ("run_analysis.record_of", 1, "INVALID  "),
         ("run_writer.RunWriter.write_results", 1, "INVALID  "),
-        ("diagnosis.trace_rerun.observed", 1, "INVALID  "),
+        ("diagnosis.trace_rerun.replay_with_steps", 1, "INVALID  "),
         ("storage.run_directory.RunDirectory.merge", 1, "INVALID  "),
         ("cli.run_output.link_latest", 1, "INVALID  "),
     ],
@@ -247,11 +247,11 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
 
 
 @pytest.mark.throttle
-@pytest.mark.parametrize("place", ["_started", "cpu_of", "_Worker.begin", "Pool._handle_output"])
+@pytest.mark.parametrize("place", ["_spawn_worker", "cpu_seconds_of", "_Worker.begin", "Pool._handle_output"])
 def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.seed_series.Search._workers_pay_off", lambda _: True)
+    monkeypatch.setattr("splitbrain.bench.campaign.seed_series.SeriesRunner._workers_pay_off", lambda _: True)
     press(f"campaign.execution.pool.{place}", monkeypatch)
     assert main.run([*FAILING, "--seeds", "100"]) == 1
     assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]

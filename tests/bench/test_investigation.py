@@ -41,7 +41,7 @@ def elsewhere(tmp_path, monkeypatch, brief):
 def made_up(monkeypatch, needs=("kill",), step=lambda phase: None):
     made = MadeUpRuns(monkeypatch, lambda had: "lost write" if had >= {*needs} else "valid", step)
     for module in (time_budget, RUN):
-        monkeypatch.setattr(module, "living_time", lambda: float(len(made.runs)))
+        monkeypatch.setattr(module, "process_tree_cpu_seconds", lambda: float(len(made.runs)))
     return made.runs
 
 

@@ -182,7 +182,7 @@ def _is_rejected_read(exchange: Exchange) -> bool:
 
 
 def _comparison_key(sample: _Sample) -> Hashable:
-    """Responses with the same key are expected to share a form. A rejection's form may depend on the request type."""
+    """Group the responses that should share a form: by meaning, and rejections also by request type."""
     exchange = sample.exchange
     is_rejection = exchange.meaning in ("mismatch", "not_leader")
     return exchange.meaning, exchange.kind if is_rejection else ""

@@ -26,11 +26,11 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
     if not exchange.text:
         return '""'
     form, _ = form_of(exchange)
-    parts = _generalized(exchange, [exchange for exchange in exchanges if form_of(exchange)[0] == form])
+    parts = _generalized(exchange, [other for other in exchanges if form_of(other)[0] == form])
     phrase = "".join(parts)
     expression = phrase_expression(phrase)
     is_part_of_another = any(
-        expression.search(exchange.text) and not expression.fullmatch(exchange.text) for exchange in exchanges
+        expression.search(other.text) and not expression.fullmatch(other.text) for other in exchanges
     )
     if COUNTER not in parts and not is_part_of_another:
         return quoted(phrase)

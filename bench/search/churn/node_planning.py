@@ -75,8 +75,7 @@ def _with_rule(scenes: Iterator[Scene], rule: Rule, families: Collection[str], r
     reply_class = random.choice(search_tuning.REPLY_CLASSES) if rule in ("restart", "redeliver") else 0
     race_probability = max(search_tuning.RACES) if rule == "restart" else random.choice(search_tuning.RACES)
     for scene in scenes:
-        if (
-            "pause" in families and random.random() < race_probability
-        ):  # Isolate the first winner before it stops a second one.
+        if "pause" in families and random.random() < race_probability:
+            # Isolate the first winner before it stops a second one.
             scene = replace(scene, races=True, ends_at="broadcast", packets=1)
         yield replace(scene, rule=rule, reply_class=reply_class)

@@ -86,8 +86,9 @@ class ChurnRun(SearchRun):
             self.effort, sizes=tuple((size, value) for size, value in chosen.items() if size not in names)
         )
         self._avoid(name)
+        failure = truncate_text(sentence, MAX_QUOTED_CHARS)
         self._ignore(
-            f"{truncate_text(sentence, MAX_QUOTED_CHARS)}. This happens without faults when the search chooses {chosen[name]} "
+            f"{failure}. This happens without faults when the search chooses {chosen[name]} "
             f"{name}, so the search continues with {getattr(usual, name)}. Reproduce: {replay_command}"
         )
         return usual
@@ -97,9 +98,10 @@ class ChurnRun(SearchRun):
         is_larger = random_test.servers != result.test.servers
         self._avoid("servers" if is_larger else "walk")
         dropped = f"runs with {result.test.servers} servers" if is_larger else "quorum churn"
+        reason = truncate_text(result.record.sentence, MAX_QUOTED_CHARS)
         self._notes.append(
-            f"a run with quorum churn was inconclusive ({truncate_text(result.record.sentence, MAX_QUOTED_CHARS)}), so the "
-            f"search continues without {dropped}. Reproduce: {self._save_control(result)}"
+            f"a run with quorum churn was inconclusive ({reason}), so the search continues without {dropped}. "
+            f"Reproduce: {self._save_control(result)}"
         )
         self.effort = SearchCost("drawn")
         self._set_result(self._record_coverage(self._run(random_test)))

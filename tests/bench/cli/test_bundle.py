@@ -106,7 +106,9 @@ def test_the_install_hint_reaches_a_uv_tool(tmp_path, monkeypatch):
 
 @needs_tracer
 def test_a_campaign_that_cannot_simulate_runs_nothing(project, monkeypatch):
-    monkeypatch.setattr("splitbrain.bench.runtimes.tracer.simulation.obstacle", lambda: "it forbids namespaces")
+    monkeypatch.setattr(
+        "splitbrain.bench.runtimes.tracer.simulation.tracer_unavailable_reason", lambda: "it forbids namespaces"
+    )
     assert main.run(["campaign", "compacting_store:system", "--world", "simulated"]) == 254
     assert not Path("runs").exists()
 

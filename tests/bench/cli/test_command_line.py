@@ -303,7 +303,7 @@ def test_an_error_of_our_own_costs_its_seed_only(
             raise KeyError("never")
         return run_job(job, *more)
 
-    monkeypatch.setattr("splitbrain.bench.campaign.execution.in_process.carry_out", wrong)
+    monkeypatch.setattr("splitbrain.bench.campaign.execution.in_process.run_job", wrong)
     assert splitbrain("run", "ping_pong", "--seed", 1, "--seeds", 3) == 255
     out = capsys.readouterr().out
     assert "KeyError: 'never' (test_command_line.py:" in out

@@ -129,7 +129,7 @@ def test_each_result_of_the_reruns_has_its_own_label():
         Event(id=unit, time=unit, kind="fault", fault=unit, key=KeyEventReason("fault", IMPORTANT)) for unit in results
     )
     effects = [Effect(unit=unit, family="partition", started=unit) for unit in results]
-    trials = SimpleNamespace(takes=lambda effect: results[effect.unit])
+    trials = SimpleNamespace(requires=lambda effect: results[effect.unit])
     trace = with_tested_faults(Trace(format=1, nodes=(), events=events, total=3), effects, trials)
     assert labels(trace) == ["Required faults", "Contributing faults", "Also fails without"]
     assert trace.conclusions.required_faults == tuple(event.fault for event in selected(trace, IMPORTANT)) == (0, 1)
@@ -138,7 +138,7 @@ def test_each_result_of_the_reruns_has_its_own_label():
 def test_a_partial_list_of_required_faults_counts_the_other_faults_before_the_failure():
     events = (Event(id=0, time=2, kind="fault", fault=2, key=KeyEventReason("fault", IMPORTANT)),)
     effects = [Effect(unit=unit, family="partition", started=unit) for unit in range(4)]
-    trials = SimpleNamespace(takes=lambda _: True)
+    trials = SimpleNamespace(requires=lambda _: True)
     trace = with_tested_faults(Trace(format=1, nodes=(), events=events, total=1), effects, trials)
     assert labels(trace) == ["Required faults", "Possibly required"]
     assert trace.conclusions.fields[1].value.startswith("2 other faults")

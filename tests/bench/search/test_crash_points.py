@@ -197,7 +197,7 @@ def test_an_interrupted_placing_is_told_and_is_tried_again(tmp_path, monkeypatch
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.bench.search.crash_points.run.blame", interrupt)
+    monkeypatch.setattr("splitbrain.bench.search.crash_points.run.localize_crash_point", interrupt)
     *_, last = search("removes-log-first", tmp_path, 3, directory=str(tmp_path / "run"))
     assert (last.grade, last.place, last.sites.unplaced) == ("invalid", "", "")
     assert "was interrupted" in last.warnings[0]
