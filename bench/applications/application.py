@@ -13,7 +13,7 @@ from typing import Final
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.support.units import Duration
-from splitbrain.systems.database import Check, Connection, Database, Group, Program, Site, Unknown
+from splitbrain.systems.database import Adapter, Check, Connection, Group, Program, Site, Unknown
 
 from ..runtimes.adapters.application_contract import JOB_FILE, QUIET_FILE
 from ..runtimes.assertions.files import folder_of
@@ -56,7 +56,7 @@ class DeployedService:
 
 
 @dataclass
-class Application(Database):
+class Application(Adapter):
     """The adapter for a compose project.
 
     Attributes:
@@ -74,7 +74,7 @@ class Application(Database):
     check_timeout: float
     groups: Mapping[str, Group] = field(default_factory=dict)
     programs: Mapping[str, Program] = field(default_factory=dict)
-    starts_within: Duration = Database.starts_within
+    starts_within: Duration = Adapter.starts_within
     follows_antithesis: bool = True
 
     @property

@@ -8,7 +8,7 @@ from typing import Final
 from splitbrain.errors import SplitbrainError
 from splitbrain.support.loading import resolve
 from splitbrain.support.units import SECOND
-from splitbrain.systems.database import Database
+from splitbrain.systems.database import Adapter
 from splitbrain.systems.maelstrom import is_maelstrom, timeout_override
 
 from . import catalogue
@@ -81,7 +81,7 @@ def _capped_rate(defaults: Mapping[str, int]) -> Mapping[str, int]:
     return {"rate": min(defaults["rate"], MAX_SIMULATED_RATE)} if "rate" in defaults else {}
 
 
-def _network(database: Database, mode: str | None) -> str:
+def _network(database: Adapter, mode: str | None) -> str:
     if mode == "remote":
         return "nftables"
     return "proxies" if database.shares_memory else AUTO

@@ -21,7 +21,7 @@ from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.reports.counterexample.responses import response_lines
 from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
-from splitbrain.systems.database import READS, Database
+from splitbrain.systems.database import READS, Adapter
 from splitbrain.systems.stores.adapter import StoreAdapter, has_process_client
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.system import System
@@ -108,7 +108,7 @@ def warm_up(
     if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
     declared_limit = 0
-    if system.database.starts_within != Database.starts_within:
+    if system.database.starts_within != Adapter.starts_within:
         declared_limit = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
     one_try = 0 if test.workload == TESTS else test.timeout  # A test program's timeout only guards against a hang.
     time_limit = max(declared_limit or FIRST_SUCCESS_TIMEOUT_NS, promised or 0, one_try)

@@ -95,11 +95,9 @@ def require_options(
 def require_platform(runtime: Capabilities, test: Test) -> None:
     """Raise UsageError if the runtime needs Linux and this is another platform."""
     if runtime.needs_linux and not sys.platform.startswith("linux"):
-        advice = (
-            f"{USE_LINUX_ADVICE}; {APPLE_SILICON_ADVICE}"
-            if sys.platform == "darwin" and runtime.database
-            else USE_LINUX_ADVICE
-        )
+        advice = USE_LINUX_ADVICE
+        if runtime.has_adapter and sys.platform == "darwin":
+            advice += f"; {APPLE_SILICON_ADVICE}"
         raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
 
 

@@ -15,7 +15,6 @@ def network_advice(networks: Collection[str], external: bool) -> str:
         return f"use --mode real --network {' or '.join(working)}"
     easiest = next(iter(networks))
     step = f"{enabling_step(easiest)}, and use --mode real --network {easiest}"
-    can_simulate = (
-        "proxies" in networks and not tracer_unavailable_reason()
-    )  # The simulator has the same faults as proxies.
+    # The simulator has the same faults as proxies.
+    can_simulate = "proxies" in networks and not tracer_unavailable_reason()
     return f"use --mode simulated without --network; or {step}" if can_simulate else step

@@ -6,92 +6,92 @@ from dataclasses import dataclass
 from splitbrain.errors import ContractError
 from splitbrain.support.loading import resolve
 from splitbrain.support.tracebacks import line_of
-from splitbrain.systems.database import Connection, Database, Refused, Site, Unknown
+from splitbrain.systems.database import Adapter, Connection, Refused, Site, Unknown
 from splitbrain.systems.groups import adapter_of, clients_adapter_of, defines
 
-from ..processes.clients.worker import Adapter
+from ..processes.clients.worker import WorkerCode
 from .adapter_errors import calling
 from .commands import commands_of, environment_of
 
 
-def named(system: str, workload: str) -> Adapter:
+def named(system: str, workload: str) -> WorkerCode:
     """Load a system by name, and return its worker adapter for the workload."""
     tested = resolve("splitbrain.bench.definition.catalogue:system")(system)
     tested = tested.processes or tested
     return for_workers(tested.adapters.get(workload, tested.database))
 
 
-def for_workers(database: Database) -> Adapter:
+def for_workers(database: Adapter) -> WorkerCode:
     """Return the worker adapter. It uses the database's `connect` if defined, and otherwise the server group's."""
-    return Adapter(database if defines(database, "connect") else _GroupClients(database), database)
+    return WorkerCode(database if defines(database, "connect") else _GroupClients(database), database)
 
 
 @dataclass(frozen=True)
 class _GroupClients:
-    database: Database
+    database: Adapter
 
     def connect(self, site: Site) -> Connection:
         adapter, site = adapter_of(self.database, site)
         return adapter.connect(site)
 
 
-def prepare(database: Database, site: Site) -> None:
+def prepare(database: Adapter, site: Site) -> None:
     adapter, site = adapter_of(database, site)
     adapter.prepare(site)
 
 
-def commands(database: Database, site: Site) -> tuple[Sequence[Sequence[str]], Mapping[str, str]]:
+def commands(database: Adapter, site: Site) -> tuple[Sequence[Sequence[str]], Mapping[str, str]]:
     """The server's commands, and their environment."""
     return commands_of(database, site), environment_of(database, site)
 
 
-def ready(database: Database, site: Site) -> bool:
+def ready(database: Adapter, site: Site) -> bool:
     adapter, site = adapter_of(database, site)
     return bool(adapter.ready(site))
 
 
-def role(database: Database, site: Site) -> str:
+def role(database: Adapter, site: Site) -> str:
     adapter, site = adapter_of(database, site)
     return adapter.role(site)
 
 
-def before_start(database: Database, site: Site) -> str:
+def before_start(database: Adapter, site: Site) -> str:
     """Run the adapter's `before_start`. Return "" on success, or the reason to retry."""
     return _attempt("before_start", database, site)
 
 
-def request_join(database: Database, site: Site) -> str:
+def request_join(database: Adapter, site: Site) -> str:
     """Ask for the server to join its cluster. Return "" on success, or the reason to retry."""
     return _attempt("request_join", database, site)
 
 
-def set_up(database: Database, site: Site) -> str:
+def set_up(database: Adapter, site: Site) -> str:
     """Set up the cluster. Return "" on success, or the reason to retry."""
     adapter, client_site = clients_adapter_of(database, site)
     reason = "" if adapter is database else _attempt("set_up", adapter, client_site)
     return reason or _attempt("set_up", database, site)
 
 
-def differences(database: Database, sites: Sequence[Site]) -> str:
+def differences(database: Adapter, sites: Sequence[Site]) -> str:
     """Describe how the servers differ, or return "" if they agree. A failed `assert` counts as a difference."""
     return _failure_message(lambda: database.differences(sites))
 
 
-def check(database: Database, site: Site, name: str) -> str:
+def check(database: Adapter, site: Site, name: str) -> str:
     """Run the named check. Return its failure message, or "" if it passes."""
     run = next(candidate.run for candidate in database.checks() if candidate.name == name)
     return _failure_message(lambda: _validate_check_result(run(site)))
 
 
-def remove_member(database: Database, site: Site, member: Site) -> None:
+def remove_member(database: Adapter, site: Site, member: Site) -> None:
     database.remove_member(site, member)
 
 
-def add_member(database: Database, site: Site, member: Site) -> None:
+def add_member(database: Adapter, site: Site, member: Site) -> None:
     database.add_member(site, member)
 
 
-def _attempt(method: str, database: Database, site: Site) -> str:
+def _attempt(method: str, database: Adapter, site: Site) -> str:
     retryable_errors: tuple[type[Exception], ...] = (Refused, Unknown, OSError, *database.refused, *database.unknown)
     with calling(method, site.name):
         try:

@@ -48,22 +48,22 @@ class ApplicationRuntime(AdapterRuntime):
     _backend: SimulatedBackend
     _injector: ApplicationInjector
 
-    def __init__(self, setting: RuntimeConfig) -> None:
-        super().__init__(setting, SimulatedBackend, ApplicationInjector)
-        faults = setting.plan.faults if setting.plan else ()
+    def __init__(self, config: RuntimeConfig) -> None:
+        super().__init__(config, SimulatedBackend, ApplicationInjector)
+        faults = config.plan.faults if config.plan else ()
         self._traced_servers = {
             name: server for name, server in self._servers.items() if isinstance(server, TracedServer)
         }
-        self._interceptor = Interceptor(self._backend.simulator, setting.deployment.groups)
+        self._interceptor = Interceptor(self._backend.simulator, config.deployment.groups)
         self._connect_injector(faults)
         self._first_start = FirstStartKiller(
             faults,
-            servers=self._killable_servers(setting),
+            servers=self._killable_servers(config),
             is_job=lambda call: all(server.machine.number != call.machine for server in self._traced_servers.values()),
             workspace=self._workspace.path,
             restart=lambda name: self._clock.spawn(self._servers[name].start),
         )
-        if is_compose_file(setting.test.system):
+        if is_compose_file(config.test.system):
             advice = ". Correct its `ports`, or increase the `start_period` of its `healthcheck`"
             self._diagnostics.readiness_advice = advice
 
@@ -71,7 +71,7 @@ class ApplicationRuntime(AdapterRuntime):
         """Set if the first start failed after a kill. `advance` raises it once the runner has recorded the kills."""
         self._has_successful_operation = False
         self._needs_start_control = False
-        self._ends_with_checks = bool(setting.plan and setting.plan.outline.ends_with_checks)
+        self._ends_with_checks = bool(config.plan and config.plan.outline.ends_with_checks)
         """Whether the checks follow fault injection immediately, without further requests."""
         self._unfinished_operations: dict[int, str] = {}
         """The name of each operation that is still pending or was aborted, by operation number."""
@@ -107,9 +107,9 @@ class ApplicationRuntime(AdapterRuntime):
         if any(fault.family in REQUESTS or fault.in_first_start for fault in faults):  # Decoding costs time.
             self._backend.network.interceptor = self._interceptor
 
-    def _killable_servers(self, setting: RuntimeConfig) -> dict[str, TracedServer]:
-        groups = setting.deployment.groups
-        model = setting.system.fault_model.among(groups)
+    def _killable_servers(self, config: RuntimeConfig) -> dict[str, TracedServer]:
+        groups = config.deployment.groups
+        model = config.system.fault_model.among(groups)
         return {
             name: server
             for name, server in self._traced_servers.items()

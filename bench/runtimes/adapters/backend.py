@@ -17,7 +17,7 @@ from ..kind import RuntimeConfig
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller, Launcher
 from ..processes.clients.mailbox import Mailbox
-from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.networks.link import FaultyNetwork
 from ..processes.workspace import Workspace
 from ..runtime import RuntimeRecord, StoppedProcess
@@ -47,14 +47,14 @@ class Backend(ABC):
     reuses_workers = False
     """Whether a client's worker may be reused after a timeout."""
 
-    def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
-        assert setting.system.database is not None
-        self.config = setting
-        self.database = setting.system.database
+    def __init__(self, config: RuntimeConfig, workspace: Workspace) -> None:
+        assert config.system.database is not None
+        self.config = config
+        self.database = config.system.database
         self.workspace = workspace
         self.directory = workspace.path
         """The workspace path as servers and workers see it."""
-        self.clients = tuple(f"c{thread}" for thread in range(setting.test.clients))
+        self.clients = tuple(f"c{thread}" for thread in range(config.test.clients))
         self.assertions: AssertionFiles | None = None
         """The files to which the workers write assertions."""
         self._launcher: Launcher | None = None
@@ -68,7 +68,9 @@ class Backend(ABC):
         """Return where the workers of a server or client run."""
 
     @abstractmethod
-    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+    def new_launcher(
+        self, adapter: WorkerCode, by_name: Callable[[], WorkerCode], variables: Mapping[str, str]
+    ) -> Launcher:
         """Start the worker launcher with these variables. `by_name` loads an adapter that cannot be sent."""
 
     @property

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.support.units import SECOND
-from splitbrain.systems.database import Database
+from splitbrain.systems.database import Adapter
 from splitbrain.systems.groups import defines
 from splitbrain.systems.stores.adapter import StoreAdapter
 
@@ -51,7 +51,7 @@ class WrongPortDetector:
     def is_certain(self, now: int) -> bool:
         """Whether the server will not listen where its clients connect. `now` is in nanoseconds."""
         server, database = self._server, self._server.adapter
-        has_custom_start = server.database.starts_within != Database.starts_within or defines(database, "ready")
+        has_custom_start = server.database.starts_within != Adapter.starts_within or defines(database, "ready")
         if has_custom_start or now < self._next_poll_at:
             return False
 

@@ -5,14 +5,14 @@ from collections.abc import Iterable, Sequence
 from typing import TypeGuard
 
 from splitbrain.errors import ContractError
-from splitbrain.systems.database import Database, Site
+from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.groups import adapter_of
 
 from ..assertions.files import OUTPUT_VARIABLE
 from .adapter_errors import calling
 
 
-def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
+def commands_of(database: Adapter, site: Site) -> Sequence[Sequence[str]]:
     """Return the server's start commands as argument lists. Paths and integers are converted to strings.
 
     Raises ContractError, with an example, if the adapter's `commands` returns anything else.
@@ -30,7 +30,7 @@ def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
     return argument_lists
 
 
-def environment_of(database: Database, site: Site) -> dict[str, str]:
+def environment_of(database: Adapter, site: Site) -> dict[str, str]:
     """Return the environment variables that the adapter adds for the server's processes."""
     database, site = adapter_of(database, site)
     with calling("environment", site.name):
@@ -44,7 +44,7 @@ def _is_list(value: object) -> TypeGuard[Iterable[object]]:
     return isinstance(value, Iterable) and not isinstance(value, str | bytes)
 
 
-def _as_argument(database: Database, word: object) -> str:
+def _as_argument(database: Adapter, word: object) -> str:
     if isinstance(word, str):
         return word
     if isinstance(word, os.PathLike):

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.systems.database import Database
+from splitbrain.systems.database import Adapter
 from splitbrain.systems.groups import defines
 
 from ..crash import describe_exit_code, error_in
@@ -15,7 +15,7 @@ _JOB_ADVICE = "; if it is meant to end, give it `x-splitbrain: {once: true}`, or
 
 
 class ServerDiagnostics:
-    def __init__(self, database: Database, backend: Backend, servers: Mapping[str, Server]) -> None:
+    def __init__(self, database: Adapter, backend: Backend, servers: Mapping[str, Server]) -> None:
         self.readiness_advice = ""
         """Appended to the description of a server that is not ready."""
         self._database = database
@@ -24,7 +24,8 @@ class ServerDiagnostics:
         self._keeps_logs = bool(backend.config.logs)
 
     def describe_exit(self, server: Server, code: int) -> str:
-        return f"{server.name} exited unexpectedly, {describe_exit_code(code)}: {self.quote_log(server)}{self.job_advice(code)}"
+        status = describe_exit_code(code)
+        return f"{server.name} exited unexpectedly, {status}: {self.quote_log(server)}{self.job_advice(code)}"
 
     def describe_not_ready(self, server: Server) -> str:
         endpoints = (*server.listens_at(), *(f"{endpoint} (UDP)" for endpoint in server.udp_ports()))

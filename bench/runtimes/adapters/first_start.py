@@ -43,9 +43,7 @@ class FirstStartKiller:
         """
 
     def interrupts(self, call: Call, response: InFlightMessage) -> bool:
-        """Kill the caller if a fault is planned for the write that this response confirms. Return whether it was
-        killed.
-        """
+        """Kill the caller if a fault is planned for the write that this response confirms. Return True if so."""
         is_new_write = response.commits and response.kind not in self._writes
         if not is_new_write or not (victim := self._victim(call)):
             return False

@@ -184,30 +184,30 @@ def _simulated_provenance(system: System, test: Test) -> Provenance:
     return msgspec.structs.replace(_provenance(system, test), kernel=VERSION, host=properties())
 
 
-def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     from .runtime import AdapterRuntime  # It needs Linux.
 
-    if setting.test.remote is not None:
+    if config.test.remote is not None:
         from .remote_backend import RemoteBackend  # paramiko is an extra
 
-        return AdapterRuntime(setting, RemoteBackend)
+        return AdapterRuntime(config, RemoteBackend)
     from .local_backend import LocalBackend
 
-    return AdapterRuntime(setting, LocalBackend)
+    return AdapterRuntime(config, LocalBackend)
 
 
-def _open_simulated(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    has_containers = getattr(setting.system.database, "has_containers", False)
+def _open_simulated(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
+    has_containers = getattr(config.system.database, "has_containers", False)
     if has_containers and best_isolation() != "namespaces" and not tracer_unavailable_reason():
         raise UsageError(namespaces_required("a Compose application"))
-    if setting.system.fault_model.application and setting.test.rules.runs_as_docker:
+    if config.system.fault_model.application and config.test.rules.runs_as_docker:
         from .application_runtime import ApplicationRuntime  # It needs Linux, and loads the decoders.
 
-        return ApplicationRuntime(setting)
+        return ApplicationRuntime(config)
     from .runtime import AdapterRuntime
     from .simulated_backend import SimulatedBackend  # It needs Linux.
 
-    return AdapterRuntime(setting, SimulatedBackend)
+    return AdapterRuntime(config, SimulatedBackend)
 
 
 KIND: Final = RuntimeKind(

@@ -19,7 +19,7 @@ from ..kind import RuntimeConfig
 from ..nodes.clock import MonotonicClock
 from ..processes.clients.launcher import Launcher, launcher_of
 from ..processes.clients.mailbox import Mailbox
-from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.launch import die_with_parent_prefix
 from ..processes.networks.network import (
     Loopback,
@@ -47,13 +47,13 @@ class LocalBackend(Backend):
 
     network: Network
 
-    def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
-        require_for_external_servers(setting.test.network)
-        super().__init__(setting, workspace)
-        test, servers = setting.test, setting.deployment.servers
+    def __init__(self, config: RuntimeConfig, workspace: Workspace) -> None:
+        require_for_external_servers(config.test.network)
+        super().__init__(config, workspace)
+        test, servers = config.test, config.deployment.servers
         seed = derive(test.seed, "network")
         self.network = network_of(
-            test.network, (*servers, *self.clients), workspace.register_process, seed, setting.capture
+            test.network, (*servers, *self.clients), workspace.register_process, seed, config.capture
         )
         self.clock = MonotonicClock(time.monotonic_ns())
         self.mailbox = Mailbox()
@@ -90,7 +90,9 @@ class LocalBackend(Backend):
             return self._routes.worker_location(node, partial(self._route, node))
         return WorkerLocation()
 
-    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+    def new_launcher(
+        self, adapter: WorkerCode, by_name: Callable[[], WorkerCode], variables: Mapping[str, str]
+    ) -> Launcher:
         return launcher_of(adapter, by_name, variables=variables)
 
     def close(self) -> None:

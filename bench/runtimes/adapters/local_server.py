@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from splitbrain.nemesis.loss import Loss
-from splitbrain.systems.database import Database, Site
+from splitbrain.systems.database import Adapter, Site
 
 from ..assertions.files import AssertionFiles, Deliver
 from ..processes.server_processes import ServerProcesses
@@ -35,7 +35,7 @@ class LocalServer(Server):
 
     def __init__(
         self,
-        database: Database,
+        database: Adapter,
         site: Site,
         log: Path,
         prefix: Sequence[str],

@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 
 from splitbrain.errors import UsageError
-from splitbrain.systems.database import Database
+from splitbrain.systems.database import Adapter
 
 
-def localhost_ports(database: Database, servers: Sequence[str]) -> dict[str, tuple[int, ...]]:
+def localhost_ports(database: Adapter, servers: Sequence[str]) -> dict[str, tuple[int, ...]]:
     """The ports of each server; empty if the adapter declares none. Raises UsageError for a bad declaration."""
     declared = database.localhost_ports
     if not declared:

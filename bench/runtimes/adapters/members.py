@@ -8,7 +8,7 @@ from itertools import cycle
 from typing import Final
 
 from splitbrain.support.units import SECOND
-from splitbrain.systems.database import Database, Refused, Site, Unknown
+from splitbrain.systems.database import Adapter, Refused, Site, Unknown
 
 from ..crash import describe_exit_code
 from ..nodes.clock import RunClock
@@ -90,7 +90,8 @@ class MembershipChanges:
         self._start(server.name)
         while not server.ready:
             if server.up and (code := server.exit_code) is not None:
-                note = f"{server.name} exited {describe_exit_code(code)} while joining the cluster, and was restarted; see its log"
+                status = describe_exit_code(code)
+                note = f"{server.name} exited {status} while joining the cluster, and was restarted; see its log"
                 if note not in self.notes:
                     self.notes.append(note)
                 retry_at = self._clock.now + SECOND
@@ -100,7 +101,7 @@ class MembershipChanges:
                     self._start(server.name)
             yield
 
-    def _request(self, call: Callable[[Database, Site, Site], None], server: Server, action: str) -> Iterator[None]:
+    def _request(self, call: Callable[[Adapter, Site, Site], None], server: Server, action: str) -> Iterator[None]:
         """Ask the other servers in turn, until one has made the change."""
         errors: list[Exception] = []
         peers = [other for other in self._servers.values() if other is not server]

@@ -21,7 +21,7 @@ from ..kind import RuntimeConfig
 from ..nodes.clock import MonotonicClock
 from ..processes.clients.launcher import Launcher, launcher_of
 from ..processes.clients.mailbox import Mailbox
-from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.networks.network import Network
 from ..processes.workspace import Workspace
 from ..runtime import RuntimeRecord
@@ -41,9 +41,9 @@ from .server import Server
 class RemoteBackend(Backend):
     """Clients run on this machine. Raises UsageError with the problems of all hosts before any server starts."""
 
-    def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
-        super().__init__(setting, workspace)
-        test, deployment, system = setting.test, setting.deployment, setting.system
+    def __init__(self, config: RuntimeConfig, workspace: Workspace) -> None:
+        super().__init__(config, workspace)
+        test, deployment, system = config.test, config.deployment, config.system
         assert test.remote is not None
         assert system.database is not None
         names = list(deployment.servers)
@@ -95,7 +95,9 @@ class RemoteBackend(Backend):
     def worker_location(self, node: str) -> WorkerLocation:
         return self._routes.worker_location(node, self._route) if self._tunneled_agents else WorkerLocation()
 
-    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+    def new_launcher(
+        self, adapter: WorkerCode, by_name: Callable[[], WorkerCode], variables: Mapping[str, str]
+    ) -> Launcher:
         return launcher_of(adapter, by_name, variables=variables)
 
     def programs(self) -> tuple[dict[str, str], dict[str, str]]:

@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import ContractError
-from splitbrain.systems.database import Database, Site
+from splitbrain.systems.database import Adapter, Site
 
 from ..assertions.files import Deliver
 from ..nodes.clock import RunClock
@@ -60,7 +60,7 @@ class HostConnection:
 class RemoteServer(Server):
     """A server whose processes are on a host. Its output is copied to `log` while it runs."""
 
-    def __init__(self, database: Database, site: Site, log: Path, connection: HostConnection, deliver: Deliver) -> None:
+    def __init__(self, database: Adapter, site: Site, log: Path, connection: HostConnection, deliver: Deliver) -> None:
         super().__init__(database, site, log)
         self._connection = connection
         self._deliver = deliver

@@ -83,11 +83,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def __init__(
         self,
-        setting: RuntimeConfig,
+        config: RuntimeConfig,
         new_backend: Callable[[RuntimeConfig, Workspace], Backend],
         injector: type[FaultInjector] = FaultInjector,
     ) -> None:
-        test, system, deployment = setting.test, setting.system, setting.deployment
+        test, system, deployment = config.test, config.system, config.deployment
         database = system.database
         assert database is not None
         if start_time_of(os.getpid()) is None:
@@ -100,16 +100,16 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         clean()
         self._database = database
         self._facts = settings_and_limits(system, test)
-        self._logs = setting.logs
+        self._logs = config.logs
         self._names = tuple(deployment.servers)
         with ExitStack() as stack:
             stack.enter_context(rare_collections())
-            self._workspace = stack.enter_context(closing(Workspace(setting.data)))
-            self._backend = backend = stack.enter_context(closing(new_backend(setting, self._workspace)))
+            self._workspace = stack.enter_context(closing(Workspace(config.data)))
+            self._backend = backend = stack.enter_context(closing(new_backend(config, self._workspace)))
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
             binaries, newer = backend.programs()
-            sites = sites_of(setting, database, backend, binaries)
+            sites = sites_of(config, database, backend, binaries)
             self._servers = {site.name: stack.enter_context(closing(self._new_server(site, newer))) for site in sites}
             with calling("reads_by_quorum", sites[0].name):
                 by_quorum = database.reads_by_quorum(sites[0])
@@ -311,9 +311,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         test = self._backend.config.test
         if test.requests or self._has_crashed or bundled(test.system) or defines(self._database, "checks"):
             return ()
-        return self._backend.silent_servers_warning(), "" if has_process_client(
-            self._database
-        ) else self._served.warning
+        unread_warning = "" if has_process_client(self._database) else self._served.warning
+        return self._backend.silent_servers_warning(), unread_warning
 
     def _explain_warm_up(self, error: UsageError) -> None:
         self._diagnostics.note_logged_errors(error)

@@ -41,8 +41,9 @@ class ServedRequests:
         """Names the servers that no read has reached; "" if there are none."""
         if not self._unread_servers or self._read_count < MIN_READS:
             return ""
+        servers = ", ".join(self._unread_servers)
         return (
-            f"none of {self._read_count:,} reads went to {', '.join(self._unread_servers)}, so stale data there went unchecked; "
+            f"none of {self._read_count:,} reads went to {servers}, so stale data there went unchecked; "
             "unless a client library chooses the server, start each read at the client's own server, and use at "
             "least one client per server"
         )

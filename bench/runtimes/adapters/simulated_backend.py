@@ -26,7 +26,7 @@ from ..actions import Completed
 from ..assertions.files import Deliver
 from ..kind import RuntimeConfig
 from ..processes.clients.launcher import Launcher, ProcessLauncher
-from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.recorder import MAX_LINE_CHARS, MAX_LINES
 from ..processes.workspace import Workspace
 from ..runtime import RuntimeLog, RuntimeRecord, StoppedProcess
@@ -65,29 +65,29 @@ class SimulatedBackend(Backend):
     mailbox: SimulatedMailbox[Completed | Server | BaseException]
     idle_poll_seconds = 0.4  # Under the tracer, a poll costs as much as an operation.
 
-    def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
+    def __init__(self, config: RuntimeConfig, workspace: Workspace) -> None:
         require_tracer()
-        super().__init__(setting, workspace)
+        super().__init__(config, workspace)
         self.reuses_workers = not is_sans_io(self.database)  # A new inline worker costs less than a recall.
-        servers = setting.deployment.servers
+        servers = config.deployment.servers
         self._addresses = {name: str(FIRST_ADDRESS + number) for number, name in enumerate((*servers, *self.clients))}
         self.addresses = {name: self._addresses[name] for name in servers}
         self.directory = WORKSPACE
-        self._simulation = Simulation(workspace.path, setting.test.seed, setting.test.date, setting.test.rules)
+        self._simulation = Simulation(workspace.path, config.test.seed, config.test.date, config.test.rules)
         self.clock = SimulatedClock(self._simulation)
-        self._capture = PacketCapture(setting.capture, self._simulation.timers) if setting.capture else None
+        self._capture = PacketCapture(config.capture, self._simulation.timers) if config.capture else None
         self._machines: dict[str, Machine] = {}
         """The machine that runs the programs of each node. All clients are workers."""
-        self.network = Relay(self._simulation, self._addresses, self._machines, setting.trace, self._capture)
+        self.network = Relay(self._simulation, self._addresses, self._machines, config.trace, self._capture)
         self.network.backs_off = (
-            not self._simulation.is_legacy and derive(setting.test.seed, "backoff") % TCP_BACKOFF_ONE_IN == 0
+            not self._simulation.is_legacy and derive(config.test.seed, "backoff") % TCP_BACKOFF_ONE_IN == 0
         )
         self._register_host_names()
         self.mailbox = SimulatedMailbox(self.clock)
         self._file_calls: list[FileCalls] = []
         self._log_times: dict[str, LogTimes] = {}
-        self._keeps_logs = setting.logs is not None
-        self._log = (setting.logs or workspace.path) / "adapter.log"
+        self._keeps_logs = config.logs is not None
+        self._log = (config.logs or workspace.path) / "adapter.log"
 
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
         directory = self.workspace.path / site.name
@@ -121,7 +121,9 @@ class SimulatedBackend(Backend):
     def worker_location(self, node: str) -> WorkerLocation:
         return WorkerLocation(address=self._addresses[node])
 
-    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+    def new_launcher(
+        self, adapter: WorkerCode, by_name: Callable[[], WorkerCode], variables: Mapping[str, str]
+    ) -> Launcher:
         simulation = self._simulation
         if is_sans_io(self.database):
             return InlineLauncher(adapter, simulation, self.clock, self.network)

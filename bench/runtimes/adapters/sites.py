@@ -5,17 +5,17 @@ from typing import NoReturn
 
 from splitbrain.support.units import SECOND
 from splitbrain.systems import large_values
-from splitbrain.systems.database import Database, Site, ports_of
+from splitbrain.systems.database import Adapter, Site, ports_of
 
 from ..kind import RuntimeConfig
 from .backend import Backend
 from .localhost_ports import localhost_ports
 
 
-def sites_of(setting: RuntimeConfig, database: Database, backend: Backend, binaries: Mapping[str, str]) -> list[Site]:
-    test = setting.test
-    names = tuple(setting.deployment.servers)
-    defaults = {name: values[0] for name, values in setting.system.options.items()}
+def sites_of(config: RuntimeConfig, database: Adapter, backend: Backend, binaries: Mapping[str, str]) -> list[Site]:
+    test = config.test
+    names = tuple(config.deployment.servers)
+    defaults = {name: values[0] for name, values in config.system.options.items()}
     has_large_values = large_values.OPTION not in defaults and (large_values.OPTION, "large") in test.options
     return [
         Site(
@@ -26,7 +26,7 @@ def sites_of(setting: RuntimeConfig, database: Database, backend: Backend, binar
             binaries=binaries,
             dial=_no_network,
             timeout=test.timeout / SECOND,
-            groups=dict(setting.deployment.groups),
+            groups=dict(config.deployment.groups),
             group_ports=ports_of(database),
             has_large_values=has_large_values,
             localhost_ports=localhost_ports(database, names),

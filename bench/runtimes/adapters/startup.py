@@ -8,7 +8,7 @@ from itertools import pairwise
 from splitbrain.errors import ContractError
 from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support.units import SECOND, seconds_of
-from splitbrain.systems.database import Database, Site
+from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.groups import defines, reports_roles
 
 from ..crash import CrashError
@@ -36,7 +36,7 @@ class ClusterStartup:
 
     def __init__(
         self,
-        database: Database,
+        database: Adapter,
         backend: Backend,
         servers: Mapping[str, Server],
         *,
@@ -164,7 +164,7 @@ class ClusterStartup:
                 server.reset_readiness()
             self.wait_until_ready()
 
-    def _retry(self, step: Callable[[Database, Site], str], site: Site, goal: str) -> None:
+    def _retry(self, step: Callable[[Adapter, Site], str], site: Site, goal: str) -> None:
         """Call a startup step until it returns no reason to wait. `goal` completes "n1 could not be ..."."""
         limit = seconds_of("starts_within", self._database.starts_within)
         deadline = self._clock.now + limit * SECOND

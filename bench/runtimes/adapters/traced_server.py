@@ -11,7 +11,7 @@ from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.loss import Loss
 from splitbrain.support.units import length_of
-from splitbrain.systems.database import Database, Site
+from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.stores.adapter import is_sans_io
 
 from ..assertions.files import AssertionFiles
@@ -54,7 +54,7 @@ class TracedServer(Server):
 
     def __init__(
         self,
-        database: Database,
+        database: Adapter,
         site: Site,
         log: Path,
         directory: Path,
@@ -189,7 +189,7 @@ class TracedServer(Server):
         self.machine.terminate(self.group.stop_signal)
         self._simulation.timers.call(grace, end)
 
-    def _call(self, function: Callable[[Database, Site], T]) -> T:
+    def _call(self, function: Callable[[Adapter, Site], T]) -> T:
         with closing(self._caller()) as call:
             try:
                 return call(function, replace(self.site, timeout=ADAPTER_TIMEOUT_SECONDS))

@@ -181,9 +181,8 @@ class CommandInjector:
             return
         if self._test.probe is not None:
             self._probe(fault, self._test.probe)
-        elif fault.family in omitted_families(
-            self._test, self._cluster
-        ):  # the servers have shown a risk after the planning
+        elif fault.family in omitted_families(self._test, self._cluster):
+            # The servers reported a risk after the fault was planned.
             self._fire_trigger("start", fault.unit)
             self._fire_trigger("stop", fault.unit)
         elif not trigger or self._test.schedule or self._now() < self._test.time + self._overtime - FINAL_MARGIN_NS:
@@ -372,7 +371,7 @@ class CommandInjector:
         self.output = None
         command = self._guardian.request("begin", [step])
 
-        def clear_symptoms() -> list[Symptom]:
+        def definite_symptoms() -> list[Symptom]:
             """Return the symptoms, unless load explains them: a busy machine also causes delays and elections."""
             found = self._observers.symptoms(since)
             return found if fault.unit in self.effects or has_symptom_beyond_load(found, load) else []
@@ -380,7 +379,7 @@ class CommandInjector:
         def watch(until: Callable[[], bool], limit: float) -> None:
             def poll() -> bool:
                 load.sample()
-                if fault.unit not in self.effects and (found := clear_symptoms()):
+                if fault.unit not in self.effects and (found := definite_symptoms()):
                     self._report_start(unit, found, since)
                 return until() or self._healing
 
@@ -396,7 +395,7 @@ class CommandInjector:
         watch(lambda: False, probe.after)
         if command.done():
             self._undo([step])
-        self._finish_probe(probe, unit, clear_symptoms(), since)
+        self._finish_probe(probe, unit, definite_symptoms(), since)
 
     def _finish_probe(self, probe: Probe, unit: Unit, symptoms: Sequence[Symptom], since: int) -> None:
         """Wait for the cluster to recover, record the probe's effect, and end fault injection."""

@@ -34,10 +34,10 @@ def _require_cluster(system: System) -> RunningCluster:
     return system.cluster
 
 
-def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     from .runtime import LiveClusterRuntime  # It needs POSIX.
 
-    return LiveClusterRuntime(setting.test, setting.system, setting.logs, setting.on_progress)
+    return LiveClusterRuntime(config.test, config.system, config.logs, config.on_progress)
 
 
 KIND: Final = RuntimeKind(

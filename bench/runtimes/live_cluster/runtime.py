@@ -36,7 +36,7 @@ from ..nodes.clock import MonotonicClock
 from ..processes.clients.client import Client
 from ..processes.clients.launcher import launcher_of
 from ..processes.clients.mailbox import Mailbox
-from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.facts import settings_and_limits
 from ..processes.recorder import Recorder
 from ..runtime import RuntimeRecord
@@ -105,7 +105,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             self._locator = stack.enter_context(closing(Locator(self._cluster)))
             self._survey_cluster()
             self._inbox: Mailbox[RuntimeEvent | BaseException] = stack.enter_context(closing(Mailbox()))
-            self._launcher = stack.enter_context(closing(launcher_of(Adapter(self._client, self._client.database))))
+            self._launcher = stack.enter_context(closing(launcher_of(WorkerCode(self._client, self._client.database))))
 
             # Prepare the cleanup before anything in the cluster changes.
             built_in = [family for family in self._families if is_built_in(family, self._cluster)]
@@ -376,9 +376,8 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         ]
         if result.problems:
             self._notes.append(f"the cluster is not restored: {'; '.join(result.problems)}; run `splitbrain clean`")
-            is_disturbed = any(
-                change.is_fault for change in result.differences
-            )  # a probed command may be meant to last
+            is_disturbed = any(change.is_fault for change in result.differences)
+            # The effect of a probed command may be meant to last.
             self._has_leftover_faults = bool(self._undo_log.steps()) or (is_disturbed and self._test.probe is None)
             return
 

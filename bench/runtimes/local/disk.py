@@ -28,7 +28,7 @@ _SYNC_BEGINS: Final = None
 class FileDisk(Disk):
     """A disk that is backed by a log file, and starts with that file's contents. The directory must exist.
 
-    Raises WorldError if the file cannot be written, because that is not the node's fault.
+    Raises BenchError if the file cannot be written, because that is not the node's fault.
     """
 
     def __init__(self, path: Path) -> None:

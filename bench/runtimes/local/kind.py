@@ -9,17 +9,17 @@ from ..provenance import provenance
 from ..runtime import Runtime
 
 
-def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     from .runtime import LocalRuntime  # It needs Linux.
 
-    test, system, logs = setting.test, setting.system, setting.logs
+    test, system, logs = config.test, config.system, config.logs
     if test.remote is None:
-        return LocalRuntime(test, setting.deployment, system.fault_model, logs, setting.capture)
+        return LocalRuntime(test, config.deployment, system.fault_model, logs, config.capture)
     from .remote_machines import RemoteMachines  # paramiko is an extra
 
     return LocalRuntime(
         test,
-        setting.deployment,
+        config.deployment,
         system.fault_model,
         logs,
         machines=lambda servers, _: RemoteMachines(test, system, servers, logs),

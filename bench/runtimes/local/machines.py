@@ -49,7 +49,7 @@ class Process(Protocol):
 class Machines(Protocol):
     """The machines on which the servers run. Methods take a server's name.
 
-    `spawn`, and the process that it returns, may raise LostError if the machine is no longer reachable.
+    `spawn`, and the process that it returns, may raise HostLostError if the machine is no longer reachable.
     """
 
     @property

@@ -24,7 +24,7 @@ class FloodLimit:
         self._requests += 1
 
     def count_message(self, node: str, type_: str, now: int) -> None:
-        """Count a node's message. Raise WorldError if it exceeds the limit."""
+        """Count a node's message. Raise BenchError if it exceeds the limit."""
         if now - self._window_start >= SECOND:
             self._window_start = now
             self._requests = 0

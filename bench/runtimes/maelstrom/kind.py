@@ -69,16 +69,16 @@ def _simulated_provenance(system: System, test: Test) -> Provenance:
     return msgspec.structs.replace(provenance(system.deploy.__module__, programs, kernel=VERSION), host=properties())
 
 
-def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     from .real_time import RealTimeMaelstromRuntime  # It needs Linux.
 
-    return RealTimeMaelstromRuntime(setting)
+    return RealTimeMaelstromRuntime(config)
 
 
-def _open_simulated(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+def _open_simulated(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     from .virtual_time import SimulatedMaelstromRuntime  # It needs Linux.
 
-    return SimulatedMaelstromRuntime(setting)
+    return SimulatedMaelstromRuntime(config)
 
 
 KIND: Final = RuntimeKind(

@@ -38,6 +38,6 @@ class PropagationLatency:
         median = times[len(times) // 2] / SECOND
         longest = times[-1] / SECOND
         return (
-            f"{self._item_name} last missing in a read {median:.3f} s after their acknowledgment (median), {longest:.3f} s "
-            "at most"
+            f"{self._item_name} last missing in a read {median:.3f} s after their acknowledgment (median), "
+            f"{longest:.3f} s at most"
         )

@@ -29,14 +29,14 @@ MAX_POLL_SECONDS: Final = 0.1
 class RealTimeMaelstromRuntime(MaelstromRuntime):
     """Each node is a process of this machine. Time begins when all are ready."""
 
-    def __init__(self, setting: RuntimeConfig) -> None:
+    def __init__(self, config: RuntimeConfig) -> None:
         if start_time_of(os.getpid()) is None:
             raise UsageError("running Maelstrom programs requires Linux with /proc")
-        super().__init__(setting)
+        super().__init__(config)
         self._clock = MonotonicClock(time.monotonic_ns())
         self._timers = Timers(self._clock)
         self._assertions = Collector(time.monotonic_ns)
-        self._processes = {name: self._new_node(name) for name in setting.deployment.servers}
+        self._processes = {name: self._new_node(name) for name in config.deployment.servers}
         self._supervisor = Supervisor(self._processes)
         self._create_router(self._processes, self._timers)
         self._create_injector(

@@ -178,9 +178,8 @@ class Router:
             if node.up and link.src in self.clients:
                 self.unresponsive_nodes.record_request(dst, body.get("msg_id"), self.now)
 
-            if (
-                node.is_initialized or link.src in self._services
-            ):  # A node may call a service before it replies to `init`.
+            # A node may call a service before it replies to `init`.
+            if node.is_initialized or link.src in self._services:
                 self._write(node, link.src, body)
             elif node.up:
                 node.early_messages.append((link.src, body))

@@ -45,11 +45,11 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     _assertions: Collector
     """A derived class sets it."""
 
-    def __init__(self, setting: RuntimeConfig) -> None:
-        self._config = setting
-        self._command = command_of(setting.system.program, dict(setting.test.binaries))
+    def __init__(self, config: RuntimeConfig) -> None:
+        self._config = config
+        self._command = command_of(config.system.program, dict(config.test.binaries))
         clean()
-        self._workspace = Workspace(setting.data)
+        self._workspace = Workspace(config.data)
         self._healing = False
         self._unresponsive_warnings: tuple[str, ...] = ()
 
@@ -102,15 +102,15 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         self._clients = tuple(router.clients.values())
 
     def _create_injector(self, primitives: FaultPrimitives) -> None:
-        setting = self._config
+        config = self._config
         self._injector = self._router.injector = FaultInjector(
             primitives,
             self._reports,
-            groups=setting.deployment.groups,
+            groups=config.deployment.groups,
             clients=tuple(self._router.clients),
-            model=setting.system.fault_model,
-            seed=setting.test.seed,
-            beyond_tolerance=setting.test.beyond_tolerance,
+            model=config.system.fault_model,
+            seed=config.test.seed,
+            beyond_tolerance=config.test.beyond_tolerance,
         )
 
     def __enter__(self) -> Self:
@@ -219,8 +219,9 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         while waiting := [node for node in self._nodes.values() if node.up and not node.ready]:
             if self.now >= end:
                 node = waiting[0]
+                seconds = self._startup_timeout_ns / SECOND
                 raise ContractError(
-                    f"{node.name} did not respond to {node.pending_setup_type} within {self._startup_timeout_ns / SECOND:g} s (raise the "
+                    f"{node.name} did not respond to {node.pending_setup_type} within {seconds:g} s (raise the "
                     f"limit with -o startup=TIME): {error_or_tail_of(node.log)}"
                 )
             self._step(end)

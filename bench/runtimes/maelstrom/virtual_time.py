@@ -23,15 +23,15 @@ from .traced_nodes import TracedNodes
 class SimulatedMaelstromRuntime(MaelstromRuntime):
     """A deterministic runtime in which time jumps from event to event. Raises UsageError without a tracer."""
 
-    def __init__(self, setting: RuntimeConfig) -> None:
+    def __init__(self, config: RuntimeConfig) -> None:
         require_tracer()
-        super().__init__(setting)
+        super().__init__(config)
         self._simulation = simulation = Simulation(
-            self._workspace.path, setting.test.seed, setting.test.date, setting.test.rules
+            self._workspace.path, config.test.seed, config.test.date, config.test.rules
         )
-        logs = {name: self._log(name) for name in setting.deployment.servers}
+        logs = {name: self._log(name) for name in config.deployment.servers}
         self._assertions = Collector(lambda: simulation.now)
-        rules = setting.test.rules
+        rules = config.test.rules
         files = {name: traced_files(name, simulation, rules, self._assertions.deliver_from(name)) for name in logs}
         self._traced = traced = TracedNodes(self._command, logs, simulation, files)
         self._create_router(traced.states, simulation.timers)

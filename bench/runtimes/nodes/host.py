@@ -94,33 +94,9 @@ class Host:
     """The runtime's view of one node. `make` creates the node object at each boot."""
 
     __slots__ = (
-        "__dict__",
-        "_reference_clock",
-        "_seed",
-        "backlog",
-        "blocked",
-        "clock",
-        "context",
-        "disk",
-        "epoch",
-        "held",
-        "is_client",
-        "key",
-        "last_sync",
-        "let_go",
-        "lines",
-        "links",
-        "make",
-        "mark",
-        "name",
-        "open",
-        "outputs",
-        "parts",
-        "role",
-        "syncs",
-        "tickets",
-        "timers",
-        "wrong",
+        "__dict__", "_reference_clock", "_seed", "backlog", "blocked", "clock", "context", "disk", "epoch", "held",
+        "is_client", "key", "last_sync", "let_go", "lines", "links", "make", "mark", "name", "open", "outputs", "parts",
+        "role", "syncs", "tickets", "timers", "wrong",
     )  # fmt: skip
 
     start_attempts = 0

@@ -58,7 +58,7 @@ class Workspace:
             self._record.flush()
 
     def close(self) -> None:
-        """Remove the directory. The processes must have ended. Raises WorldError if it was not usable to the end."""
+        """Remove the directory. The processes must have ended. Raises BenchError if it was not usable to the end."""
         with contextlib.suppress(OSError):  # the disk is full
             self._record.close()
         keep, self._keep = self._keep, None

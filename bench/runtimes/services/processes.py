@@ -13,7 +13,7 @@ import msgspec
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.systems.database import Database, Site, Unknown
+from splitbrain.systems.database import Adapter, Site, Unknown
 from splitbrain.systems.external.declare import external
 from splitbrain.systems.node import ClientNode, Node
 from splitbrain.systems.system import Deployment, System
@@ -25,7 +25,7 @@ from .session import Session, close_session, invoke_session, not_ready_reason, o
 T = TypeVar("T")
 
 
-class ServiceProcesses(Database):
+class ServiceProcesses(Adapter):
     """Runs `main` in a process for each server."""
 
     def __init__(self, service: Declaration) -> None:

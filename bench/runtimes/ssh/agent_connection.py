@@ -148,7 +148,7 @@ class RemoteAgent:
     def request(self, verb: str, kind: Any = Any, **more: object) -> Any:
         """Send a request, and return its response as the type `kind`.
 
-        Raises LostError if the host is lost or the response is invalid.
+        Raises HostLostError if the host is lost or the response is invalid.
         """
         number = next(self._numbers)
         responses = self._responses[number] = queue.Queue()
@@ -193,7 +193,7 @@ class RemoteAgent:
         return self._codes.get(name)
 
     def fetch(self, logs: Mapping[str, Path]) -> None:
-        """Copy logs from the host, skipping missing ones. Raises LostError if the transfer fails."""
+        """Copy logs from the host, skipping missing ones. Raises HostLostError if the transfer fails."""
         try:
             with self._open_sftp() as files:
                 for name, path in logs.items():
@@ -246,7 +246,7 @@ class RemoteAgent:
                     file.write(data)
 
     def _install(self, bundle: Bundle) -> None:
-        """Have the agent unpack the bundle. It is sent only if the host has no intact copy. Raises LostError."""
+        """Have the agent unpack the bundle. It is sent only if the host has no intact copy. Raises HostLostError."""
         manifest = bundle.manifest
         arguments = {
             "digest": bundle.digest,
@@ -323,7 +323,7 @@ class RemoteAgent:
         self._mark_lost(reason)
 
     def _receive_messages(self) -> list[AgentMessage] | None:
-        """Wait for data, and return the complete messages; None at EOF. Raises GarbledError for invalid output."""
+        """Wait for data, and return the complete messages; None at EOF. Raises InvalidFrameError for invalid output."""
         data = self._channel.recv(MAX_READ_BYTES)
         if not data:
             return None

@@ -16,7 +16,7 @@ from splitbrain.systems.database import Dial
 
 from ..processes.clients.launcher import Worker
 from ..processes.clients.session import Session
-from ..processes.clients.worker import Adapter, Call, Raised, Sending, WorkerLocation, execute_request
+from ..processes.clients.worker import Call, Raised, Sending, WorkerCode, WorkerLocation, execute_request
 from .inline_machine import InlineMachine
 from .relay import Relay
 from .simulated_clock import SimulatedClock
@@ -26,7 +26,7 @@ from .simulation import Simulation
 class InlineLauncher:
     """A `Launcher` without processes."""
 
-    def __init__(self, adapter: Adapter, simulation: Simulation, clock: SimulatedClock, relay: Relay) -> None:
+    def __init__(self, adapter: WorkerCode, simulation: Simulation, clock: SimulatedClock, relay: Relay) -> None:
         self._arguments = adapter, simulation, clock, relay
         self._machines: list[InlineMachine] = []
 
@@ -44,7 +44,7 @@ class InlineWorker:
     """An in-process worker that is also its `MessagePipe`. `on_message` is called for each message from the worker."""
 
     def __init__(
-        self, adapter: Adapter, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str
+        self, adapter: WorkerCode, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str
     ) -> None:
         self.machine = InlineMachine(simulation, relay, address, self._serve, self._notify)
         self.on_message: Callable[[], None] | None = None

@@ -22,7 +22,7 @@ from ..launch import search_path
 from . import worker
 from .pipe import MessagePipe
 from .session import SHARES_MEMORY_ADVICE, Session
-from .worker import Adapter, Call, Interrupt, Raised, WorkerLocation
+from .worker import Call, Interrupt, Raised, WorkerCode, WorkerLocation
 
 T = TypeVar("T")
 
@@ -68,7 +68,7 @@ class LauncherProcess(Protocol):
         """Wait for the end of the process, whose sockets are closed."""
 
 
-def launcher_of(adapter: Adapter, *by_name: Callable[[], Adapter], variables: Mapping[str, str] = {}) -> Launcher:
+def launcher_of(adapter: WorkerCode, *by_name: Callable[[], WorkerCode], variables: Mapping[str, str] = {}) -> Launcher:
     """The launcher that suits the adapter. `by_name` loads it in another process, if it cannot be sent there.
 
     Workers that are processes have the `variables` in their environment.
@@ -112,14 +112,14 @@ class _Child:
 class ProcessLauncher:
     """Workers are processes, and end with the bench. Raises ContractError if they cannot load the adapter."""
 
-    def __init__(self, process: LauncherProcess, adapter: Adapter, *by_name: Callable[[], Adapter]) -> None:
+    def __init__(self, process: LauncherProcess, adapter: WorkerCode, *by_name: Callable[[], WorkerCode]) -> None:
         self._numbers = count()
         self._lock = threading.Lock()
         self._process = process
         self._control = process.control
         self._descriptors = process.descriptors
         try:
-            problem = self._load(partial(Adapter, *adapter))
+            problem = self._load(partial(WorkerCode, *adapter))
             if problem and all(self._load(fallback) != "" for fallback in by_name):
                 raise ContractError(
                     f"{type(adapter.connector).__name__} cannot be loaded: {problem}: {SHARES_MEMORY_ADVICE}"
@@ -146,7 +146,7 @@ class ProcessLauncher:
             self._descriptors.close()
         self._process.wait()
 
-    def _load(self, adapter: Callable[[], Adapter]) -> str:
+    def _load(self, adapter: Callable[[], WorkerCode]) -> str:
         """Have the launcher load the adapter. Return the error message, or "" on success."""
         try:
             self._control.send_bytes(cloudpickle.dumps(adapter))
@@ -166,7 +166,7 @@ class ProcessLauncher:
 class ThreadLauncher:
     """Workers are threads of the bench. One is ended by closing its connection, which its driver may not notice."""
 
-    def __init__(self, adapter: Adapter) -> None:
+    def __init__(self, adapter: WorkerCode) -> None:
         self._adapter = adapter
         self._sessions: dict[MessagePipe, Session] = {}
 

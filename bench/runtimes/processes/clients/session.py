@@ -12,9 +12,9 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import (
+    Adapter,
     ClientExited,
     Connection,
-    Database,
     Dial,
     Refused,
     Site,
@@ -45,7 +45,7 @@ class ProgramExited(NamedTuple):
 
 
 class Connector(Protocol):
-    """A `Database`, or the client of a cluster that already runs."""
+    """An `Adapter`, or the client of a cluster that already runs."""
 
     def connect(self, site: Site) -> Connection: ...
 
@@ -65,7 +65,7 @@ class Session:
     """
 
     def __init__(
-        self, connector: Connector, database: Database, sends_to: Callable[[str], None], clock: Clock = time
+        self, connector: Connector, database: Adapter, sends_to: Callable[[str], None], clock: Clock = time
     ) -> None:
         self.site: Site | None = None
         self.server = ""

@@ -27,7 +27,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.loading import resolve
 from splitbrain.systems import database as databases
-from splitbrain.systems.database import Database, Site
+from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.stores.exchange import Exchange
 
 from ..networks.namespaces import enter
@@ -41,11 +41,11 @@ EXIT_GRACE_SECONDS: Final = 0.5
 """Seconds that workers have to close their connections at the end of a run."""
 
 
-class Adapter(NamedTuple):
-    """The code that workers run. Both are the same object, except in a cluster that already runs."""
+class WorkerCode(NamedTuple):
+    """The code that workers run. The two differ in a running cluster, or if only server groups define `connect`."""
 
     connector: Connector
-    database: Database
+    database: Adapter
 
 
 class WorkerLocation(NamedTuple):
@@ -150,7 +150,7 @@ def launch(requests: int, lines: int) -> None:
 
 
 def serve(
-    adapter: Adapter, line: Line, opened: Callable[[Session], None] = lambda _: None, *, is_traced: bool = False
+    adapter: WorkerCode, line: Line, opened: Callable[[Session], None] = lambda _: None, *, is_traced: bool = False
 ) -> None:
     """Run a worker: serve operations and calls until the pipe closes. `opened` receives the session."""
     reported_server = ""
@@ -206,7 +206,7 @@ def execute_request(request: OperationRequest, session: Session) -> OperationRes
 
 
 def enter_network(location: WorkerLocation) -> None:
-    """Enter the worker's network. With namespaces, this must be the only thread. Raises WorldError on failure."""
+    """Enter the worker's network. With namespaces, this must be the only thread. Raises BenchError on failure."""
     try:
         enter(location.namespaces)
         if location.address:
@@ -255,7 +255,7 @@ def _unpacked(site: Site) -> Site:
     return replace(site, tls=resolve("splitbrain.systems.running.settings:tls_context")(site.settings))
 
 
-def _fork(adapter: Adapter, location: WorkerLocation, line: Line, others: Iterable[Line | socket.socket]) -> int:
+def _fork(adapter: WorkerCode, location: WorkerLocation, line: Line, others: Iterable[Line | socket.socket]) -> int:
     launcher = os.getpid()
     if pid := os.fork():
         return pid
@@ -312,7 +312,7 @@ def _pickled_response(session: Session, order: OperationRequest) -> bytes:
         raise ContractError(f"{problem}: return None, a number, a string, or a list or dictionary of these") from None
 
 
-def _call(database: Database, call: Call) -> Any:
+def _call(database: Adapter, call: Call) -> Any:
     sites = ([*map(_unpacked, site)] if isinstance(site, list) else _unpacked(site) for site in call.sites)
     try:
         return call.function(database, *sites)

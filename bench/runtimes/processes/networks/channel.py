@@ -60,7 +60,7 @@ class Channel(Generic[T]):
             raise ClosedError from None
 
     def receive(self) -> T:
-        """Wait for the next frame. Raises ClosedError at the end of the stream, and GarbledError for invalid data."""
+        """Wait for the next frame. Raises ClosedError at EOF, and InvalidFrameError for invalid data."""
         while not self._frames:
             self._read()
         return self._frames.popleft()

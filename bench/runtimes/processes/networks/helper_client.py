@@ -19,7 +19,7 @@ class NetworkHelper:
     """The helper process of the network `name`. `locations` holds the nodes' addresses or ports.
 
     `prefix` precedes its command, `module` is the module to run, and `own` is called with its pid. Raises UsageError if
-    it cannot create the network, and WorldError if it exits.
+    it cannot create the network, and BenchError if it exits.
     """
 
     def __init__(

@@ -60,9 +60,8 @@ def _with_checksums(frame: bytearray) -> bytes:
     struct.pack_into("!H", frame, _IP_LENGTH, len(frame) - _IP)
     frame[_IP_CHECKSUM : _IP_CHECKSUM + 2] = frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = bytes(2)
     frame[_IP_CHECKSUM : _IP_CHECKSUM + 2] = _checksum(bytes(frame[_IP:_TCP]))
-    frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = _checksum(
-        struct.pack("!HH", _IPPROTO_TCP, len(frame) - _TCP) + frame[_IP_ADDRESSES:]
-    )
+    protocol_and_length = struct.pack("!HH", _IPPROTO_TCP, len(frame) - _TCP)
+    frame[_TCP_CHECKSUM : _TCP_CHECKSUM + 2] = _checksum(protocol_and_length + frame[_IP_ADDRESSES:])
     return bytes(frame)
 
 

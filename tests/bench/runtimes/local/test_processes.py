@@ -97,7 +97,7 @@ def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
 
 @pytest.mark.throttle
 def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.runtimes.local.node.LONGEST", 1000)
+    monkeypatch.setattr("splitbrain.bench.runtimes.local.node.MESSAGE_LIMIT_BYTES", 1000)
     with world() as opened:
         driver = Driver(opened)
         driver.ask("note", "s1", "x" * 1000)

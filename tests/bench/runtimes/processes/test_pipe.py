@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain import Database, Site
 from splitbrain.bench.runtimes.processes.clients.pipe import LineReader
-from splitbrain.bench.runtimes.processes.clients.worker import Adapter, Cancel, dial, serve
+from splitbrain.bench.runtimes.processes.clients.worker import Cancel, WorkerCode, dial, serve
 
 
 def test_messages_of_any_size_come_whole_and_in_order() -> None:
@@ -51,7 +51,7 @@ def test_an_order_that_comes_together_with_its_recall_is_not_sent() -> None:
         with bench:
             bench.send(((0, 0, "write", "x", 1, 0, "c0"), Site("n1", {}, Path(), {}, {}, dial, 1.0), False))
             bench.send(Cancel())
-            (worker := Thread(target=serve, args=(Adapter(Store(), Store()), line))).start()
+            (worker := Thread(target=serve, args=(WorkerCode(Store(), Store()), line))).start()
             answer = bench.recv()
         worker.join()
     assert not sent

@@ -33,7 +33,7 @@ struct Use {
 
 inline std::map<Port, std::vector<Endpoint*>> bindings;
 
-// The machine that owns each port of `Database.localhost_ports`. Such a port of any loopback leads to its owner.
+// The machine that owns each port of `Adapter.localhost_ports`. Such a port of any loopback leads to its owner.
 inline std::map<uint16_t, uint32_t> localhost_owners;
 
 inline uint32_t localhost_owner(uint16_t port) {
