@@ -279,9 +279,10 @@ class ProbeWarmUp(WarmUp):
         if self._successful_write is None:
             return _not_served(f"no {failure.op.f} succeeded", self._time_limit, failure)
         clients = ", ".join(f"c{thread}" for thread in self._unserved)
+        served_client = self._successful_write.op.node
         return (
             f"before any fault, no {failure.op.f} from {clients} succeeded within {self._time_limit / SECOND:g} s, "
-            f"although one from {self._successful_write.op.node} did: {_error(failure.completion)}. If only a leader accepts "
+            f"although one from {served_client} did: {_error(failure.completion)}. If only a leader accepts "
             "writes, let each client try all of site.servers(); if some clients need not be served, set liveness=None"
         )
 
@@ -306,8 +307,9 @@ class ProbeWarmUp(WarmUp):
                 written = write
                 failing_since = failing_since or probe_result.time
                 if probe_result.time - failing_since >= self._per_kind_limit:
+                    seconds = self._per_kind_limit / SECOND
                     self.problem = (
-                        f"before any fault, no {request.f} succeeded within {self._per_kind_limit / SECOND:g} s, although "
+                        f"before any fault, no {request.f} succeeded within {seconds:g} s, although "
                         f"each {write.f} did: {_error(probe_result)}. {self._unsupported_advice(request.f)}"
                     )
                     return
