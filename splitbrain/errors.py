@@ -4,7 +4,7 @@
     ├── UsageError            an invalid argument, or an unknown name
     ├── HistoryError          an unreadable or malformed history, with file, line and reason
     ├── ContractError         a node, client or model violated its interface
-    ├── WorldError            a part of the bench or the machine failed
+    ├── BenchError            a part of the bench or the machine failed
     └── RunDirectoryError     a run directory cannot be written or read
 
 Each message is one line that says what is wrong, where, and what to do. The command line prints it and exits with 254.

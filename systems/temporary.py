@@ -31,7 +31,7 @@ class TemporaryDirectory:
             raise RunDirectoryError(f"{error.filename or root()}: cannot be created: {error.strerror}") from None
 
     def close(self) -> None:
-        """Remove the directory. Raise WorldError if it became unusable, which makes servers fail spuriously."""
+        """Remove the directory. Raise BenchError if it became unusable, which makes servers fail spuriously."""
         damage = "" if self._lock is None else self._damage()
         self.remove()
         if damage:

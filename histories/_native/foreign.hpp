@@ -160,7 +160,7 @@ private:
         given_.push_back(row);
     }
 
-    // Returns the end time, or no_time for null and for placeholders (see `never_came` in times.py).
+    // Returns the end time, or no_time for null and for placeholders (see `is_missing_time` in times.py).
     static int64_t end_of(Text said, int64_t call) {
         const int64_t end = said.empty() || said == "null" ? no_time : integer(said);
         return end == -1 || end == INT64_MAX || (end == 0 && call > 0) ? no_time : end;

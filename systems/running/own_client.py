@@ -19,7 +19,7 @@ from ..external.declare import external
 class OwnClient(ClusterClient):
     """The class at `module:Class`. It has `connect(site)`, and may have `role(site)` and `remove(site)`.
 
-    `set_up` and `differences` of a `Adapter` are not called, because they were written for servers without other data.
+    `set_up` and `differences` of an `Adapter` are not called, because they are meant for servers without other data.
     """
 
     data = "keys {prefix}_*"

@@ -107,7 +107,7 @@ class _Registers:
         if register in own:
             return own[register], is_exact and type(own[register]) is not float
         for target, line in writes:
-            if (old := line.before(_read_back(transaction.statements[index + 1 :], target))) is not None:
+            if (old := line.invert(_read_back(transaction.statements[index + 1 :], target))) is not None:
                 return old, True
         old = self.latest.get(register)
         others = self.writes[register] - sum(target == register for target, _ in writes)

@@ -83,10 +83,11 @@ NEW_FIELDS = ("error", "status", "note", "ttl", "if_match", "shard", "found", "t
 def small_samples(monkeypatch: pytest.MonkeyPatch) -> None:
     """Both readers look at fewer records, so that most of a short file is outside the sample."""
     sizes = {
-        "inference.events.SAMPLE inference.layout.SAMPLE inference.function_field.SAMPLE sampled.selection.SAMPLE": 30,
-        "inference.sample.FIRST_OF_KIND sampled.selection.FIRST_OF_KIND": 10,
-        "inference.sample.RARE_VALUES sampled.selection.RARE_VALUES sampled.selection._SPARE_VALUES": 4,
-        "sampled.reader.HEAD_RECORDS mapping.rounding._SAMPLE": 20,
+        "inference.events.SAMPLE_RECORDS inference.layout.SAMPLE_RECORDS": 30,
+        "inference.function_field.SAMPLE_RECORDS sampled.selection.SAMPLE_RECORDS": 30,
+        "inference.sample.OPERATIONS_PER_KIND sampled.selection.OPERATIONS_PER_KIND": 10,
+        "inference.sample.VALUES_PER_FIELD sampled.selection.VALUES_PER_FIELD sampled.selection._SPARE_VALUES": 4,
+        "sampled.reader.HEAD_RECORDS mapping.rounding._SAMPLE_SIZE": 20,
     }
     for names, size in sizes.items():
         for name in names.split():

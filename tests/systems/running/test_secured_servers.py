@@ -70,12 +70,12 @@ def has_queue(site: Site) -> object:
 
 
 def collections(site: Site) -> object:
-    with pytest.importorskip("splitbrain.systems.external.mongodb.link").member(site) as opened:
+    with pytest.importorskip("splitbrain.systems.external.mongodb.link").direct_driver(site) as opened:
         return opened.splitbrain.list_collection_names()
 
 
 def objects(site: Site) -> object:
-    with pytest.importorskip("splitbrain.systems.external.s3.link").opened(site) as client:
+    with pytest.importorskip("splitbrain.systems.external.s3.link").open_client(site) as client:
         return [each["Key"] for each in client.list_objects_v2(Bucket="shop")["Contents"]]
 
 
