@@ -51,9 +51,8 @@ class Budget:
         object.__setattr__(self, "seconds", None if seconds is None else float(seconds))
         for name, example in (("configurations", "1_000_000"), ("bytes", "2 * 1024**3")):
             amount: Any = getattr(self, name)
-            if amount is not None and (
-                not _is_number(amount) or not 1 <= amount < float("inf") or amount != int(amount)
-            ):
+            is_count = _is_number(amount) and 1 <= amount < float("inf") and amount == int(amount)
+            if amount is not None and not is_count:
                 raise UsageError(f"{name} is {amount!r}: pass an integer, as in Budget({name}={example}), or None")
             object.__setattr__(self, name, None if amount is None else int(amount))
 

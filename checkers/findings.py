@@ -48,7 +48,7 @@ def verdict(
     unknown_reason: str = "",
     details: Mapping[str, object] | None = None,
 ) -> Verdict:
-    """Return an invalid verdict if `anomalies` contains any anomalies.
+    """Return an invalid verdict if there are any anomalies.
 
     Otherwise, the verdict is unknown if there is an `unknown_reason`, and valid if there is none.
     """

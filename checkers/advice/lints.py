@@ -144,8 +144,9 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
         row for key_and_value, row in failed_rows.items() if key_and_value in observed and key_and_value not in written
     ]
     if visible:
+        pronoun = "their" if len(visible) > 1 else "its"
         yield (
-            f"{_format_count(len(visible), 'operation')} failed, but {'their' if len(visible) > 1 else 'its'} effect was "
+            f"{_format_count(len(visible), 'operation')} failed, but {pronoun} effect was "
             f"observed (first: operation {min(visible)}): either the system applies operations that it "
             "rejects, or an unknown outcome was recorded as fail; check how the client records errors"
         )

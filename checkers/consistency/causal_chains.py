@@ -88,7 +88,8 @@ class CausalChains:
             source = past.source(read)
             path_to_newer = [] if source is None else self._path(source, newer)[:-1]
             path = [*path_to_newer, *self._path(newer, read)]
-            what = f"causally follows {describe_operation(self._model, self._operation_at(newer))}, which overwrote the value that it read"
+            overwrite = describe_operation(self._model, self._operation_at(newer))
+            what = f"causally follows {overwrite}, which overwrote the value that it read"
             yield self._explain_chain("causally stale read", path, what)
 
     def _operation_at(self, position: int) -> Operation:

@@ -36,7 +36,8 @@ MAX_COUNTEREXAMPLE_OPERATIONS: Final = 40
 
 _READ_GUARANTEES: Final = Guarantee.READ_YOUR_WRITES | Guarantee.MONOTONIC_READS
 _WRITE_GUARANTEES: Final = Guarantee.MONOTONIC_WRITES | Guarantee.WRITES_FOLLOW_READS
-_GUARANTEES_BY_LEVEL: Final = {each.title: each for each in Guarantee} | {
+_GUARANTEES_BY_LEVEL: Final = {
+    **{guarantee.title: guarantee for guarantee in Guarantee},
     SESSIONS: Guarantee(ALL_GUARANTEES),
     "causal": Guarantee(0),
 }

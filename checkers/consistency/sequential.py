@@ -166,7 +166,8 @@ def _describe_link(model: Model, link: Link) -> str:
     if link.because == "read":
         return f"{before}, which was observed by {after}"
     if link.because == "found-later":
-        return f"{before}, then {after}, because {_describe_operation(model, link.via)} follows the former and read the latter"
+        reader = _describe_operation(model, link.via)
+        return f"{before}, then {after}, because {reader} follows the former and read the latter"
     return f"{before}, then {after}, which overwrote the value that the former read"
 
 

@@ -85,9 +85,8 @@ def measure_register(register: Versions) -> Staleness:
         if (read_age, overdue_ns) > (stalest_age, stalest_overdue_ns):
             stalest, stalest_age, stalest_overdue_ns = read, read_age, overdue_ns
 
-    is_traceable = not register.ambiguous and all(
-        register.value_written(write) is not ANY for write in _writers(register)
-    )
+    written = map(register.value_written, _writers(register))
+    is_traceable = not register.ambiguous and all(value is not ANY for value in written)
     writes = [timed.write for timed in timed_writes]
     least, most = _bounds(writes, stalest_age) if is_traceable else (stalest_age, None)
     return Staleness(
@@ -133,9 +132,8 @@ def _timed_writes(register: Versions) -> tuple[list[_TimedWrite], int]:
         if ends:
             first = min(ends, key=_return_position)
             write = Write(writer.call, _return_position(first), _last_call(readers))
-            timed_writes.append(
-                _TimedWrite(write, first.invoked if first.completed is None else first.completed, readers)
-            )
+            end_ns = first.invoked if first.completed is None else first.completed
+            timed_writes.append(_TimedWrite(write, end_ns, readers))
     return timed_writes, unexplained
 
 

@@ -115,10 +115,9 @@ def fencing_violations(key: Value, operations: Sequence[Operation]) -> list[Valu
     returned_count = 0
     for operation in sorted(granted, key=lambda each: each.call):
         while returned_count < len(by_return) and by_return[returned_count].precedes(operation):
-            if greatest_acquire is None or _required_token(by_return[returned_count]) > _required_token(
-                greatest_acquire
-            ):
-                greatest_acquire = by_return[returned_count]
+            earlier = by_return[returned_count]
+            if greatest_acquire is None or _required_token(earlier) > _required_token(greatest_acquire):
+                greatest_acquire = earlier
             returned_count += 1
         if greatest_acquire is not None and _required_token(operation) <= _required_token(greatest_acquire):
             anomalies.append(ValueAnomaly("token not greater than before", key, (greatest_acquire, operation)))

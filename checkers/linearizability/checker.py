@@ -462,9 +462,8 @@ class _Linearizable(Struct, frozen=True):
             from .counterexample.witnessed_losses import with_loss_first
 
             verdicts = _without_uncertain_violations(stage, unsettled)
-            evidence = sorted(
-                (each.evidence for each in verdicts if each.evidence is not None), key=violation_position
-            )[:MAX_COUNTEREXAMPLES]
+            evidence = [each.evidence for each in verdicts if each.evidence is not None]
+            evidence = sorted(evidence, key=violation_position)[:MAX_COUNTEREXAMPLES]
             invalid_keys = [each.key for each in verdicts if each.validity is Validity.INVALID]
             evidence = with_loss_first(
                 self.model, history, invalid_keys, evidence, Deadline(budget).share(MIN_EXPLAIN_SECONDS)

@@ -327,9 +327,8 @@ class _Object:
             operation = self.open[other]
             if self.blind[other] and operation.call < at:
                 for outputs, state in self._steps(config, operation):
-                    if self._agrees(
-                        output, outputs if other == index else self.read_only_responses(state, self.open[index])
-                    ):
+                    allowed = outputs if other == index else self.read_only_responses(state, self.open[index])
+                    if self._agrees(output, allowed):
                         after = self._with_observed_state(config, state, at).without(other)
                         if other != index:
                             after = after._replace(done={**after.done, other: outputs}).without(index)

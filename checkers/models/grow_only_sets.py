@@ -94,9 +94,8 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
         if failed_adds:
             return "refused, yet visible", tuple(failed_adds[:3])
         returned = elements_of(culprit.output)
-        missing = {
-            canonical(each.input) for each in counterexample if each.f == "add" and each.precedes(culprit)
-        } - returned
+        expected = {canonical(each.input) for each in counterexample if each.f == "add" and each.precedes(culprit)}
+        missing = expected - returned
         if missing:
             since = [each.output for each in operations if each.f == "read" and not each.precedes(culprit)]
             reappears = any(isinstance(each, tuple) and missing & elements_of(each) for each in since)

@@ -123,7 +123,7 @@ def fenced_mutex() -> Model:
 
 
 def require_tokens(history: History) -> None:
-    """Raise AnswerError if some acquires returned a fencing token and others a different kind of value."""
+    """Raise InvalidResponseError if some acquires returned a fencing token and others a different kind of value."""
     with_output = [each for each in history if each.f == "acquire" and each.outcome == "ok" and each.output is not None]
     others = [each for each in with_output if token(each) is None]
     if 0 < len(others) < len(with_output):

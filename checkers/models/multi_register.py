@@ -156,8 +156,8 @@ def is_transaction(value: Value) -> bool:
 def by_component(model: Model, history: History) -> Adapted:
     """Set each transaction's key to its connected component: the keys that transactions link to its own.
 
-    Components are independent, so they are checked separately. Raise AnswerError if a response has a step that was not
-    requested, and OperationError if all transactions are empty.
+    Components are independent, so they are checked separately. Raise InvalidResponseError if a response has a step that
+    was not requested, and OperationError if all transactions are empty.
     """
     if len(history) and not any(map(steps, history)):
         raise OperationError("no transaction has any step, so there is nothing to check", history[0].index)

@@ -20,7 +20,7 @@ _CHANGES: Final = ("add", "remove")
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """Build the model for the history. Raise AnswerError for a response that is not a boolean."""
+    """Build the model for the history. Raise InvalidResponseError for a response that is not a boolean."""
     if kind_of(model) != "set":
         raise UsageError("a set with remove or contains takes one initial value for all keys, as in [1,2]")
     history = _with_booleans(history)

@@ -298,7 +298,7 @@ def blind(operation: Operation) -> Operation | None:
 def adapt(model: Model, history: History) -> Adapted:
     """Rename `read` and `write` to `get` and `put`. If no operation reads or compares tags, treat no result as a tag.
 
-    Raise AnswerError if `create` returns content, as Java's `putIfAbsent` does.
+    Raise InvalidResponseError if `create` returns content, as Java's `putIfAbsent` does.
     """
     history = renamed(history, NAMES)
     if functions(history) & {"put-if", "delete-if"}:

@@ -84,7 +84,10 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def arguments(operation: Operation) -> tuple[Value, Value]:
-    """Return (expected, new) of a `cas`. Raise OperationError for a bad input, and AnswerError for a bad result."""
+    """Return (expected, new) of a `cas`.
+
+    Raise OperationError for a bad input, and InvalidResponseError for a bad result.
+    """
     pair = operation.input
     if not isinstance(pair, tuple) or len(pair) != 2:
         raise OperationError(

@@ -147,9 +147,9 @@ class _Search:
                 yield self.after(now, number), (number, order)
 
     def enabled(self, now: Sequence[int], number: int) -> bool:
-        return number not in self.predecessors or all(
-            now[self.process[each]] > each for each in self.predecessors[number]
-        )
+        if number not in self.predecessors:
+            return True
+        return all(now[self.process[earlier]] > earlier for earlier in self.predecessors[number])
 
     def step(self, now: Sequence[int], number: int) -> int:
         state, code = now[self.processes + self.object[number]], self.code[number]
@@ -211,9 +211,8 @@ class _Lookahead:
         value = self._current_value(now, number)
         if value == (self.search.object[number], self.writes[number]):
             return False
-        return self._has_future_use(self.needed, value, now, number) and not self._has_future_use(
-            self.written, value, now, number
-        )
+        is_needed = self._has_future_use(self.needed, value, now, number)
+        return is_needed and not self._has_future_use(self.written, value, now, number)
 
     def is_unobserved_write(self, now: Sequence[int], number: int) -> bool:
         """Return whether this is a plain write, and neither the old nor the new value will be read."""

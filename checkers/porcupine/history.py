@@ -109,7 +109,7 @@ def operations_of(events: Sequence[Event], times: dict[tuple[int, EventKind], in
     returns: dict[int, tuple[int, Event]] = {}
     open_by_client: dict[int, int] = {}
     for index, event in enumerate(events):
-        reason = _out_of_place(event, calls, returns, open_by_client)
+        reason = _event_problem(event, calls, returns, open_by_client)
         if reason:
             raise HistoryError("event", index, reason)
         time = index if times is None else times[event.id, event.kind]
@@ -128,7 +128,7 @@ def operations_of(events: Sequence[Event], times: dict[tuple[int, EventKind], in
     return operations
 
 
-def _out_of_place(
+def _event_problem(
     event: Event,
     calls: dict[int, tuple[int, Event]],
     returns: dict[int, tuple[int, Event]],

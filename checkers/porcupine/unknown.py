@@ -16,11 +16,11 @@ class UnknownOutput:
     neither None nor True. Such steps must test `isinstance(output, UnknownOutput)` first.
     """
 
-    __slots__ = ("_answers", "_asked", "_different", "_truth", "_values")
+    __slots__ = ("_decision_count", "_decisions", "_different", "_truth", "_values")
 
     def __init__(self, answers: list[bool]) -> None:
-        self._answers = answers
-        self._asked = 0
+        self._decisions = answers
+        self._decision_count = 0
         self._values: list[Any] = []  # the value it turned out to be, if a comparison has settled that
         self._different: list[Any] = []
         self._truth: bool | None = None
@@ -32,7 +32,7 @@ class UnknownOutput:
             return bool(self._values[0] == other)
         if any(other == value for value in self._different):
             return False
-        if (self._truth is None or bool(other) == self._truth) and self._ask():
+        if (self._truth is None or bool(other) == self._truth) and self._decide():
             self._values.append(other)
             return True
         self._different.append(other)
@@ -42,7 +42,7 @@ class UnknownOutput:
         if self._values:
             return bool(self._values[0])
         if self._truth is None:
-            self._truth = self._ask()
+            self._truth = self._decide()
         return self._truth
 
     def __hash__(self) -> NoReturn:
@@ -51,11 +51,11 @@ class UnknownOutput:
     def __repr__(self) -> str:
         return "unknown"
 
-    def _ask(self) -> bool:
-        if self._asked == len(self._answers):
-            self._answers.append(True)
-        self._asked += 1
-        return self._answers[self._asked - 1]
+    def _decide(self) -> bool:
+        if self._decision_count == len(self._decisions):
+            self._decisions.append(True)
+        self._decision_count += 1
+        return self._decisions[self._decision_count - 1]
 
 
 def outcomes(step: Callable[[Any, Any, Any], Outcome], state: Any, input: Any) -> Iterator[Outcome]:

@@ -45,11 +45,8 @@ def check(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
         if operation.f in ("watch", "final-watch") and operation.outcome == "ok":
             values = _logged_values(operation.output)
             if values is None:
-                return (
-                    [],
-                    0,
-                    f"operation {operation.index} ({operation.f}) did not return a map with a list under `log`",
-                )
+                reason = f"operation {operation.index} ({operation.f}) did not return a map with a list under `log`"
+                return [], 0, reason
             logs.setdefault(operation.process, []).extend((value, operation) for value in values)
 
     acknowledged = sorted((write for write in possible if write.outcome == "ok"), key=lambda write: write.return_ or 0)

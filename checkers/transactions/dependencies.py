@@ -160,12 +160,8 @@ class _DependencyFinder:
 
     def _follow_reads(self) -> None:
         """Add the `wr` and `rw` edges of each committed read, and record its problems."""
-        transactions, happened, replaced, dirty = (
-            self.transactions,
-            self.happened,
-            self.is_intermediate,
-            self.clean_length,
-        )
+        transactions, happened = self.transactions, self.happened
+        is_intermediate, clean_length = self.is_intermediate, self.clean_length
         kind, key, step_versions = transactions.kind, transactions.key, transactions.place
         versions, ordered = transactions.versions, transactions.ordered
         writers, problems = transactions.writers, self.problems
@@ -207,7 +203,7 @@ class _DependencyFinder:
                 next_index = versions[k] + at
                 if at:  # The version's writer gives a `wr` edge or a problem.
                     writer = writers[next_index - 1]
-                    if at > dirty[k] or (
+                    if at > clean_length[k] or (
                         ordered[k] != LIST and writer != AMBIGUOUS and not (writer >= 0 and happened[writer])
                     ):
                         self._find_dirty(t, step, k, at)
@@ -217,7 +213,7 @@ class _DependencyFinder:
                         ):
                             problems.extend((Problem.FUTURE, t, step))
                     elif writer >= 0 and happened[writer]:
-                        if replaced[next_index - 1]:
+                        if is_intermediate[next_index - 1]:
                             problems.extend((Problem.INTERMEDIATE, t, step))
                         wr_source.append(writer)
                         wr_target.append(t)

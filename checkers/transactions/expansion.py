@@ -70,9 +70,8 @@ class Expansion:
         """All writes of each register, with their transactions."""
         self._number_writes(plain)
         keys = self._keys(plain)
-        self.ambiguous_keys = {key for key, _ in self.repeated} | {
-            key for key in keys if self._initial_value(key) is not None
-        }
+        initialized_keys = {key for key in keys if self._initial_value(key) is not None}
+        self.ambiguous_keys = {key for key, _ in self.repeated} | initialized_keys
         """The keys for which a read may not identify its writer."""
         self.keys_with_duplicates = {key for key, value in self.repeated if value is not None}
         self.open: dict[tuple[Value, Hashable], AmbiguousRead] = {}
@@ -204,9 +203,9 @@ class Expansion:
         """Return the values that a transaction wrote to a key before this step, and those read before any write."""
         writes = [each for each in positions if steps[each][0] not in READS]
         reads = [steps[each] for each in positions if not writes or each < writes[0]]
-        return [steps[write][2] for write in writes if write < index], [
-            s[2] for s in reads if not self._is_ambiguous(s)
-        ]
+        written_values = [steps[write][2] for write in writes if write < index]
+        read_values = [read[2] for read in reads if not self._is_ambiguous(read)]
+        return written_values, read_values
 
     def _explains(self, written: object, observed: object) -> bool:
         """Whether a read of this write gives this result."""

@@ -91,25 +91,10 @@ def missed(
     return _to_array(path)
 
 
-def _column_arguments(transactions: Transactions) -> tuple[Any, ...]:
+def _column_arguments(columns: Transactions) -> tuple[Any, ...]:
     return (
-        *(
-            transactions.process,
-            transactions.outcome,
-            transactions.call,
-            transactions.return_,
-            transactions.first,
-            transactions.last,
-        ),
-        *(
-            transactions.kind,
-            transactions.key,
-            transactions.place,
-            transactions.versions,
-            transactions.writers,
-            transactions.ordered,
-            transactions.odd,
-        ),
+        *(columns.process, columns.outcome, columns.call, columns.return_, columns.first, columns.last),
+        *(columns.kind, columns.key, columns.place, columns.versions, columns.writers, columns.ordered, columns.odd),
     )
 
 

@@ -136,7 +136,8 @@ class Explanation:
             reader, writer = self.names[reason.before], self.names[reason.after]
             return f"{reader} saw no write of {format_key(reason.key)} after that of {writer}"
         if reason.kind == RW:
-            return f"{_format_written(reason.value)} is older than {_format_written(reason.later)} in {format_key(reason.key)}"
+            older, newer = _format_written(reason.value), _format_written(reason.later)
+            return f"{older} is older than {newer} in {format_key(reason.key)}"
         if reason.witness >= 0:
             return f"{self.names[reason.witness]} comes after {self.names[reason.before]}"
         return f"{self.names[reason.before]} began before {self.names[reason.after]} committed"

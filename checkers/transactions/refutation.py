@@ -30,11 +30,8 @@ def is_refuted(
             ]
             steps += len(open_choices) + 1
             for sides in open_choices:
-                possible = [
-                    *islice(
-                        (each for each in sides if not refutes(_with_edges(reach, each), open_choices, depth - 1)), 2
-                    )
-                ]
+                unrefuted = (side for side in sides if not refutes(_with_edges(reach, side), open_choices, depth - 1))
+                possible = [*islice(unrefuted, 2)]
                 if len(possible) < 2:
                     reach = _with_edges(reach, possible[0]) if possible else None
                     if reach is None:

@@ -60,7 +60,10 @@ class Scans:
         self.omitted = ""
 
     def reads(self, bounds: Value, rows: Any, operation: int) -> list[Any]:
-        """The reads of one scan. Raises OperationError for a malformed scan, AnswerError for rows out of bounds."""
+        """Return the reads of one scan.
+
+        Raise OperationError for a malformed scan, and InvalidResponseError for rows out of bounds.
+        """
         scanned = self.ranges.get(bounds) or self.ranges.setdefault(bounds, self._range(bounds, operation))
         keys, predicate = scanned.keys, scanned.predicate
         returned = _rows(rows, operation)
@@ -124,7 +127,7 @@ class Scans:
         return begin, end
 
     def _key(self, key: Value, scanned: _Range, operation: int) -> Value:
-        """Normalize a returned key, which JSON may have made a string. Raise AnswerError if it is out of range."""
+        """Normalize a returned key, which JSON may have made a string. Raise InvalidResponseError if out of range."""
         key = self.key_by_text.get(key, key) if isinstance(key, str) and key not in scanned.keys else key_of(key)
         if not scanned.has(key):
             what = f"key {format_model_value(key)}, which is outside its range (the upper bound is exclusive)"

@@ -273,9 +273,8 @@ class _Tangle:
         """Whether the constraints contradict each other."""
         transactions, level = self.steps.transactions, self.anomaly.level
         for a, b in permutations(self.start, 2):
-            if (respects_sessions(level) and transactions.in_session(a, b)) or (
-                respects_time(level) and transactions.precedes(a, b)
-            ):
+            by_session = respects_sessions(level) and transactions.in_session(a, b)
+            if by_session or (respects_time(level) and transactions.precedes(a, b)):
                 self.certain.append((self.commit[a], self.start[b]))
         keys = {canonical(key): key for t in self.start for _, key, *_ in transactions.steps_of(t)}
         for key in keys.values():

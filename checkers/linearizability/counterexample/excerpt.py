@@ -110,9 +110,8 @@ def _point_of_certainty(model: Model, operations: Sequence[Operation], size: int
     if size >= len(operations):
         return None
     start = operations[-size].call
-    for operation in reversed(
-        operations[max(0, len(operations) - size - LOOK_BACK_OPERATIONS) : len(operations) - size]
-    ):
+    window_start = len(operations) - size
+    for operation in reversed(operations[max(0, window_start - LOOK_BACK_OPERATIONS) : window_start]):
         if operation.return_ is not None and operation.return_ < start and operation.outcome == "ok":
             blind = model.blind(operation)
             if blind is not None and model.is_reset(blind):

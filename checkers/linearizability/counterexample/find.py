@@ -83,9 +83,8 @@ def from_conflicts(model: Model, operations: Sequence[Operation], clock: Deadlin
     Prefer the smallest, and then the earliest. With only reads and writes, it has at most six operations.
     """
     present = relevant(model, operations)
-    smallest = sorted(conflicts(model, present), key=lambda conflict: (len(conflict), conflict[-1].call))[
-        :MAX_CANDIDATES
-    ]
+    by_size = sorted(conflicts(model, present), key=lambda conflict: (len(conflict), conflict[-1].call))
+    smallest = by_size[:MAX_CANDIDATES]
     candidates: list[Evidence] = []
     for conflict in smallest:
         # A conflict includes its dependencies, so the other operations matter only for verification.
@@ -178,11 +177,8 @@ def _from_parts(
     clock: Deadline,
 ) -> Evidence | None:
     for part in parts:
-        if (
-            len(part.forms) > MAX_UNSOUND_PART_OPERATIONS
-            and model.access is None
-            and not _is_sound(model, operations, part, culprit)
-        ):
+        must_be_sound = len(part.forms) > MAX_UNSOUND_PART_OPERATIONS and model.access is None
+        if must_be_sound and not _is_sound(model, operations, part, culprit):
             continue  # For example, a write that timed out long ago depends on omitted operations.
         if len(part.forms) <= MAX_PART_OPERATIONS and fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, culprit, clock)

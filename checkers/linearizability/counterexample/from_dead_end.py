@@ -40,16 +40,11 @@ def counterexample(
     has_hints = model.observes is not Model.observes or model.is_reset is not Model.is_reset or model.among
     may_be_short = has_hints or model.access or model.narrowed or len(result.partial) <= SMALL_OBJECT_OPERATIONS
     proof = evidence_for(model, operations, result, culprit, clock) if may_be_short else None
-    if proof and len(proof.operations) <= (
-        MAX_UNNAMED_PROOF_OPERATIONS if proof.anomaly == UNNAMED else MAX_NAMED_PROOF_OPERATIONS
-    ):
-        return proof
-    if (
-        result.conflict is not None
-        and len(result.conflict.operations) <= MAX_UNNAMED_PROOF_OPERATIONS
-        and culprit
-        and not proof
-    ):
+    if proof:
+        limit = MAX_UNNAMED_PROOF_OPERATIONS if proof.anomaly == UNNAMED else MAX_NAMED_PROOF_OPERATIONS
+        if len(proof.operations) <= limit:
+            return proof
+    elif culprit and result.conflict is not None and len(result.conflict.operations) <= MAX_UNNAMED_PROOF_OPERATIONS:
         conflicting = tuple(sorted(result.conflict.operations, key=lambda operation: operation.index))
         last = max(conflicting, key=lambda operation: operation.return_ or 0)
         return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)

@@ -150,9 +150,8 @@ def _explaining_failures(
     if result.validity is not Validity.VALID:
         return ()
     happened = {*result.order}
-    return tuple(each for each in refused if each.index in happened and each.index not in included)[
-        :MAX_DISPLAYED_FAILURES
-    ]
+    explaining = tuple(each for each in refused if each.index in happened and each.index not in included)
+    return explaining[:MAX_DISPLAYED_FAILURES]
 
 
 def _changed_nothing(model: Model, operation: Operation) -> bool:

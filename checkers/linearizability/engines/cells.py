@@ -16,8 +16,7 @@ from ...models.values import canonical
 from .columns import Times, times_of
 
 MAX_MAGNITUDE: Final = 2**61
-"""Bounds the magnitude of integer values, and the total added to them. Other values are encoded from `2 * LARGEST` up.
-"""
+"""Bounds integer values, and the total added to them. Other values are encoded from twice this bound up."""
 
 EMPTY_LIST: Final = -2 * MAX_MAGNITUDE
 """The encoding of the empty list. Other lists have lower numbers."""

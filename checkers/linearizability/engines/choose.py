@@ -60,11 +60,11 @@ def with_conflict(model: Model, operations: Sequence[Operation], refuted: Engine
     """Rerun an invalid object with its specialized engine to name the anomaly. Return `refuted` if that fails."""
     kind = kind_of(model)
     specialist = next((engine for engine in ENGINES if kind and engine.model_kind == kind), None)
+    if specialist is None:
+        return refuted
     with suppress(InapplicableError):
-        if (
-            specialist
-            and (result := _run_engine(specialist, Problem(model, operations), NO_LIMITS)).conflict is not None
-        ):
+        result = _run_engine(specialist, Problem(model, operations), NO_LIMITS)
+        if result.conflict is not None:
             return replace(result, choice=_choice_reason(specialist.name))
     return refuted
 

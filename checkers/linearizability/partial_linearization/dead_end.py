@@ -163,9 +163,8 @@ class DeadEndSearch:
         Paths to which the search added fewer pending operations go first, because their combinations explode.
         """
         attempt, reach = path.attempt, _reach(path)
-        equivalent_masks = self._seen[
-            path.done & self._completed_mask, canonical(path.state), attempt and (attempt.form,)
-        ]
+        completed = path.done & self._completed_mask
+        equivalent_masks = self._seen[completed, canonical(path.state), attempt and (attempt.form,)]
         if any(not done & ~path.done for done in equivalent_masks):
             return
         equivalent_masks.append(path.done)

@@ -47,9 +47,9 @@ def _observed(columns: RegisterColumns) -> list[int]:
     while work:
         value = work.pop()
         for operation in writers.get(value, ()):
-            if operation in omitted and columns.times.call[operation] <= max(
-                last_observed.get(value, -1), last_differs
-            ):
+            if operation not in omitted:
+                continue
+            if columns.times.call[operation] <= max(last_observed.get(value, -1), last_differs):
                 omitted.discard(operation)
                 if columns.kind[operation] == CAS:
                     last_observed[columns.a[operation]] = NEVER

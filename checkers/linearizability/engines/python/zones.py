@@ -148,7 +148,7 @@ class _Blocks:
         call, return_ = columns.times.call, columns.times.return_
         zones: list[Zone] = []
         chained = 0
-        roots = (read for read, kind in enumerate(columns.kind) if kind == WRITE and happened[read])
+        roots = (write for write, kind in enumerate(columns.kind) if kind == WRITE and happened[write])
         for root in (_NO_OPERATION, *roots):
             value = columns.initial if root < 0 else columns.b[root]
             first, last = (-1, -1) if root < 0 else (return_[root], call[root])

@@ -10,8 +10,8 @@ is *free* if it is in no critical interval of another value.
 * A value can be first in a queue if no other value must arrive before it, or be seen at the front before it leaves.
 
 Removing such a value does not change the verdict, and the history is linearizable exactly if all can be removed. To get
-a linearization too, each value takes the free instants nearest to its critical interval. So its lifetime never spans a
-instant that an earlier removed value has taken.
+a linearization too, each value takes the free instants nearest to its critical interval. So its lifetime never spans
+an instant that an earlier removed value has taken.
 """
 
 from bisect import bisect_left

@@ -48,9 +48,8 @@ class Occupied:
     def __init__(self, items: Iterable[Item]) -> None:
         self._starts: list[float] = []
         self._ends: list[float] = []
-        for start, end in sorted(
-            (item.enqueued_by, item.dequeued_from) for item in items if item.enqueued_by < item.dequeued_from
-        ):
+        spans = ((item.enqueued_by, item.dequeued_from) for item in items if item.enqueued_by < item.dequeued_from)
+        for start, end in sorted(spans):
             if self._ends and start <= self._ends[-1]:
                 self._ends[-1] = max(self._ends[-1], end)
             else:
@@ -78,19 +77,15 @@ def assign_pending_dequeues(
     """
     calls = sorted(operation.call for operation in pending)
     received = [item for item in items if item.dequeue is not None]
-    unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.enqueued_by)[
-        : len(calls) + 1
-    ]
+    unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.enqueued_by)
+    del unreceived[len(calls) + 1 :]
     overtaken = sorted((item.enqueue.call, item.dequeued_by) for item in received) if is_fifo else []
     enqueued = [call for call, _ in overtaken]
     earliest_dequeue = [*accumulate((left for _, left in reversed(overtaken)), min, initial=inf)][::-1]
     deadlines = [earliest_dequeue[bisect_right(enqueued, item.enqueued_by)] for item in unreceived]
     occupied = Occupied(received)
-    chosen = [
-        gap
-        for gap in (_first_feasible_gap(empty, occupied, unreceived, deadlines, calls) for empty in empties)
-        if gap is not None
-    ]
+    gaps = (_first_feasible_gap(empty, occupied, unreceived, deadlines, calls) for empty in empties)
+    chosen = [gap for gap in gaps if gap is not None]
     for gap in sorted(chosen, reverse=True):
         for i, item in enumerate(unreceived):
             if item.enqueued_by <= gap:
