@@ -90,9 +90,8 @@ class Workload:
         try:
             calls = self.calls(test, stream(test.seed, "workload", "calls"))
         except Exception as error:
-            if not resolve("splitbrain.bench.definition.catalogue:is_users")(test.workload) or not is_programming_error(
-                error
-            ):
+            is_users = resolve("splitbrain.bench.definition.catalogue:is_users")
+            if not is_users(test.workload) or not is_programming_error(error):
                 raise
             raise ContractError(f"{subject} raised {type(error).__name__}: {error} ({line_of(error)})") from error
         if not isinstance(calls, Calls):

@@ -96,9 +96,9 @@ class ShrinkAttempts:
             if self.events_left <= 0:
                 break
             for fails in self._with_each_seed(test, seeds, partial(copy, remaining)):
-                if fails or any(
-                    self._fails(candidate, ()) for candidate in with_later_value(self.original, self._latest)
-                ):
+                if fails:
+                    return True
+                if any(self._fails(extended, ()) for extended in with_later_value(self.original, self._latest)):
                     return True
         return False
 

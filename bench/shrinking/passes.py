@@ -250,9 +250,8 @@ def remove_by_probability(probabilities: Mapping[T, float], make: Callable[[set[
     required, and their probabilities rise by Bayes' rule (Wang et al. 2021, "Probabilistic Delta Debugging").
     """
     probabilities = dict(probabilities)
-    while undecided := sorted(
-        (item for item in reversed(probabilities) if probabilities[item] < 1), key=probabilities.__getitem__
-    ):
+    while undecided := [item for item in reversed(probabilities) if probabilities[item] < 1]:
+        undecided.sort(key=probabilities.__getitem__)
         none_needed = list(accumulate((1 - probabilities[item] for item in undecided), mul))
         count = max(range(len(undecided), 0, -1), key=lambda count: count * none_needed[count - 1])
         omitted = undecided[:count]

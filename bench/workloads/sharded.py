@@ -111,9 +111,8 @@ class ShardedChecker:
             return
         data_stages = stages(self.checker, self._data_operations(history), budget)
         data = next(data_stages)
-        if data.validity is Validity.INVALID or not any(
-            op.f in MASTER_SIGNATURES and op.outcome == "ok" for op in history
-        ):
+        has_master_success = any(op.f in MASTER_SIGNATURES and op.outcome == "ok" for op in history)
+        if data.validity is Validity.INVALID or not has_master_success:
             yield data
             yield from data_stages
             return

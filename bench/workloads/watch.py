@@ -35,9 +35,8 @@ class Writers:
 
     def next(self, context: Context) -> Step:
         draw = self._random.random()
-        if draw < 0.04 and (
-            retained := [revision for revision in self.revisions[-RECENT_REVISIONS:] if revision > self._compacted]
-        ):
+        recent = self.revisions[-RECENT_REVISIONS:]
+        if draw < 0.04 and (retained := [revision for revision in recent if revision > self._compacted]):
             self._compacted = self._random.choice(retained)
             return Request("compact", input=self._compacted)
         return Request("delete", self._random.choice(self._keys)) if draw < 0.4 else self.put()

@@ -238,9 +238,8 @@ def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
     # An acknowledgement may depend on the server and the request, as `created` and `updated` do.
     comparable = (sample for sample in samples if sample.form in candidates and sample.is_new_key is not None)
     rivals: set[Form] = set()
-    for group in _group_by(
-        comparable, lambda sample: (sample.exchange.server, sample.exchange.kind, sample.is_new_key)
-    ):
+    groups = _group_by(comparable, lambda sample: (sample.exchange.server, sample.exchange.kind, sample.is_new_key))
+    for group in groups:
         forms = {sample.form for sample in group}
         if len(forms) > 1:
             rivals |= forms

@@ -288,10 +288,8 @@ class ChurnController(SteppedController):
     def _restart(self, scene: Scene, survivor: str, returning: str) -> None:
         """Inject the scene's restart if all servers are running. The fault model counts one as down until it serves."""
         on = {"nobody": "", "survivor": survivor, "absent": returning, "all": "all"}[scene.restarts]
-        if on and all(
-            server.up and not server.start_attempts and not server.blocked
-            for server in self.packet_count.servers.values()
-        ):
+        servers = self.packet_count.servers.values()
+        if on and all(server.up and not server.start_attempts and not server.blocked for server in servers):
             family, delay = ("power", search_tuning.INSTANT_NS) if scene.loses_power else ("kill", 0)
             self._last_restart = self._inject(family=family, on=on, delay=delay, lasts=search_tuning.QUICK_RESTART_NS)
 

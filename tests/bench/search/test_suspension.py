@@ -178,7 +178,7 @@ def test_a_kill_follows_the_end_of_a_stall_during_which_a_checkpoint_was_made(sy
     injector.at_point = lambda server, _: injector.points.due.setdefault(
         server, [Mock(fault=injector.arm.call_args[0][0])]
     )
-    levers.servers.seen = {"n1": Mock(up=True, blocked=False, start_attempts=0)}
+    levers.servers.states = {"n1": Mock(up=True, blocked=False, start_attempts=0)}
     levers.time = Mock(now=0, call=lambda _, function, *given: timers.append(lambda: function(*given)))
     rules = replace(RULES, only=(point("put").site,), endings=("kill",), after_checkpoints=True)
     staller = ThreadSuspender(Plan((), Outline(SECOND), stalls=rules), None, {"n1": "server"}, seed=1)
