@@ -30,7 +30,7 @@ import sys
 from splitbrain.bench.cli import main
 from splitbrain.bench.campaign import seed_series
 
-seed_series.LOADING = 0
+seed_series.IMPORT_CPU_SECONDS = 0
 sys.exit(main.run(sys.argv[1:]))
 """
 """The command, with workers from the second seed on."""

@@ -28,7 +28,7 @@ def test_numbers_and_random_words_are_left_out(path, named):
 def test_a_site_is_a_pair_of_steps_and_its_place_has_the_real_names():
     _, second = points(FileStep("rename", "a/tmp-39-60", "a/39-60"), FileStep("remove", "a/39-62"))
     assert second.site == "rename a/tmp-#-# to a/#-# > remove a/#-#"
-    assert second.place == "after it renamed `tmp-39-60` to `39-60`, and before it removed `39-62`"
+    assert second.description == "after it renamed `tmp-39-60` to `39-60`, and before it removed `39-62`"
     assert (rank(second.site), is_at_sync(second.site)) == (0, False)
 
 
@@ -50,7 +50,7 @@ def test_each_part_of_a_record_has_a_site():
     found = points(write, write, sync, *[write] * 5, sync, write, gap=1000)[3:]
     parts = [f"write log (part {number})" for number in (2, 3, 4)]
     assert [point.site for point in found] == ["write log", *parts, "write log", "sync log", "write log"]
-    assert found[1].place == "between two writes to `log`"
+    assert found[1].description == "between two writes to `log`"
 
 
 @pytest.mark.parametrize(("others", "second"), [(True, "remove old > sync > sync"), (False, "sync log")])

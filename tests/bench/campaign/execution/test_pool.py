@@ -98,7 +98,7 @@ tests = [Test(system="deadly_systems:ends", seed=seed, faults="none", operations
 print("begun")
 with pool.Pool(2, forking=contextlib.nullcontext) as workers:
     jobs = [job.Job(number=number, test=test) for number, test in enumerate(tests)]
-    loop.work_off(jobs, workers, lambda row: print(row.number, row.grade, row.sentence), lambda: True)
+    loop.run_jobs(jobs, workers, lambda row: print(row.number, row.grade, row.sentence), lambda: True)
 """
 
 
