@@ -185,6 +185,6 @@ def _random_subset(names: Sequence[str], random: Random, keep: int = 0) -> tuple
 def _clients_and_servers(nodes: Nodes, random: Random) -> tuple[tuple[str, ...], tuple[str, ...]]:
     chosen_clients = tuple(name for name in nodes.chosen if name in nodes.clients)
     chosen_servers = tuple(name for name in nodes.chosen if name in nodes.servers)
-    return chosen_clients or _random_subset(nodes.clients, random), chosen_servers or _random_subset(
-        nodes.servers, random
-    )
+    clients = chosen_clients or _random_subset(nodes.clients, random)
+    servers = chosen_servers or _random_subset(nodes.servers, random)
+    return clients, servers

@@ -220,7 +220,8 @@ def _shape_errors(fault: Fault) -> Iterator[str]:
             yield f"{problem}; use one of {', '.join(SHAPES)}"
     elif fault.family.startswith(LINK_FAULT_PREFIXES):
         if fault.shape not in MESSAGE_SHAPES:
-            yield f"unknown message shape {fault.shape!r}; use one of {', '.join(filter(None, MESSAGE_SHAPES))}, or omit it"
+            shapes = ", ".join(filter(None, MESSAGE_SHAPES))
+            yield f"unknown message shape {fault.shape!r}; use one of {shapes}, or omit it"
     elif fault.family in CLOCKS:
         if fault.shape not in CLOCK_SHAPES:
             yield f"unknown clock direction {fault.shape!r}; use ahead or behind, or omit `shape`"

@@ -144,9 +144,8 @@ class SeriesRunner:
             forking = self._progress.silent if is_bundled else None
             with Pool(self._processes, forking=forking, early=self._early) as pool:
                 try:
-                    with (
-                        INTERRUPTS.deferred()
-                    ):  # Only `_may_start` raises, because the pool is used after the interrupt.
+                    # Only `_may_start` raises, because the pool is used after the interrupt.
+                    with INTERRUPTS.deferred():
                         search = self._search  # A series reports its first failing seed, so no seed may overtake.
                         run_jobs(jobs, pool, on_result, self._may_start, search.planned, search.is_ready, look_ahead=0)
                 except KeyboardInterrupt:

@@ -120,9 +120,8 @@ class CampaignSession:
         If results can no longer be written, stop and set `problem`.
         """
         try:
-            with (
-                INTERRUPTS.deferred()
-            ):  # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
+            # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
+            with INTERRUPTS.deferred():
                 self._run_reruns(executor, self._reruns.examples, None)
                 self._run_reruns(executor, self._reruns.other_seeds, self._seconds_left())
                 jobs = map(self._with_storage, self._plan.remaining_jobs(self._done))

@@ -270,7 +270,7 @@ def _save(result: RunResult, runs: Path, investigation: Investigation) -> RunRes
 
 
 def _failure_lines(result: RunResult) -> Iterator[str]:
-    """The failure, shortened if it has more than ROWS lines. The report has what is left out."""
+    """The failure, shortened beyond MAX_FAILURE_LINES. The report has what is left out."""
     record = result.record
     lines = list(run_lines(record, result.verdicts, result.history))
     violation = violation_of(result) if len(lines) > MAX_FAILURE_LINES else None

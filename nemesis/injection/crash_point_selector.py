@@ -98,9 +98,9 @@ class CrashPointSelector:
         ):
             return False
         others = (state for name, state in self.servers.items() if name != server)
-        return self.servers[server].start_attempts <= 1 and all(
-            state.up and not state.start_attempts for state in others
-        )
+        if self.servers[server].start_attempts > 1:
+            return False
+        return all(state.up and not state.start_attempts for state in others)
 
     def _should_try(self, server: str, site: str) -> bool:
         only = self._settings.only

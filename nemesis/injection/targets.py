@@ -120,9 +120,8 @@ def _resolve_availability_check(fault: Fault, cluster: ClusterState, model: Faul
     nodes = []
     for name in sorted(selected, key=lambda name: cluster.roles.get(name) not in PRIMARY_ROLES):
         group = cluster.groups.get(name, "")
-        if missing[group] < max_unavailable(model.tolerance(group)) and not rejection_reason(
-            fault.family, name, cluster, model
-        ):
+        is_below_limit = missing[group] < max_unavailable(model.tolerance(group))
+        if is_below_limit and not rejection_reason(fault.family, name, cluster, model):
             missing[group] += 1
             nodes.append(name)
             cluster = state_after(fault.family, name, cluster)

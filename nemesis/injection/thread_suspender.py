@@ -159,9 +159,8 @@ class ThreadSuspender:
         if effect.place is None or not self._explains:
             return
         files = listed("the directory" if path == "." else f"`{path}`" for path in stall.synced)
-        activity = ", and ".join(
-            filter(None, (describe_concurrent_activity(stall.point, stall.passed), files and f"synced {files}"))
-        )
+        calls = describe_concurrent_activity(stall.point, stall.passed)
+        activity = ", and ".join(filter(None, (calls, files and f"synced {files}")))
         others = "other threads" if " and " in activity else "another thread"
         description = stall.point.in_source() + (activity and f"; meanwhile {others} {activity}")
         effect.place = replace(effect.place, words=description)

@@ -226,9 +226,8 @@ def _interruption(plan: _PlanBuilder) -> None:
     """Interrupt a repair or election just as the outage that caused it ends. Some server must still complete it."""
     weights = NOTICED_AT_ONCE if plan.max_down > 1 else ISOLATED
     until = Trigger(moment="start", follows=plan.next_unit + 1)
-    outage = plan.outage(
-        weights, "leader", plan.length(TIMERS), traffic="rest", until=until
-    )  # A write would cause syncs.
+    # Clients rest, because a write would cause syncs.
+    outage = plan.outage(weights, "leader", plan.length(TIMERS), traffic="rest", until=until)
     at = Trigger(moment="sync_start", n=plan.random.randint(*INTERRUPTION_EVENT_RANGE), follows=outage.unit)
     plan.kill("trigger", at, plan.worst_kill)
 

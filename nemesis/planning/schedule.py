@@ -36,7 +36,8 @@ LONGER = 3
 OVERTIME = 1.25
 """A short run has faults for this multiple of its expected time. Most take even longer, and then serve clients."""
 EARLY_FRACTION, MAX_ATTEMPTS = 0.6, 20
-"""Each requested fault type should start within this fraction of the first schedule. The planner retries until it does.
+"""The planner tries up to `MAX_ATTEMPTS` times to start each requested fault type within this fraction of the first
+schedule.
 """
 
 GAP_RANGE_NS = (30 * MILLISECOND, 500 * MILLISECOND)
@@ -434,9 +435,8 @@ def _sample_profile(families: Sequence[Family], run: ScheduleContext, random: Ra
     if "links.hold" in families:
         return changed(profile, bandwidths={"links.hold": random.choice((0, within(*RELEASE_BYTES_PER_SECOND)))})
     if "power" in families:
-        unsynced = within(
-            *DISK_STALL_RANGE_NS
-        )  # The disk stall must fit into the fault, which may be half as long as `lasts`.
+        unsynced = within(*DISK_STALL_RANGE_NS)
+        # The disk stall must fit into the fault, which may be half as long as `lasts`.
         lasts = profile.lasts["power"] + int(2 * unsynced / run.model.tempo)
         return changed(profile, delays={"power": unsynced}, lasts={"power": lasts})
     if "clients.timeout" in families:

@@ -106,8 +106,9 @@ def went_back(case: AnomalyContext) -> Iterator[str]:
     for later in reads:
         for earlier in reads:
             if earlier.precedes(later) and _number(later) < _number(earlier):
+                key = _key_text(case, " ", " =")
                 yield (
-                    f"process {later.process} read{_key_text(case, ' ', ' =')} {later.output}{_time_text(case, later)}, "
+                    f"process {later.process} read{key} {later.output}{_time_text(case, later)}, "
                     f"expected at least {earlier.output} (read by process {earlier.process}{_time_text(case, earlier)})"
                 )
 

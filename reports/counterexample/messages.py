@@ -44,7 +44,8 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
         has_appends = any(operation.f == "append" for operation in case.scope)
         if isinstance(value, str) and has_appends:
             if not can_be_composed(value, case.scope):
-                yield f"{_observation_text(case, reader)}, which no sequence of puts and appends{_key_text(case, ' on ')} produces"
+                on_key = _key_text(case, " on ")
+                yield f"{_observation_text(case, reader)}, which no sequence of puts and appends{on_key} produces"
         elif not attempts and value is not None:
             written = (left.value for op in case.scope if (left := attempted_value(op)) is not None)
             lookalike = next(
@@ -63,7 +64,8 @@ def _another_type(case: AnomalyContext) -> Iterator[str]:
         written = [left.value for op in case.try_to_install(value) if (left := attempted_value(op)) is not None]
         if written and not any(same(other, value) for other in written):
             other = format_value(written[0], 40)
-            yield f"{_observation_text(case, reader)}, but {other} was written: {format_value(value, 40)} has a different type"
+            observation = _observation_text(case, reader)
+            yield f"{observation}, but {other} was written: {format_value(value, 40)} has a different type"
 
 
 def _refused_yet_visible(case: AnomalyContext) -> Iterator[str]:
@@ -82,8 +84,9 @@ def _refused_yet_visible(case: AnomalyContext) -> Iterator[str]:
 def _explained_by_refusal(case: AnomalyContext) -> Iterator[str]:
     if case.culprit is not None and len(case.refusals) == 1:
         (write,) = case.refusals
+        observation = _observation_text(case, case.culprit)
         yield (
-            f"{_observation_text(case, case.culprit)}, which is possible if {_attributed(write, case.culprit)} took effect "
+            f"{observation}, which is possible if {_attributed(write, case.culprit)} took effect "
             f"(reported as failed{_time_text(case, write)})"
         )
 
@@ -140,10 +143,8 @@ def _seen_replaced(case: AnomalyContext) -> Iterator[str]:
                 yield f"{_with_expected(case, reader)} (earlier: {_observation_text(case, other)})"
             for older, before in _observations(case):
                 if before == value and older.precedes(other) and len(writers) == 1:
-                    yield (
-                        f"{_with_expected(case, reader)} (earlier: {_observation_text(case, older)}, then {_observation_text(case, other)}); "
-                        f"{_only_one_writes(case, value)}"
-                    )
+                    earlier_reads = f"{_observation_text(case, older)}, then {_observation_text(case, other)}"
+                    yield f"{_with_expected(case, reader)} (earlier: {earlier_reads}); {_only_one_writes(case, value)}"
 
 
 def _lost_append(case: AnomalyContext) -> Iterator[str]:
@@ -179,10 +180,10 @@ def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
             if len(writers) > 1 or (writers and old.value is None):
                 continue
             why = _only_one_writes(case, old.value) if writers else f"no operation writes {format_value(old.value, 40)}"
+            requests = ", ".join(request(op, 40) + _time_text(case, op) for op in (first, second))
             yield (
                 f"process {first.process} and process {second.process} both succeeded in replacing"
-                f"{_key_text(case, ' ', ' =')} {format_value(old.value, 40)} ({request(first, 40)}{_time_text(case, first)}, "
-                f"{request(second, 40)}{_time_text(case, second)}), but {why}"
+                f"{_key_text(case, ' ', ' =')} {format_value(old.value, 40)} ({requests}), but {why}"
             )
 
 
@@ -351,12 +352,10 @@ def _refusal(operation: Operation) -> str:
 
 def _with_expected(case: AnomalyContext, reader: Operation) -> str:
     """For example `process 3 read x = 4 at 1.204 s, expected 7`. Only the culprit's allowed results are known."""
-    expected = (
-        either(case.valid_responses) if case.valid_responses and reader is case.culprit and reader.f != "cas" else ""
-    )
-    return _observation_text(case, reader) + (
-        f", expected {expected}" if 0 < len(expected) <= MAX_EXPECTED_CHARS else ""
-    )
+    has_expected = case.valid_responses and reader is case.culprit and reader.f != "cas"
+    expected = either(case.valid_responses) if has_expected else ""
+    observation = _observation_text(case, reader)
+    return f"{observation}, expected {expected}" if 0 < len(expected) <= MAX_EXPECTED_CHARS else observation
 
 
 def _acknowledged(case: AnomalyContext, write: Operation) -> str:

@@ -88,7 +88,8 @@ class SiteCoverage:
             name = "the server's directory" if file == "." else file
             yield f"{name}: " + "; ".join(f"{label} {', '.join(names)}" for label, names in parts if names)
         if len(ordered) > MAX_LISTED_FILES:
-            yield f"… and {pluralize(len(ordered) - MAX_LISTED_FILES, 'more file')}: see `sites` in the output of --json"
+            omitted = pluralize(len(ordered) - MAX_LISTED_FILES, "more file")
+            yield f"… and {omitted}: see `sites` in the output of --json"
 
 
 def last_faults_at_points(effects: Iterable[Effect], count: int) -> tuple[list[Effect], bool]:

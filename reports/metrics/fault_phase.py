@@ -105,7 +105,8 @@ def _sentences(record: RunRecord, history: History) -> Iterator[str]:
     yield f"faults were active for {share} of the fault phase; the longest time without one was {duration(longest)}"
     if record.waited:
         yield f"faults were delayed by {duration(record.waited)} in total while the system recovered"
-    yield f"successes during the fault phase: |{_sparkline(counts.succeeded)}| (in {counts.served_slices} of {SLICE_COUNT} slices)"
+    sparkline = _sparkline(counts.succeeded)
+    yield f"successes during the fault phase: |{sparkline}| (in {counts.served_slices} of {SLICE_COUNT} slices)"
 
 
 def _sparkline(counts: Sequence[int]) -> str:

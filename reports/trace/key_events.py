@@ -472,9 +472,8 @@ class _Selection:
         candidates = [event for event in candidates if event.errors or event.changes]
         candidates.sort(key=lambda event: (self._reasons[event.id].rank - 2 * bool(event.errors), -event.id))
         violator = self._violator if self._violator and self._violator.code else None
-        return tuple(dict.fromkeys(event.id for event in (self._handler, violator, *candidates) if event is not None))[
-            :3
-        ]
+        ids = dict.fromkeys(event.id for event in (self._handler, violator, *candidates) if event is not None)
+        return tuple(ids)[:3]
 
 
 def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:

@@ -77,7 +77,7 @@ class Selection:
         ]
         later = [other for other in same if other.sent > exchange.sent]
         is_last = self._carries(request_words(exchange), self.named) and not any(
-            exchange in self.chosen for exchange in later
+            other in self.chosen for other in later
         )
         return len(later) if is_last else 0
 

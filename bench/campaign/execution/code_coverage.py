@@ -26,7 +26,7 @@ from .row import Arcs
 BUNDLED_SYSTEMS_DIR: Final = Path(contract.__file__).resolve().parent
 ALGORITHMS: Final = ("*/*", "key_value.py", "replicated.py")
 SCAFFOLDING: Final = ("*/bugs.py", "*/invariants.py", "*/system.py", "external/*", "running/*", "services/*")
-"""Glob patterns in BUNDLED: the systems' own code, and the test scaffolding to omit from it."""
+"""Glob patterns in BUNDLED_SYSTEMS_DIR: the systems' own code, and the test scaffolding to omit from it."""
 INSTALLED_DIRS: Final = ("site-packages", "dist-packages")
 
 

@@ -86,7 +86,7 @@ class Pool:
     With `forking`, workers are forked where possible, which saves import time. `forking` must return a context in which
     no other thread holds a lock, because the child would deadlock on it.
 
-    `early` is as for `carry_out`. A failure reported to it remains the job's result even if the worker dies.
+    `early` is as for `run_job`. A failure reported to it remains the job's result even if the worker dies.
     """
 
     def __init__(

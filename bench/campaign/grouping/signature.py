@@ -53,8 +53,8 @@ class FailureSignature:
     @property
     def wordings(self) -> list[str]:
         """The cause as this version and as earlier versions have stored it."""
-        failure_groups = filter(None, (self.cause, self.formerly))
-        versions = dict.fromkeys(each for cause in failure_groups for each in (cause, *former_causes(cause)))
+        stored_texts = filter(None, (self.cause, self.formerly))
+        versions = dict.fromkeys(each for cause in stored_texts for each in (cause, *former_causes(cause)))
         return [*versions, *map(stored_text.title, versions)]
 
 
@@ -79,8 +79,8 @@ def _missed_write_names(signature: FailureSignature, name: str) -> list[str]:
     """Return the other names and causes of a read that missed a write. Release 0.8 chose one without a witness."""
     operations = [signature.operation] if signature.operation and name != LOST else ["read", "get", signature.operation]
     anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
-    failure_groups = [f"{signature.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
-    return [*anomalies, *failure_groups, *map(stored_text.title, failure_groups)]
+    stored_texts = [f"{signature.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
+    return [*anomalies, *stored_texts, *map(stored_text.title, stored_texts)]
 
 
 def _in_other_workload(cause: str) -> list[str]:

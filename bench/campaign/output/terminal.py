@@ -55,7 +55,8 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
     remaining = "" if left is None else f"; {rounded_duration(left)} left"
     if not done:
         return f"{tally.count:,}{total} runs finished{_clock(seconds, left)}"
-    return f"{tally.count:,}{total} runs, {rate:.{0 if rate >= 10 else 1}f} per second{remaining}; {format_verdict_counts(tally)}"
+    speed = f"{rate:.{0 if rate >= 10 else 1}f} per second"
+    return f"{tally.count:,}{total} runs, {speed}{remaining}; {format_verdict_counts(tally)}"
 
 
 def rerun_progress(done: int, size: int, seconds: float, left: float | None) -> str:
@@ -296,7 +297,8 @@ def absence_sentences(absent: UnseenFailure) -> Iterator[str]:
     yield from _example_rerun_sentences([row for row in absent.reruns if row.purpose == "example"])
     if group.rerun_counts.failures and group.rerun_counts.passes:
         before = f"{group.rerun_counts.failures:,} of {number_of(group.rerun_counts.runs, 'run')}"
-        yield f"With other seeds, its faults failed in {before} before, and in 0 of {group.rerun_counts.passes:,} since."
+        since = f"0 of {group.rerun_counts.passes:,}"
+        yield f"With other seeds, its faults failed in {before} before, and in {since} since."
     passed = f"Since then, {number_of(group.passes_since_seen, 'relevant run')} passed"
     if absent.status == "gone":
         yield f"{passed}."

@@ -145,14 +145,13 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
     first_seed = FIRST_SEED + group.rerun_counts.tried
     seed_count = int(min(_round_size(done), limit - done))
     seeds = range(first_seed, first_seed + seed_count)
+    is_first_round = done < FIRST_ROUND_SEEDS
     if test is None or tracker.is_stuck:
         if not current.is_real_time:
             yield from (
                 _Rerun(example.key, "test", index, _substitute_test(current.test, seed, example.test)) for seed in seeds
             )
-    elif not Job(test=test).is_real_time or (
-        done < FIRST_ROUND_SEEDS and not tracker.equivalent_tests(group.samples[0])
-    ):
+    elif not Job(test=test).is_real_time or (is_first_round and not tracker.equivalent_tests(group.samples[0])):
         stored = with_plan(test)
         yield from (_Rerun(example.key, "plan", index, replace(stored, seed=seed)) for seed in seeds)
 

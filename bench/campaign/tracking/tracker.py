@@ -175,9 +175,8 @@ def trackers_of(group: TrackedFailure, metadata: CampaignMetadata) -> Iterator[F
         if len(examples_by_known) > 1:
             subgroup = replace(as_rarest(group), examples=tuple(examples))
         if examples[0] is not group.examples[0]:
-            subgroup = replace(
-                subgroup, rerun_counts=RerunCounts()
-            )  # The rerun counts describe only the first example.
+            # The rerun counts describe only the first example.
+            subgroup = replace(subgroup, rerun_counts=RerunCounts())
         yield FailureTracker(subgroup, metadata, indices, known)
 
 

@@ -222,9 +222,8 @@ def _shortened(value: Any) -> Any:
 
 
 def _payload(carrier: Transfer | FileCall, offset: int) -> str:
-    text = as_integers(carrier.data, MAX_PAYLOAD_CHARS, offset) or format_payload(
-        carrier.data, MAX_PAYLOAD_CHARS, offset
-    )
+    integers = as_integers(carrier.data, MAX_PAYLOAD_CHARS, offset)
+    text = integers or format_payload(carrier.data, MAX_PAYLOAD_CHARS, offset)
     return f"{text} …" if len(carrier.data) < carrier.size else text
 
 

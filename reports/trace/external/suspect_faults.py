@@ -68,9 +68,8 @@ def _deposing(observed: ExternalTimeline, leader: RoleSpan) -> list[InjectedFaul
     if not earlier:
         return []
     recent = active(observed.faults, min(earlier[-1].end, leader.start) - ELECTION_LAG_NS, leader.start)
-    return _by_weight([fault for fault in recent if earlier[-1].server in fault.targets and fault.family in BLOCKING])[
-        :1
-    ]
+    on_old_leader = [fault for fault in recent if earlier[-1].server in fault.targets and fault.family in BLOCKING]
+    return _by_weight(on_old_leader)[:1]
 
 
 def _suspects(
@@ -93,7 +92,6 @@ def _suspects(
     recent = active(observed.faults, contradicted_at, last)
 
     # Keep the first data loss and one other, preferably a torn write.
-
     losses = [fault for fault in earlier if fault.corrupts_files or (fault.harms_files and fault in recent)]
     losses[1:] = sorted(losses[1:], key=lambda fault: "(torn" not in fault.detail)[:1]
     stops = [fault for fault in recent if fault.family in STOPS and server in fault.targets]

@@ -17,7 +17,8 @@ NAMES = ("n1", "n2", "n3")
 def aimer_of(seed, kill=1, **aim):
     model = FaultModel(groups={"servers": Tolerance(kill=kill)}, liveness=None, note="")
     aimer = CrashPointSelector(Aim((), "kill", None, **{"most": 100, **aim}), model, count(), seed)
-    aimer.register_servers({name: SimpleNamespace(up=True, start_attempts=0) for name in NAMES}, dict.fromkeys(NAMES, "servers"))
+    servers = {name: SimpleNamespace(up=True, start_attempts=0) for name in NAMES}
+    aimer.register_servers(servers, dict.fromkeys(NAMES, "servers"))
     return aimer
 
 

@@ -33,7 +33,7 @@ class Executed:
     Attributes:
         activity: The activity that executed them.
         burst: The number of messages that the lines may belong to.
-        scope: Describes the lines if they do not simply come from the event's thread.
+        scope: Describes the lines if they are not just the lines of the event's thread.
         ends_at_event: Whether the last line led directly to the event.
     """
 
