@@ -34,7 +34,8 @@ def feedback(exam: Exam, grade: Grade) -> dict[str, bytes]:
 
 def heading(result: CaseResult) -> str:
     """The verdict and the points of a case in a line."""
-    return f"{'FAIL' if result.reason else 'PASS'}  {result.number:2}  {result.case:36}{result.points:3} of {result.possible}"
+    verdict = "FAIL" if result.reason else "PASS"
+    return f"{verdict}  {result.number:2}  {result.case:36}{result.points:3} of {result.possible}"
 
 
 def _csv(exam: Exam, grades: Sequence[Grade]) -> bytes:

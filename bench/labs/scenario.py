@@ -289,10 +289,8 @@ class Scenario:
                 op = self._open.pop(client)
                 self.answers[op.operation] = report.output
                 if report.outcome != "ok":
-                    self.fail(
-                        f"{_format_operation(op)} completed as {report.outcome!r}, but a client must retry until it is 'ok'",
-                        str(op.node),
-                    )
+                    completion = f"{_format_operation(op)} completed as {report.outcome!r}"
+                    self.fail(f"{completion}, but a client must retry until it is 'ok'", str(op.node))
         for watcher in self.watchers:
             watcher()
 
@@ -317,8 +315,9 @@ class Scenario:
             f"{effect.family} {effect.detail}" for effect in self.world.effects if effect.stopped is None
         )
         self.fail(
-            f"{_format_operation(op)} got no response within {within / 1000:g} s; since its invocation the client has sent "
-            f"{pluralize(requests, 'message')}, and the servers have sent it {replies:,} "
+            f"{_format_operation(op)} got no response within {within / 1000:g} s; "
+            f"since its invocation the client has sent {pluralize(requests, 'message')}, "
+            f"and the servers have sent it {replies:,} "
             f"({roles and f'roles: {roles}; '}faults still active: {faults or 'none'})",
             str(op.node),
         )

@@ -20,7 +20,7 @@ HASH_SEED_VARIABLE: Final = "PYTHONHASHSEED"
 class Workers:
     """A pool of `count` processes, for a `with` statement. With a count of 1, this process does the work itself.
 
-    The block raises WorldError if a worker is killed. When it ends early, so do the workers.
+    The block raises BenchError if a worker is killed. When it ends early, so do the workers.
     """
 
     def __init__(self, count: int) -> None:

@@ -83,7 +83,7 @@ class Sandbox:
         return Remarks()
 
     def fork(self, name: str) -> socket.socket:
-        """The channel to a new confined process. Raises WorldError if there cannot be one."""
+        """The channel to a new confined process. Raises BenchError if there cannot be one."""
         try:
             if self._launcher is None:
                 self.traffic = 0

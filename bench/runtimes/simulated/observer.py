@@ -196,7 +196,7 @@ class ObservedSimulator(Simulator):
             return nullcontext()
         if self._programs is None:
             return self._tracer.tracing(host.name, partial(self._write_lines[host.name].at_line, host))
-        return self._tracer.following(host.name, partial(self._programs.at_line, host.node))
+        return self._tracer.tracing(host.name, partial(self._programs.at_line, host.node))
 
     def _take_lines(self, host: Host, position: int) -> None:
         code = self._tracer.take(host.name)

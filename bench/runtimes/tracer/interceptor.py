@@ -57,7 +57,7 @@ class _ActiveFault:
 
 
 class Interceptor:
-    """Implements the `Requests` fault primitive. `groups` maps each server to its group."""
+    """Implements `RequestPrimitives`. `groups` maps each server to its group."""
 
     def __init__(self, simulation: Simulation, groups: Mapping[str, str]) -> None:
         self.kinds = RequestKinds()

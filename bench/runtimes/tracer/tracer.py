@@ -120,7 +120,7 @@ class Tracer:
     """A process that runs programs in virtual time. Nodes are numbered, and stay suspended between requests.
 
     Programs see `workspace` at a fixed path. They exit with the tracer, and the tracer exits with this process. Raises
-    UsageError if there is no tracer for this platform. Requests raise WorldError if the tracer fails.
+    UsageError if there is no tracer for this platform. Requests raise BenchError if the tracer fails.
     """
 
     def __init__(

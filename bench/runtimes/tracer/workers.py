@@ -35,7 +35,7 @@ START_TIMEOUT_SECONDS: Final = 120.0
 
 
 class TracedLauncher:
-    """A `LauncherProcess` at `address`, with extra environment `variables`. Raises WorldError if it does not start.
+    """A `LauncherProcess` at `address`, with extra environment `variables`. Raises BenchError if it does not start.
 
     It imports `modules` once at startup, so that the workers do not have to.
     """

@@ -190,7 +190,7 @@ def test_the_notes_say_what_differs_from_docker(project: Path) -> None:
         "not applied: networks, so all services reach each other",
         "no test name starts with eventually_ or finally_, so only assertions, crashes and recovery are checked",
     ]
-    container = system.database.parts["app"].container
+    container = system.database.services["app"].container
     assert (container.command, container.environment["A"]) == (("serve", "now"), "1")
     assert "--wd=/app" in container.entry
 

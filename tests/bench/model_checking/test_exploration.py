@@ -105,7 +105,7 @@ def test_covered_states_hide_no_states_of_nodes(system: str, counters: tuple[int
 
 
 def test_a_large_search_is_proved_with_any_number_of_duplicates() -> None:
-    explored = breadth(problem("exactly_once", clients=2), Bounds(2, 2, 1), many=1)
+    explored = breadth(problem("exactly_once", clients=2), Bounds(2, 2, 1), widen_after_states=1)
     assert (explored.verdict, explored.searches[0][0]) == ("exhausted", Bounds(2, 2, 1, None))
 
 
@@ -113,7 +113,7 @@ def test_a_large_search_is_proved_with_any_number_of_duplicates() -> None:
 @pytest.mark.parametrize("native", [False, NATIVE])
 def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, verdict: str, native: bool) -> None:
     given = problem("exactly_once", "no-table")
-    plain, widened = (breadth(given, bounds, many=many, native=native) for many in (10**9, 1))
+    plain, widened = (breadth(given, bounds, widen_after_states=many, native=native) for many in (10**9, 1))
     assert widened.verdict == verdict
     assert widened.searches == plain.searches
 

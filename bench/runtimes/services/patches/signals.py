@@ -94,7 +94,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     _posixsubprocess: {"fork_exec": rejecting("a process", SINGLE_PROCESS_HINT)},
     _thread: {"interrupt_main": _raise},
     os: {
-        "getpid": lambda machine: machine.process,
+        "getpid": lambda machine: machine.pid,
         "kill": _kill,
         "abort": lambda machine: _raise(machine, signal.SIGABRT),
         "_exit": _exit,

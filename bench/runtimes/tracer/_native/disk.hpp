@@ -81,7 +81,7 @@ struct Names {
     Time time = 0;
 };
 
-// Which directory changes a sync makes durable. See `Naming` in ../changes.py.
+// Which directory changes a sync makes durable. See `SyncScope` in ../changes.py.
 enum class Naming { directory, file, journal };
 
 // Why a slice has ended early: the bench may want to kill the node here.

@@ -10,14 +10,14 @@ from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.bench.runtimes.simulated import log
 
-MOST = "splitbrain.bench.runtimes.simulated.runtime.MOST"
+MAX_UNCOMPRESSED_EVENTS = "splitbrain.bench.runtimes.simulated.runtime.MAX_UNCOMPRESSED_EVENTS"
 RAFT = Test(system="raft", seed=3, operations=200)
 
 
 @pytest.mark.throttle
 def test_a_long_run_keeps_the_same_events_compressed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     plain = run(RAFT, tmp_path / "plain")
-    monkeypatch.setattr(MOST, 2_000)
+    monkeypatch.setattr(MAX_UNCOMPRESSED_EVENTS, 2_000)
     compressed = run(RAFT, tmp_path / "compressed")
     assert plain.events == compressed.events > 4_000
     assert plain.record == compressed.record
@@ -28,7 +28,7 @@ def test_a_long_run_keeps_the_same_events_compressed(tmp_path: Path, monkeypatch
 
 def test_a_long_simulation_tells_all_its_events(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = seeded.simulate("primary_backup", 1)
-    monkeypatch.setattr(MOST, 1_000)
+    monkeypatch.setattr(MAX_UNCOMPRESSED_EVENTS, 1_000)
     compressed = seeded.simulate("primary_backup", 1)
     assert compressed.record().trace.compressed
     assert not whole.record().trace.compressed

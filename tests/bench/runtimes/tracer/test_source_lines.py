@@ -193,7 +193,7 @@ def test_line_programs_agree_with_pyelftools(version: int) -> None:
 def test_missing_source_is_explained_without_a_replay(
     command: str, advice: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(f"{MODULE}.replayed", None)
+    monkeypatch.setattr(f"{MODULE}.replay_programs", None)
     assert advice in problem(failure(command)[1])
 
 
@@ -209,7 +209,7 @@ def test_lines_of_a_different_replay_are_discarded(monkeypatch: pytest.MonkeyPat
 
     promise = failure(C)[0].record.again
     shutil.rmtree("run")
-    monkeypatch.setattr(f"{MODULE}.replayed", differing)
+    monkeypatch.setattr(f"{MODULE}.replay_programs", differing)
     result, trace = failure(C)
     assert "differed" in problem(trace)
     assert result.record.again == promise
@@ -226,7 +226,7 @@ def test_an_error_leaves_the_report(function: str, monkeypatch: pytest.MonkeyPat
 
 def test_the_time_limit_stops_the_replay_and_leaves_the_report(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(f"{MODULE}.CHECK_INTERVAL_SECONDS", 0)
-    monkeypatch.setattr(f"{MODULE}.living_time", iter(range(1000)).__next__)
+    monkeypatch.setattr(f"{MODULE}.process_tree_cpu_seconds", iter(range(1000)).__next__)
     assert "time limit" in problem(failure(C)[1])
 
 
