@@ -13,7 +13,7 @@ class Handler(socketserver.StreamRequestHandler):
     def handle(self) -> None:
         for line in self.rfile:
             with lock:
-                self.wfile.write(json.dumps(registerd.execute(*json.loads(line))).encode() + b"\n")
+                self.wfile.write(json.dumps(registerd.carry_out(*json.loads(line))).encode() + b"\n")
                 while unsaved:
                     save(*unsaved.popitem())
 
