@@ -67,9 +67,8 @@ def _read_third_party(name: str, data: bytes, format: str, options: Options) -> 
     unused_tokens = [key.rpartition(":")[2].strip('"') for flag, key in mapping.unused if flag == "answers"]
     could_infer_fields = mapping.format not in ("records", "jepsen-log", "etcd")
     if could_infer_fields and any(os.fsencode(token) in data for token in unused_tokens):
-        records = records_in(
-            name, data, format, options, allow_fixed_mapping=False
-        )  # the word may be an outcome or an error
+        # The token may be an outcome or an error.
+        records = records_in(name, data, format, options, allow_fixed_mapping=False)
         mapping = infer(records, options)
     if mapping.format == "etcd":
         mapping = etcd_report.with_watches(mapping, files.watch_files(name), options)

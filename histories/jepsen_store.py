@@ -111,17 +111,12 @@ def _stored_options(test: bytes) -> dict[str, list[str]]:
     """
     keyword = rb"\xca\xf7\xcd(?:\xe3.|[\xda-\xe1])([\w?-]+)"
     options = {}
-    for name, max_keywords in (
-        (b"workload", 1),
-        (b"availability", 1),
-        (b"consistency-models", 7),
-        (b"log-net-send", 0),
-    ):
+    keyword_limits = {b"workload": 1, b"availability": 1, b"consistency-models": 7, b"log-net-send": 0}
+    for name, max_keywords in keyword_limits.items():
         if match := re.search(rb"(?s)\xe3.%s([\xe5-\xeb]?)((?:%s)*)" % (name, keyword), test):
             count = match[1][0] - 0xE4 if match[1] else 1
-            options[name.decode()] = [word.decode() for word in re.findall(keyword, match[2], re.S)][
-                : min(count, max_keywords)
-            ]
+            keywords = [word.decode() for word in re.findall(keyword, match[2], re.S)]
+            options[name.decode()] = keywords[: min(count, max_keywords)]
     return options
 
 

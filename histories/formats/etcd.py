@@ -146,9 +146,10 @@ class Transactions:
                 raise self.records.error_here(
                     "cannot determine which writes of this transaction were applied: remove it"
                 )
-            if request.outcome != "fail" and (
-                steps := [step for step in self._steps(request) if step[1] not in self.leased]
-            ):
+            if request.outcome == "fail":
+                continue
+            steps = [step for step in self._steps(request) if step[1] not in self.leased]
+            if steps:
                 yield {
                     "client": request.record["ClientId"],
                     "op": "txn",

@@ -199,11 +199,8 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
         meanings = {"error": PARTIAL_MATCH_RANK}
     if not meanings and re.search("(?:status|outcome|code|sqlstate)$", name):
         meanings = {"outcome": PARTIAL_MATCH_RANK}
-    if not meanings and base_name(field) not in (
-        "lock",
-        "item",
-        "user",
-    ):  # `lock_id` may name a request, `item_id` a value
+    # `lock_id` may name a request, and `item_id` a value.
+    if not meanings and base_name(field) not in ("lock", "item", "user"):
         meanings = {
             meaning: PARTIAL_MATCH_RANK for meaning in ("client", "key", "node") if base_name(field) in RANKS[meaning]
         }

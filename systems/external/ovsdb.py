@@ -154,10 +154,8 @@ class Session:
     def _once(self, number: int, *operations: dict[str, Any]) -> list[Any]:
         """Run the transaction of operation `number`. Return its results, or [] if an earlier attempt committed."""
         results = self._ask(NAME, *operations, {"op": "insert", "table": "done", "row": {"operation": number}})
-        if any(
-            result and result.get("error") == DUPLICATE_ERROR and '"done"' in result.get("details", "")
-            for result in results
-        ):
+        duplicates = (result for result in results if result and result.get("error") == DUPLICATE_ERROR)
+        if any('"done"' in result.get("details", "") for result in duplicates):
             return []
         return results
 

@@ -53,9 +53,8 @@ class Container:
     def runs(self) -> bool:
         """Whether it has processes, which may be paused."""
         state = self.described["State"]
-        return bool(state["Running"] or state.get("Paused")) and not state.get(
-            "Restarting"
-        )  # Podman clears `Running` while a container is paused.
+        # Podman clears `Running` while a container is paused.
+        return bool(state["Running"] or state.get("Paused")) and not state.get("Restarting")
 
     @property
     def health(self) -> Mapping[str, Any]:
@@ -190,9 +189,8 @@ class Engine:
             tables = self.ask("exec", container.id, "cat", "/proc/net/tcp", "/proc/net/tcp6", excused="tcp6")
             rows = [line.split() for line in tables.decode().splitlines()]
         endpoints = [row[1].split(":") for row in rows if row[3:4] == [_LISTENING]]
-        return sorted(
-            {int(port, 16) for host, port in endpoints if not host.endswith("7F")}
-        )  # 127.x.x.x, little-endian
+        # Addresses are little-endian, so 127.x.x.x ends with 7F.
+        return sorted({int(port, 16) for host, port in endpoints if not host.endswith("7F")})
 
     def text(self, container: Container, path: str) -> str:
         """Return the text of a file in the container, or "" if it cannot be read."""

@@ -65,9 +65,8 @@ def _may_be_arguments(sample: Sample, field: Field) -> bool:
 def _has_exact_arguments(sample: Sample, field: Field, key_count: int) -> bool:
     """Return whether each operation's list consists of `key_count` keys followed by its arguments."""
     written = field.inputs(WRITE_OPS)
-    lists_are_read_back = "add" not in sample.present_kinds and any(
-        written & other.responses(READ_OPS) for other in sample.free()
-    )
+    read_back = (written & other.responses(READ_OPS) for other in sample.free())
+    lists_are_read_back = "add" not in sample.present_kinds and any(read_back)
     is_named = field.suggests("input") or (field.suggests("value") and sample.builder.invocations)
     may_omit_list = is_named and (key_count or (field.stem in ARGUMENT_LISTS and not lists_are_read_back))
     cells = zip(field.in_invocations, sample.kinds, strict=True)
@@ -107,11 +106,8 @@ def _other_keys(sample: Sample, field: Field) -> list[str]:
     """The field called `key`, unless the lists begin with the same key."""
     firsts = [*map(str, sample.field(f"{field.name}.0").in_invocations)]
     keys = (*sample.free("key"), *map(sample.field, sample.builder.fields_for("key")))
-    return [
-        key_field.name
-        for key_field in keys
-        if key_field.stem in ("key", "k") and [*map(str, key_field.in_invocations)] != firsts
-    ][:1]
+    names = [key.name for key in keys if key.stem in ("key", "k") and [*map(str, key.in_invocations)] != firsts]
+    return names[:1]
 
 
 def _assign_elements(sample: Sample, field: Field, key_count: int) -> None:

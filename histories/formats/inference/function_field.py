@@ -30,9 +30,8 @@ def infer_function_field(builder: MappingBuilder, columns: Mapping[str, Sequence
         field = candidate.field
         best = next(iter(builder.fields_for("f")), candidate.field)
         is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`
-        if is_nested or (
-            stem(field) == stem(best) and candidate.known_count
-        ):  # `request.op` may be `op` in completions
+        # `request.op` may be `op` in completions.
+        if is_nested or (stem(field) == stem(best) and candidate.known_count):
             builder.assign("f", field)
 
 

@@ -104,9 +104,8 @@ class IntervalSearch:
         }
         stated = {meaning: builder.units.get(meaning) or normalize_name(field)[1] for meaning, field in fields.items()}
         clocks = [meaning for meaning in fields if meaning != "duration"]
-        usual = next(filter(None, map(stated.get, clocks)), "") or self._unit_by_size(
-            [fields[clock] for clock in clocks]
-        )
+        stated_clock_unit = next(filter(None, map(stated.get, clocks)), "")
+        usual = stated_clock_unit or self._unit_by_size([fields[clock] for clock in clocks])
         builder.units = {meaning: unit or usual for meaning, unit in stated.items()}
         if "duration" in fields and len(clocks) == 1:
             self._ask_about_units(self._timings(fields.values(), rows, clients), clocks[0], stated)
@@ -176,12 +175,10 @@ class _TimeFields:
     def durations(self) -> list[str]:
         """The fields that are named like durations, or else those whose names only give a unit."""
         fields = fields_suggesting("duration", self.builder.free(self.search.columns))
-        fields = fields or [
-            field for field in self.clocks if normalize_name(field)[1] and not candidate_meanings(field)
-        ]
-        return self.builder.fields_for("duration") or [
-            field for field in fields if any(map(is_time, self.values(field)))
-        ]
+        if not fields:
+            fields = [field for field in self.clocks if normalize_name(field)[1] and not candidate_meanings(field)]
+        assigned = self.builder.fields_for("duration")
+        return assigned or [field for field in fields if any(map(is_time, self.values(field)))]
 
     def may_be_call(self, field: str) -> bool:
         """Return whether over 90% of the values are times. One suffices in a gapless `call` or `start` column."""

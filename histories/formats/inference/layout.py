@@ -89,9 +89,8 @@ def _reject_spreadsheet_days(builder: MappingBuilder, table: Table) -> None:
     days = table.column(clocks[0])[:SAMPLE_RECORDS]
     if len(days) > 2 and all(type(day) is float and 40_000 < day < 60_000 for day in days):
         unit = UNITS[builder.units.get("duration", "ns")] / UNITS["s"]
-        if max(days) - min(days) < unit * max(
-            (duration for duration in durations if type(duration) in (int, float)), default=0
-        ):
+        longest = max((duration for duration in durations if type(duration) in (int, float)), default=0)
+        if max(days) - min(days) < unit * longest:
             option = f"{'call' if builder.fields_for('call') else 'return'}={clocks[0]}:s"
             advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass --fields {option} if these are seconds"
             raise table.error_at(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")

@@ -71,9 +71,8 @@ def _omits_refusals(sample: Sample, field: Field) -> bool:
 
 
 def _assign_flag(sample: Sample, meaning: str) -> None:
-    outcome_fields = fields_suggesting(
-        "outcome", sample.builder.fields_for(meaning)
-    )  # `found=ok` still says whether writes were done
+    # With `found=ok`, the field still says whether writes succeeded.
+    outcome_fields = fields_suggesting("outcome", sample.builder.fields_for(meaning))
     outcome_fields = [field for field in outcome_fields if not _omits_refusals(sample, sample.field(field))]
     sample.builder.assign("outcome", *(field for field in outcome_fields if "output" not in candidate_meanings(field)))
     flags = [field for field in sample.free(meaning) if field.responses() and field.responses() <= {False, True}]

@@ -63,9 +63,8 @@ class Pairing:
                 waiting[owner] = name
             elif owner not in waiting or name not in (None, waiting.pop(owner)):
                 return False
-        return field != self.type_field and (
-            self.is_sure or 5 * self.is_invocation.count(False) > 2 * len(self.is_invocation)
-        )
+        has_enough_completions = self.is_sure or 5 * self.is_invocation.count(False) > 2 * len(self.is_invocation)
+        return field != self.type_field and has_enough_completions
 
     def distinct_count(self, field: str) -> int:
         """How many distinct values the field has."""
@@ -111,9 +110,10 @@ class Pairing:
 
 def _named_client_that_pairs(pairing: Pairing) -> list[str] | None:
     """`thread` pairs the events, and `process` does not, because its threads overlap."""
-    return [field for field in pairing.named_clients if pairing.pairs_events(field) and not pairing.is_constant(field)][
-        :1
-    ] or None
+    fields = [
+        field for field in pairing.named_clients if pairing.pairs_events(field) and not pairing.is_constant(field)
+    ]
+    return fields[:1] or None
 
 
 def _named_client_that_overlaps(pairing: Pairing) -> list[str] | None:

@@ -25,9 +25,8 @@ _LOCKING: Final = words("acquire release")
 
 def unsupported_meaning(sample: Sample, field: Field) -> UnsupportedChoice | None:
     """Return the unsupported meaning that the field may have, or None if it can safely be ignored."""
-    if "txn" in sample.present_kinds or any(
-        map(sample.builder.is_user_specified, field.meanings & {"outcome", "input", "value"})
-    ):
+    suggested = field.meanings & {"outcome", "input", "value"}
+    if "txn" in sample.present_kinds or any(map(sample.builder.is_user_specified, suggested)):
         return None
     if _only_writes_have(sample, field):
         return CONDITION

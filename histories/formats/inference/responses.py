@@ -110,9 +110,8 @@ def _ask_about_options(index: ResponseIndex) -> None:
         return
     for f in index.names_of({"write", "put"}):
         seconds = (argument[1] for argument in index.inputs(f) if type(argument) is tuple and len(argument) > 1)
-        if options := {
-            argument for argument in seconds if type(argument) is str and argument.lower() in _REDIS_SET_OPTIONS
-        }:
+        options = {argument for argument in seconds if type(argument) is str and argument.lower() in _REDIS_SET_OPTIONS}
+        if options:
             choices = {"a part of the value": field_option(meaning, *builder.fields_for(meaning))}
             builder.ask(f"what `{min(options)}` in the input of {f} is", choices, _OPTION)
 
@@ -127,9 +126,9 @@ def _echoes(index: ResponseIndex, f: str) -> None:
     pairs = index.pairs(f)
     others = {response for argument, response in pairs if argument != response}
     has_echo = any(argument == response and not is_blank(argument) for argument, response in pairs)
-    if not has_echo or (
-        kind != "cas" and not all(type(response) is bool or known_text_meaning(response) for response in others)
-    ):
+    if not has_echo:
+        return
+    if kind != "cas" and not all(type(response) is bool or known_text_meaning(response) for response in others):
         return
     if index.decide(f, ECHO, ["value", "ok"] if index.updates_counter(f) else ["ok"]) == "ok":
         index.responses[f] = others | (responses & {None})
@@ -141,9 +140,8 @@ def _other_spelling(index: ResponseIndex, f: str) -> None:
     encoded = {text for text in unexplained if not index.is_written(text) and index.decoded(text) != text}
     if encoded:
         recurs = sum(index.values[cell] in encoded for cell in index.cells_of(f, index.columns.output)) > 1
-        is_clear = (
-            recurs or index.has_counter or "b'" in str(encoded)
-        )  # A single such response may be a bug in the system.
+        # A single such response may be a bug in the system.
+        is_clear = recurs or index.has_counter or "b'" in str(encoded)
         is_clear &= not index.builder.is_jepsen  # Jepsen's checkers distinguish "5" from 5.
         if index.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
             index.responses[f] = {*map(index.decoded, index.responses[f])}

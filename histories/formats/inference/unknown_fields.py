@@ -244,9 +244,8 @@ def _count_value_flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]
 
     responses = [*zip(groups, sample.proofs(), strict=True)]
     if COUNTER_OPS & sample.present_kinds or ("add" in sample.present_kinds and tuple not in types(sample.read())):
-        only_grows = sample.present_kinds <= {"inc", "add", "read", "get"} and len(sample.kinds) == len(
-            sample.layout.invocation_rows
-        )
+        is_whole_history = len(sample.kinds) == len(sample.layout.invocation_rows)
+        only_grows = is_whole_history and sample.present_kinds <= {"inc", "add", "read", "get"}
         if not only_grows:
             return 0, 0
         return 0, sum(type(total) is int and added[group] < total <= added.total() for group, total in responses)

@@ -49,9 +49,8 @@ def lacks_responses(sample: Sample, field: Field) -> bool:
 
     A register's reads may all be null. In that case they need one only if `field` has written values, for reads only.
     """
-    may_be_null = sample.field_for("output", "value") and sample.present_kinds.isdisjoint(
-        COUNTER_OPS | {"add", "transfer"}
-    )
+    may_start_as_null = sample.present_kinds.isdisjoint(COUNTER_OPS | {"add", "transfer"})
+    may_be_null = sample.field_for("output", "value") and may_start_as_null
     is_better = (
         field.is_exclusive_to(READ_OPS, completions=True) and elements(field.responses(READ_OPS)) & sample.written()
     )

@@ -78,10 +78,8 @@ def _silent_cas(response: _UpdateResponse) -> Meanings:
     """`cas → null` swapped if its outcome is ok and no other cas returns true. Otherwise it is ambiguous."""
     if response.kind != "cas":
         return None
-    if response.index.builder.fields_for("swapped") and response.all_responses == {
-        None,
-        True,
-    }:  # the recorder leaves out false
+    # The recorder may omit false.
+    if response.index.builder.fields_for("swapped") and response.all_responses == {None, True}:
         return ["info", "false"]
     return ["ok"] if response.index.has_outcomes and not response.others_confirm else ["info", "ok", "false"]
 
@@ -268,9 +266,8 @@ def _only_word_of_plain_changes(response: _UpdateResponse) -> Meanings:
     index, value = response.index, response.value
 
     def has_no_other(f: str) -> bool:
-        return {result for result in index.responses[f] if known_text_meaning(result) not in ("fail", "info")} == {
-            value
-        }
+        non_failures = {result for result in index.responses[f] if known_text_meaning(result) not in ("fail", "info")}
+        return non_failures == {value}
 
     operations = [*filter(has_no_other, index.names_of(MUTATING_OPS - REFUSABLE | {"release"}))]
     # If some responses echo their input, the echo is what means success.

@@ -56,6 +56,5 @@ def _ends(name: str, fault: str) -> bool:
     """Whether the action of this name ends the fault."""
     if name.startswith("stop"):
         return fault == (name.removeprefix("stop").lstrip("-") or "nemesis")
-    return name != fault and any(
-        part in fault and name.partition("-")[0] in ENDING_ACTIONS[part].split() for part in ENDING_ACTIONS
-    )
+    action = name.partition("-")[0]
+    return name != fault and any(part in fault and action in ENDING_ACTIONS[part].split() for part in ENDING_ACTIONS)

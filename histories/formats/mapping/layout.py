@@ -238,7 +238,8 @@ def _pair_events(
         waiting = pending_by_owner[owners[row]]
         if kinds[row] == "invoke":
             if f[row] is None or len(waiting) == MAX_PENDING_OPERATIONS:
-                why = f"process {owners[row]} has {MAX_PENDING_OPERATIONS} operations open: use a separate process for each"
+                advice = "use a separate process for each"
+                why = f"process {owners[row]} has {MAX_PENDING_OPERATIONS} operations open: {advice}"
                 raise table.error_at(row, "an invocation without field `f`" if f[row] is None else why)
             if table.format != "events":
                 waiting.clear()

@@ -89,9 +89,8 @@ def rounding_of_samples(
         rounded = used
     else:
         moved = max(resolutions, key=resolutions.__getitem__)
-        factor = (
-            10 if is_wall_clock and moved == "return" else _MIN_RESOLUTION_RATIO
-        )  # an end that is cut off comes too early
+        # A truncated end time is too early, so a smaller ratio already matters.
+        factor = 10 if is_wall_clock and moved == "return" else _MIN_RESOLUTION_RATIO
         rounded = [moved] if resolutions[moved] >= factor * max(min(resolutions.values()), 1) else []
 
     slack = sum(resolutions[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway

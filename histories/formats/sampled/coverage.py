@@ -45,9 +45,8 @@ def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
     layout = layout_of(mapping, excerpt)
     require(len(layout.invocation_rows) == len(indices), "other operations in the sample")
     require(layout.has_times or not (layout.faults or mapping.fields.get("time")), "faults without times")
-    for index, first, last, invoked in zip(
-        indices, layout.invocation_rows, layout.completion_rows, layout.invoked, strict=True
-    ):
+    sampled = zip(indices, layout.invocation_rows, layout.completion_rows, layout.invoked, strict=True)
+    for index, first, last, invoked in sampled:
         rows = excerpt.rows[first], excerpt.rows[first if last is None else last]
         require(rows == (timeline.invocations[index], timeline.completions[index]), "other pairs in the sample")
         require(invoked == timeline.invoked[index] or not layout.has_times, "other times in the sample")

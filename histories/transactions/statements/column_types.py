@@ -29,9 +29,8 @@ def converter_for(values: Collection[Value], kind: str | None = None) -> Callabl
     SQL treats '1' and 1.0 as equal to 1, and some drivers return every value as a string.
     """
     types = {type(value) for value in values if value != NULL}
-    if str in types and (
-        kind == NUMBER or any(type(value) is str and value.startswith("Decimal('") for value in values)
-    ):
+    printed_decimals = (value for value in values if type(value) is str and value.startswith("Decimal('"))
+    if str in types and (kind == NUMBER or any(printed_decimals)):
         return as_decimal
     types |= {bool} if kind == BOOLEAN and str in types else set()
     if len(types) <= 1 and float not in types:
@@ -73,9 +72,9 @@ def is_mixed(kind: str | None, constants: Collection[Value], returned: Collectio
     if kind != TEXT or {int, float}.isdisjoint(map(type, (*constants, *returned))):
         return False
     has_numbers = not {int, float}.isdisjoint(map(type, constants))
-    return (is_ordered and has_numbers) or any(
-        as_decimal(value) != as_number(value) for value in {*constants} - {*returned}
-    )
+    if is_ordered and has_numbers:
+        return True
+    return any(as_decimal(value) != as_number(value) for value in {*constants} - {*returned})
 
 
 def undeclared_kind(column: str, constants: Collection[Value], returned: Collection[Value]) -> str | None:

@@ -111,9 +111,8 @@ def _find_times(log: Log, builder: MappingBuilder) -> None:
     """Find the time fields, if any. They may describe single statements or whole transactions."""
     search = EventSearch(builder, log.table)
     rows = range(min(len(log.records), SAMPLE_RECORDS))
-    types = builder.fields_for("type") or [
-        f for f in builder.free(fields_suggesting("type", log.names)) if _has_invocations(log, builder, f)
-    ]
+    candidates = builder.free(fields_suggesting("type", log.names))
+    types = builder.fields_for("type") or [field for field in candidates if _has_invocations(log, builder, field)]
     if types:
         if not fields_suggesting("client", builder.free(log.names)) and not builder.is_user_specified("client"):
             builder.options = {**builder.options, **field_option("client", *builder.fields_for("txn"))}

@@ -99,16 +99,13 @@ def _ask_about_autocommit(statements: list[Statement], builder: MappingBuilder, 
     Django's `execute_wrapper`, for example, records neither.
     """
     ambiguity = ambiguities.AUTOCOMMIT
-    if any(
-        statement.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for statement in statements
-    ) or ambiguity.user_choice(builder):
+    has_boundaries = any(statement.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for statement in statements)
+    if has_boundaries or ambiguity.user_choice(builder):
         return []
     if ambiguity.user_choice(builder) is False:
         raise HistoryError(f"the log does not show where transactions end: {_UNRECORDED.advice}", path)
-    if any(
-        re.search(_TRANSACTION_SIGNS, text)
-        for text in {f"{statement.text} {statement.error}" for statement in statements}
-    ):
+    texts = {f"{statement.text} {statement.error}" for statement in statements}
+    if any(re.search(_TRANSACTION_SIGNS, text) for text in texts):
         builder.ask(ambiguity.subject, {ambiguity.yes: {("answers", ambiguity.name): "true"}}, _UNRECORDED)
     return [_NO_BOUNDARIES]
 

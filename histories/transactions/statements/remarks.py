@@ -37,9 +37,8 @@ class Remarks:
         on_commits = forms[COMMIT]
         if len(everywhere) == 1:
             self.success_forms |= everywhere.keys()
-        elif (
-            self.success_forms - {""} or "" not in everywhere
-        ):  # the recorder has texts for successes, perhaps one per kind
+        elif self.success_forms - {""} or "" not in everywhere:
+            # The recorder has texts for successes, perhaps one per kind.
             majority_forms = (
                 form for counts in forms.values() for form, count in counts.items() if 2 * count > counts.total()
             )
@@ -47,9 +46,8 @@ class Remarks:
 
         is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
         is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CONTEXT_FIELDS
-        self.may_hold_statuses = is_message and (
-            len(self.success_forms) <= MAX_CATEGORIES or 1 < len(on_commits) <= MAX_CATEGORIES
-        )
+        has_few_forms = len(self.success_forms) <= MAX_CATEGORIES or 1 < len(on_commits) <= MAX_CATEGORIES
+        self.may_hold_statuses = is_message and has_few_forms
         """Whether an unrecognized text may be a status."""
 
     def possible_failure(self, record: Record) -> str | None:

@@ -109,9 +109,8 @@ class ResponseReader:
             record.get(field)
             for field in (*self.outcome_fields, *self.result_fields, *self.builder.fields_for("remark"))
         )
-        return any(map(record.get, self.error_fields)) or any(
-            isinstance(word, str) and rollback_scope(word) for word in words
-        )
+        has_error_field = any(map(record.get, self.error_fields))
+        return has_error_field or any(isinstance(word, str) and rollback_scope(word) for word in words)
 
     def _has_succeeded(self, record: Record) -> bool:
         """Return whether the record has rows, or a positive count."""

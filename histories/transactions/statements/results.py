@@ -45,9 +45,8 @@ def read_result(execution: Execution, builder: MappingBuilder) -> None:
             raise HistoryError("the result of count(*) must be a number, such as [[2]]")
     elif query.verb != SELECT and not response.result:  # without `returning`, an empty list says nothing
         execution.rows = [] if query.result_columns and response.result is not None and not response.count else None
-    elif (
-        not query.result_columns and (count := count_in(response.result)) is not None
-    ):  # DuckDB returns the count as a row.
+    elif not query.result_columns and (count := count_in(response.result)) is not None:
+        # DuckDB returns the count as a row.
         response.count = count
     else:
         execution.rows = rows = _rows(execution)

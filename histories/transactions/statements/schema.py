@@ -81,9 +81,8 @@ class _Usage:
                 return key, "2"
             return key, *others
 
-        width = max(self.insert_widths, default=0) or max(
-            len(self.names), *map(len, self.unnamed_rows[:1]), 1 if self.unnamed_rows else 2
-        )
+        min_width = max(len(self.names), *map(len, self.unnamed_rows[:1]), 1 if self.unnamed_rows else 2)
+        width = max(self.insert_widths, default=0) or min_width
         is_usual = width <= 2 and not any(key in query.insert_columns[1:] for query in self.queries)
         if key and not is_usual and 0 not in self._likely_positions(key, [*range(width)]):
             return tuple(map(str, range(1, width + 1)))
@@ -113,9 +112,8 @@ class _Usage:
             *chosen,
             *(query.insert_columns[0] for query in inserts),
         ]
-        if (
-            not candidates and not self.insert_widths and not self.unnamed_rows
-        ):  # No statement uses columns by position.
+        uses_positions = self.insert_widths or self.unnamed_rows
+        if not candidates and not uses_positions:
             assigned = {name for query in self.queries for name in query.assigned}
             candidates = [
                 name for query in self.queries for name in query.where.listed if name not in {*assigned, *VALUES}

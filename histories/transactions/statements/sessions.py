@@ -173,9 +173,8 @@ class _Sessions:
         """
         error_scopes: list[str | None] = []
         for index, statement in enumerate(group):
-            if statement.outcome == "fail" or (
-                statement.outcome == "info" and statement.error and not _writes(statement)
-            ):
+            may_have_failed = statement.outcome == "info" and statement.error
+            if statement.outcome == "fail" or (may_have_failed and not _writes(statement)):
                 error_scopes.append(rollback_scope(statement.error or ""))
             elif error_scopes and statement.kind != ROLLBACK:
                 if self._has_ended(max(error_scopes, key=_ROLLBACK_SCOPES.index), statement):
@@ -250,6 +249,5 @@ def _may_be_sqlite(statements: Sequence[Statement]) -> bool:
         rollback_scope(statement.error) not in (None, "statement") for statement in statements if statement.error
     )
     has_dialect = any(_NOT_SQLITE.search(statement.text) for statement in statements)
-    return any(sql.kind_of(statement.text) in STEPS for statement in steps) and not (
-        has_tags or has_errors or has_dialect
-    )
+    is_sql = any(sql.kind_of(statement.text) in STEPS for statement in steps)
+    return is_sql and not (has_tags or has_errors or has_dialect)

@@ -382,7 +382,6 @@ def _default(column: Any) -> Value:
         if text == "NULL":
             return NULL
         return constant_of(text) if re.fullmatch(LITERAL, text, re.IGNORECASE) else None
-    is_chosen = column.find(*_NEVER_NULL) or any(
-        "serial" in node.sql().lower() for node in column.find_all(exp.DataType)
-    )
+    type_names = (node.sql().lower() for node in column.find_all(exp.DataType))
+    is_chosen = column.find(*_NEVER_NULL) or any("serial" in name for name in type_names)
     return None if is_chosen else NULL

@@ -222,9 +222,8 @@ def _choose_columns(
 
     if definition:
         for name in sorted(observed & definition.generated):
-            location.statement = next(
-                execution for execution in executions if execution.rows or execution.query.where.tests
-            ).statement
+            first_read = next(execution for execution in executions if execution.rows or execution.query.where.tests)
+            location.statement = first_read.statement
             raise HistoryError(
                 f"the engine computes the column {name}, so it cannot be checked: select the other columns"
             )
@@ -284,9 +283,8 @@ def _require_key(table: Table, executions: Sequence[Execution], location: ErrorL
     name. So is the first of two columns, if it is used to look up single rows or if no insert lists the columns.
     """
     if table.has_primary_key is None and table.key:
-        is_usual = any(execution.only_key for execution in executions) or not any(
-            execution.query.insert_columns for execution in executions
-        )
+        has_key_lookup = any(execution.only_key for execution in executions)
+        is_usual = has_key_lookup or not any(execution.query.insert_columns for execution in executions)
         if table.key[0] in KEYS or (len(table.columns) == 2 and is_usual):
             return
     present = set()

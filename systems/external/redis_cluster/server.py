@@ -51,9 +51,8 @@ class RedisCluster(Adapter):
             slots = f"{SLOTS * shard // shards}-{SLOTS * (shard + 1) // shards - 1}"
             role, owns = ("master -", f" {slots}") if index < shards else (f"slave {_node_id(servers[shard])}", "")
             myself = "myself," if server.name == site.name else ""
-            lines.append(
-                f"{_node_id(server)} {server.endpoint}@{CLUSTER_BUS_PORT} {myself}{role} 0 0 {shard + 1} connected{owns}\n"
-            )
+            address = f"{server.endpoint}@{CLUSTER_BUS_PORT}"
+            lines.append(f"{_node_id(server)} {address} {myself}{role} 0 0 {shard + 1} connected{owns}\n")
         (site.directory / "nodes.conf").write_text("".join(lines) + f"vars currentEpoch {shards} lastVoteEpoch 0\n")
         settings = SERVER_FILE.format(address=site.address, port=PORT, directory=site.directory)
         (site.directory / "redis.conf").write_text(settings)

@@ -139,9 +139,8 @@ class Client:
             return send(Bucket=self._bucket, Key=key, **condition)
         except (BotoCoreError, ClientError) as error:
             if isinstance(error, ClientError) and error.response["ResponseMetadata"].get("RetryAttempts"):
-                raise Unknown(
-                    f"{error_message(error)} (after a retry)"
-                ) from None  # an earlier attempt may have been applied
+                # An earlier attempt may have been applied.
+                raise Unknown(f"{error_message(error)} (after a retry)") from None
             if condition and error_code(error) in CONDITION_ERRORS:
                 return None
             unsent = isinstance(error, EndpointConnectionError | ConnectTimeoutError)
