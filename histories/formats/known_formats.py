@@ -42,7 +42,7 @@ _FIELDS: Final = {
 _JEPSEN_CLIENT_FIELDS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
-"""Bit flags for where a string occurs in the file: see `Endpoint` in foreign.hpp."""
+"""Bit flags for where a string occurs in the file: see `Place` in foreign.hpp."""
 
 
 def fixed_mapping(format: str, records: int, unused: Iterable[str] = ()) -> FieldMapping:

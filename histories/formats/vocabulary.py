@@ -205,7 +205,7 @@ def stems(text: str) -> tuple[str, str, str]:
 
 @lru_cache(4096)
 def operation(f: str) -> str:
-    """Return the operation's kind, such as `write` for `SET_TIMER`. An unknown name is returned unchanged."""
+    """Return the operation's kind, such as `write` for `SET`. An unknown name is returned unchanged."""
     return f if f in OPERATIONS else next(filter(None, map(_KIND_BY_ALIAS.get, stems(f.rpartition("/")[2]))), f)
 
 

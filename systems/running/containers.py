@@ -33,7 +33,7 @@ R = TypeVar("R")
 VERBS: Final = ("kill", "pause", "cut", "delay")
 FRESH: Final = 3.0
 """How many seconds a result is cached. A run describes its cluster several times before it starts."""
-_ANSWERS: Final[dict[object, tuple["Found", float]]] = {}
+_CACHE: Final[dict[object, tuple["Found", float]]] = {}
 
 
 @dataclass(frozen=True)
@@ -59,13 +59,13 @@ def of_compose_file(path: Path, choice: str) -> Found:
     name = project[1] if project else os.environ.get("COMPOSE_PROJECT_NAME", "")
     ids = engine.labelled("project")
     cache_key = (path, mtime, choice, name, engine, *ids)
-    if cache_key not in _ANSWERS or time.monotonic() > _ANSWERS[cache_key][1]:
+    if cache_key not in _CACHE or time.monotonic() > _CACHE[cache_key][1]:
         all_containers = named(project_of(path, engine.inspect(ids), name))
-        _ANSWERS[cache_key] = (
+        _CACHE[cache_key] = (
             _of_project(engine, all_containers, _keys(engine, path, all_containers, extension), choice),
             time.monotonic() + FRESH,
         )
-    return _ANSWERS[cache_key][0]
+    return _CACHE[cache_key][0]
 
 
 def of_recipe(recipe: str, targets: Mapping[str, str], directory: Path) -> Found:
@@ -85,16 +85,16 @@ def of_recipe(recipe: str, targets: Mapping[str, str], directory: Path) -> Found
         return Found(None, dict.fromkeys(VERBS, str(error)))
 
 
-def through_shell(ways: Mapping[str, tuple[str, str]], directory: Path) -> Found:
+def through_shell(access: Mapping[str, tuple[str, str]], directory: Path) -> Found:
     """Find containers through recipes that need a shell. Raises UsageError.
 
-    `ways` maps each node to its recipe and target. Each node may have a different engine, as with `ssh {node} docker`.
+    `access` maps each node to its recipe and target. Each node may have its own engine, as with `ssh {node} docker`.
     """
     placements: dict[str, Placement] = {}
     risks = []
-    for recipe in dict.fromkeys(recipe for recipe, _ in ways.values()):
+    for recipe in dict.fromkeys(recipe for recipe, _ in access.values()):
         engine = Engine((without_compose(recipe),), shell_in=str(directory)).pinned()
-        targets = {node: target for node, (node_recipe, target) in ways.items() if node_recipe == recipe}
+        targets = {node: target for node, (node_recipe, target) in access.items() if node_recipe == recipe}
         servers = _at_once(partial(_container_through, engine, recipe), targets)
         placements |= _placements(engine, servers)
         risks.append(kill_risk(engine, servers))

@@ -18,7 +18,7 @@ from splitbrain.errors import UsageError
 
 from ..cluster import Address
 
-PATIENCE: Final = 120
+TIMEOUT_SECONDS: Final = 120
 """The timeout of an engine command, in seconds."""
 SHELL: Final = ("/bin/sh", "-c")
 _LISTENING: Final = "0A"
@@ -139,10 +139,10 @@ class Engine:
     def is_podman(self) -> bool:
         return bool(re.search(r"(^|[\s/])podman(\s|$)", self.line))
 
-    def ask(self, *words: str, given: bytes = b"", excused: str = "") -> bytes:
-        """Run a subcommand with `given` as input, and return its output. Ignore an error that contains `excused`."""
+    def ask(self, *words: str, stdin: bytes = b"", ignored_error: str = "") -> bytes:
+        """Run a subcommand and return its output. Ignore an error that contains `ignored_error`."""
         command = (*SHELL, f"{self.line} {shlex.join(words)}") if self.shell_in else (*self.command, *words)
-        return output_of(command, excused, input=given, env=self.environment, cwd=self.shell_in or None)
+        return output_of(command, ignored_error, input=stdin, env=self.environment, cwd=self.shell_in or None)
 
     def pinned(self) -> "Engine":
         """Return the engine with an explicit context, so that a later `docker context use` does not redirect it."""
@@ -171,7 +171,7 @@ class Engine:
         """Inspect the named containers, skipping any that do not exist."""
         if not (names := list(names)):
             return []
-        output = self.ask("container", "inspect", *names, excused="no such container")
+        output = self.ask("container", "inspect", *names, ignored_error="no such container")
         return [*map(Container, json.loads(output or "[]"))]
 
     def processes(self, container: Container) -> list[str]:
@@ -186,7 +186,7 @@ class Engine:
         """Return a container's listening TCP ports, except on 127.x.x.x. Return [] if its image has no `cat`."""
         rows: list[list[str]] = []
         with suppress(UsageError):
-            tables = self.ask("exec", container.id, "cat", "/proc/net/tcp", "/proc/net/tcp6", excused="tcp6")
+            tables = self.ask("exec", container.id, "cat", "/proc/net/tcp", "/proc/net/tcp6", ignored_error="tcp6")
             rows = [line.split() for line in tables.decode().splitlines()]
         endpoints = [row[1].split(":") for row in rows if row[3:4] == [_LISTENING]]
         # Addresses are little-endian, so 127.x.x.x ends with 7F.
@@ -234,27 +234,29 @@ class Engine:
 
     def _information(self, docker_format: str, podman_format: str) -> str:
         """Return fields of `info`. Podman may be installed as `docker`, so fall back to its fields."""
-        output = b"" if self.is_podman else self.ask("info", "--format", docker_format, excused="can't evaluate field")
+        output = (
+            b"" if self.is_podman else self.ask("info", "--format", docker_format, ignored_error="can't evaluate field")
+        )
         return (output.strip() or self.ask("info", "--format", podman_format).strip()).decode()
 
 
-def shown(command: Sequence[str]) -> str:
+def format_command(command: Sequence[str]) -> str:
     """Format a command as the user would type it, in backquotes."""
     return f"`{command[-1] if tuple(command[:-1]) == SHELL else shlex.join(command)}`"
 
 
-def output_of(command: Iterable[str], excused: str = "", **how: Any) -> bytes:
-    """Run a command and return its output. Raise UsageError if it fails, unless its error contains `excused`."""
+def output_of(command: Iterable[str], ignored_error: str = "", **how: Any) -> bytes:
+    """Run a command and return its output. Raise UsageError if it fails, unless its error contains `ignored_error`."""
     words = list(command)
     try:
         result = subprocess.run(
-            words, capture_output=True, timeout=PATIENCE, start_new_session=True, **{"input": b"", **how}
+            words, capture_output=True, timeout=TIMEOUT_SECONDS, start_new_session=True, **{"input": b"", **how}
         )
     except OSError as error:
         raise UsageError(f"{words[0]} cannot be run: {error.strerror}: install it, or put it on the PATH") from None
     except subprocess.TimeoutExpired:
-        raise UsageError(f"{shown(words)} did not finish within {PATIENCE} s") from None
+        raise UsageError(f"{format_command(words)} did not finish within {TIMEOUT_SECONDS} s") from None
     message = " ".join(result.stderr.decode(errors="replace").split())
-    if result.returncode and not (excused and excused in message.lower()):
-        raise UsageError(f"{shown(words)} failed: {message[-300:]}")
+    if result.returncode and not (ignored_error and ignored_error in message.lower()):
+        raise UsageError(f"{format_command(words)} failed: {message[-300:]}")
     return bytes(result.stdout)

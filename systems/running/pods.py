@@ -24,9 +24,9 @@ def pinning_options(recipe: str, directory: Path) -> str:
     return shlex.join(options)
 
 
-def pod_risk(ways: Mapping[str, tuple[str, str]], directory: Path) -> Risk:
-    """Return the risk of deleting the pods. `ways` maps each node to its recipe and target. Raises UsageError."""
-    for node, (recipe, target) in ways.items():
+def pod_risk(access: Mapping[str, tuple[str, str]], directory: Path) -> Risk:
+    """Return the risk of deleting the pods. `access` maps each node to its recipe and target. Raises UsageError."""
+    for node, (recipe, target) in access.items():
         pod = json.loads(output_of((*SHELL, f"{recipe} get pod {target} --output=json"), cwd=directory))
         if pod.get("kind") == "Pod" and not pod["metadata"].get("ownerReferences"):
             return Risk(f"the pod of {node} has no owner, so a kill would delete it permanently", is_certain=True)

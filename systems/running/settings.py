@@ -35,14 +35,14 @@ FILES: Final = ("password_file", "ca", "cert", "key")
 
 
 def settings_of(
-    client: ClusterClient, given: Mapping[str, str], directory: Path, others: Sequence[str] = ()
+    client: ClusterClient, specified: Mapping[str, str], directory: Path, others: Sequence[str] = ()
 ) -> dict[str, str]:
     """Return the given settings, completed from the environment. Their paths are relative to `directory`.
 
     Raise UsageError for an unknown name, suggesting a similar one from the known settings and `others`.
     """
     known = (*COMMON, *client.settings)
-    explicit = {SYNONYMS.get(name, name): value for name, value in given.items() if value}
+    explicit = {SYNONYMS.get(name, name): value for name, value in specified.items() if value}
     if unknown := sorted(explicit.keys() - known):
         similar = get_close_matches(unknown[0], (*known, *others), 1)
         hint = f"did you mean {similar[0]}?" if similar else f"choose from {', '.join(known)}"

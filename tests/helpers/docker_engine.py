@@ -54,7 +54,7 @@ def require_engine() -> None:
         users, text = tarfile.TarInfo("etc/passwd"), b"root:x:0:0::/:/bin/sh\npostgres:x:999:0::/tmp:/bin/sh\n"
         users.size = len(text)
         archive.addfile(users, io.BytesIO(text))
-    Engine().ask("import", "--change", "ENV PATH=/usr/bin:/usr/sbin", "-", IMAGE, given=packed.getvalue())
+    Engine().ask("import", "--change", "ENV PATH=/usr/bin:/usr/sbin", "-", IMAGE, stdin=packed.getvalue())
 
 
 @dataclass(frozen=True)

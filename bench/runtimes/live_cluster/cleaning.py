@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.cluster import RunningCluster, is_secret
 from splitbrain.systems.running.clients import client_of
 from splitbrain.systems.running.description import cluster_of
-from splitbrain.systems.running.engine import Engine, shown
+from splitbrain.systems.running.engine import Engine, format_command
 from splitbrain.systems.running.images import login_of
 from splitbrain.systems.running.settings import settings_of
 
@@ -51,7 +51,7 @@ def restore(undo_log: UndoLog, on_progress: Callable[[str], None]) -> bool:
 
 def _describe_undo(step: UndoableCommand) -> str:
     """Describe an undone step by its command, or by its name if the command is long, as for container partitions."""
-    command = shown(step.undo)
+    command = format_command(step.undo)
     return f"ran {command}" if len(command) < MAX_COMMAND_CHARS else f"undid {step.name}"
 
 

@@ -27,7 +27,7 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.database import Site
 from splitbrain.systems.running.clients import client_of, sites_of
-from splitbrain.systems.running.engine import shown
+from splitbrain.systems.running.engine import format_command
 
 from .containers.differences import Difference
 from .containers.locator import Locator
@@ -195,7 +195,7 @@ class Guardian:
         if (self.ended and step in self._undone) or step not in self._undo_log.steps():
             return Result()
         if any(f"{{{name}" in word for name in self._missing_secrets for word in step.undo):
-            return Result((f"{shown(step.undo)} needs the password",))
+            return Result((f"{format_command(step.undo)} needs the password",))
         result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND_TIMEOUT_SECONDS)
         if not result.problems:
             self._undone.add(step)
@@ -217,7 +217,7 @@ class Guardian:
         if not failure:
             return Result((), output)
 
-        problem = f"{shown(command)} {failure}"
+        problem = f"{format_command(command)} {failure}"
         if last_output := " ".join(output[-400:].split()):
             problem += f": {last_output}"
         return Result((problem,), output)

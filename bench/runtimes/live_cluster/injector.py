@@ -29,7 +29,7 @@ from splitbrain.reports.model.record import Grade
 from splitbrain.support.units import SECOND
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.random_streams import stream
-from splitbrain.systems.running.engine import shown
+from splitbrain.systems.running.engine import format_command
 from splitbrain.systems.system import FaultModel
 
 from ...definition.probe import Probe
@@ -258,7 +258,9 @@ class CommandInjector:
             self._wait(lambda: {symptom.server for symptom in symptoms()} == {*unit.nodes}, SYMPTOM_TIMEOUT_NS)
             for step in steps:
                 silent = any(symptom.server == step.node for symptom in symptoms())
-                self._record_effectiveness(f"{shown(step.command)} had no effect: {step.node} kept responding", silent)
+                self._record_effectiveness(
+                    f"{format_command(step.command)} had no effect: {step.node} kept responding", silent
+                )
         else:
             self._wait(
                 lambda: bool(symptoms()) or self._healing,
@@ -330,9 +332,8 @@ class CommandInjector:
 
         self._wait(lambda: self._healing or is_silent())
         if is_silent():
-            self.notes.append(
-                f"{step.node} stopped responding long after {shown(step.command)}: make the command wait for its effect"
-            )
+            advice = "make the command wait for its effect"
+            self.notes.append(f"{step.node} stopped responding long after {format_command(step.command)}: {advice}")
             self._undo([step])
 
     def _undo(self, steps: Sequence[UndoableCommand], doubtful: Sequence[UndoableCommand] = ()) -> None:
@@ -355,7 +356,9 @@ class CommandInjector:
         if missing and not problems:
             step = missing[0]
             limit = self._cluster.recovery_time / SECOND
-            problems = (f"{step.node} did not respond within {limit:g} s after {shown(step.undo or step.command)}",)
+            problems = (
+                f"{step.node} did not respond within {limit:g} s after {format_command(step.undo or step.command)}",
+            )
         if problems and (missing or not silenced):
             self._fail(problems)
             for node in {step.node for step in missing or steps} - {""}:
@@ -364,7 +367,7 @@ class CommandInjector:
     def _probe(self, fault: Fault, probe: Probe) -> None:
         """Run the user's command, watch for symptoms during and after it, and undo it."""
         step = probe_step(probe)
-        command_text = shown(step.command)
+        command_text = format_command(step.command)
         since = self._now()
         load = LoadMonitor(self._now)
         unit = self._active[fault.unit] = Unit(fault=fault, operation="command", input=command_text)
@@ -399,7 +402,7 @@ class CommandInjector:
 
     def _finish_probe(self, probe: Probe, unit: Unit, symptoms: Sequence[Symptom], since: int) -> None:
         """Wait for the cluster to recover, record the probe's effect, and end fault injection."""
-        command_text = shown(probe.command)
+        command_text = format_command(probe.command)
         ignored = [] if symptoms else _distinct_texts(self._observers.symptoms(since))
         if ignored:
             self.notes.append(f"this machine was busy, so brief symptoms were ignored: {', '.join(ignored[:3])}")

@@ -94,13 +94,7 @@ def _clears(execution: Execution) -> bool:
 def _precedes_test(uses: Sequence[Execution], statements: Sequence[Statement]) -> bool:
     """Whether the first of these statements is not rolled back, and the table's next use is to clear or fill it."""
     session = statements[0].session
-    end = next(
-        (
-            statement.kind
-            for statement in statements
-            if statement.session == session and statement.kind in (BEGIN, *ENDS)
-        ),
-        None,
-    )
+    kinds = (statement.kind for statement in statements if statement.session == session)
+    end = next((kind for kind in kinds if kind in (BEGIN, *ENDS)), None)
     following = next((use for use in uses[1:] if use.query.verb != SELECT or use.response.result), None)
     return end != ROLLBACK and following is not None and (following.query.verb == INSERT or _clears(following))

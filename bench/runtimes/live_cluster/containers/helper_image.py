@@ -68,7 +68,7 @@ def import_programs(engine: Engine, name: str, programs: Mapping[str, str], file
 
     folders = ":".join(sorted({*map(os.path.dirname, libraries)}))
     engine.ask(
-        "import", "--change", f"ENV PATH=/programs LD_LIBRARY_PATH={folders}", "-", name, given=packed.getvalue()
+        "import", "--change", f"ENV PATH=/programs LD_LIBRARY_PATH={folders}", "-", name, stdin=packed.getvalue()
     )
 
 

@@ -154,7 +154,7 @@ def containers(*lines: str, verb: str = "run --detach") -> Iterator[str]:
             made += docker(*verb.split(), "--volume=/usr:/usr:ro", "--workdir=/data", *shlex.split(line)).split()
         yield "c.toml"
     finally:
-        Engine().ask("rm", "--force", "--volumes", *made[::-1], excused="no such container")
+        Engine().ask("rm", "--force", "--volumes", *made[::-1], ignored_error="no such container")
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -430,7 +430,7 @@ def test_podman(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CONTAINERS_CONF", f"{tmp_path}/containers.conf")
     monkeypatch.setenv("CONTAINERS_STORAGE_CONF", f"{tmp_path}/storage.conf")
     podman = Engine(("podman",))
-    podman.ask("load", given=Engine().ask("save", IMAGE))
+    podman.ask("load", stdin=Engine().ask("save", IMAGE))
     nodes = {"first": "10.88.0.11", "second": "10.88.0.12"}
     listed = "".join(f'{name} = "{address}"\n' for name, address in nodes.items())
     Path("c.toml").write_text(f'client = "redis"\nrecipe = "podman"\n[nodes]\n{listed}')
