@@ -97,7 +97,7 @@ def brief(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(
-    params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=[pytest.mark.throttle, pytest.mark.long])]
+    params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=[pytest.mark.slow, pytest.mark.long])]
 )
 def share(request: pytest.FixtureRequest) -> float:
     """How many of its random inputs a test tries: a tenth by default, and all as a long test."""

@@ -196,7 +196,7 @@ def test_every_system_has_a_place_in_its_overview() -> None:
         assert ".external." not in where or f"\n| `{name}` |" in databases, name
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("repository", ["", "https://example.org/somebody/splitbrain"])
 def test_links_work_from_a_package_index(repository: str, monkeypatch: pytest.MonkeyPatch) -> None:
     given: dict[str, Any] = {}

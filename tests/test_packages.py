@@ -15,7 +15,7 @@ CODE = ("splitbrain", "histories", "checkers", "systems", "nemesis", "reports", 
 BUILT = {"__pycache__", ".so", ".failure"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_archive_of_sources_has_every_file_of_the_code(tmp_path: Path) -> None:
     """The headers of native code too: the build takes as sources what it lists as dependencies."""
     build = ["setup.py", "--quiet", "egg_info", "--egg-base", str(tmp_path), "sdist", "--dist-dir", str(tmp_path)]

@@ -14,7 +14,7 @@ from splitbrain.errors import UsageError
 ROOT = Path(__file__).parents[1]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not tracer.is_supported() or not shutil.which("c++"), reason="the tracer cannot be built here")
 @pytest.mark.parametrize(
     ("compiler", "reason"),

@@ -35,7 +35,7 @@ def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
     assert (tmp_path / "nodes.py").read_text() == (TEMPLATES / "nodes/nodes.py").read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", TRANSCRIPTS["SESSIONS"])
 def test_the_commands_print_what_the_pages_show(name: str, tmp_path: Path) -> None:
@@ -80,7 +80,7 @@ def test_transcripts_support_the_text_around_them(page: str, lines: tuple[str, .
     assert re.search("(?s:.*)".join(f"^{line}" for line in lines), shown, re.MULTILINE)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_bug_of_the_service_is_the_one_that_its_page_names(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -219,7 +219,7 @@ def test_a_wrong_field_of_a_test_is_told_what_to_write(name: str) -> None:
         splitbrain.run(sb.Test(**{"system": "raft", "seed": 1, **fields}))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_objects_lists_and_mappings_stand_for_their_names(tmp_path: Path) -> None:
     from splitbrain.bench.workloads.kv import WORKLOAD
     from splitbrain.systems.raft import system

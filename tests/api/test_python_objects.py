@@ -169,7 +169,7 @@ def test_a_system_is_run_by_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyP
     assert splitbrain.run("ping_pong", "mine", operations=5).report == Path("mine/report.html")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_tells_its_story_without_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     tests = seeds("primary_backup", bug="no-backup-ack", operations=30)
@@ -267,7 +267,7 @@ def test_integers_that_pandas_has_rounded_are_refused() -> None:
     assert splitbrain.check(History.from_pandas(exact)).validity is Validity.VALID
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_real_processes_run_in_a_notebook_too() -> None:
     """Whose cells run in an event loop, which waits for them."""
 
@@ -288,7 +288,7 @@ def test_a_system_of_a_notebook_has_no_processes(monkeypatch: pytest.MonkeyPatch
         splitbrain.run(Test(system="__main__:mine", seed=1, world="local"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_latencies_are_plotted() -> None:
     pyplot = pytest.importorskip("matplotlib.pyplot")
     pyplot.switch_backend("agg")

@@ -31,7 +31,7 @@ def python(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 
 
 @pytest.mark.parametrize("checker", CHECKERS)
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_only_what_is_wrong_is_an_error(python: Path, checker: str, tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.py"
     wrong.write_text("import splitbrain\n\nsplitbrain.load(3)\n")

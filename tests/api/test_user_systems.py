@@ -49,7 +49,7 @@ def pasted(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [command for command in COMMANDS if not command.endswith("registers")])
 def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, command: str) -> None:
     if "my_etcd" in command and shutil.which("etcd") is None:
@@ -62,7 +62,7 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
 
 
 @pytest.mark.servers
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_the_weak_setting_of_the_page_fails(
     pasted: Path,
@@ -85,7 +85,7 @@ def test_the_page_and_the_projects_are_one() -> None:
     assert {name: written[name] for name in written.keys() - UNSHOWN}.items() <= FILES.items()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -> None:
     source = shutil.copytree(pasted, tmp_path / "source", ignore=shutil.ignore_patterns("runs", "__pycache__"))
     (project,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/adapters.md").read_text(), re.DOTALL)
@@ -104,7 +104,7 @@ def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -
     assert "registers  " in called(site, "splitbrain", "list", "systems")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_new_projects_pass_their_own_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The service and the server in C have bugs, which test_tutorial.py finds."""
     for kind in KINDS:
@@ -140,7 +140,7 @@ def test_a_new_project_replaces_nothing(
     )
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Among these seeds are messages that arrive twice, answers for a client that was replaced, and kills."""
     monkeypatch.syspath_prepend(TEMPLATES / "nodes")
@@ -149,7 +149,7 @@ def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch
     assert sum(map(bool, results.values())) > len(SEEDS) * 3 / 4
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_nodes_run_as_real_processes(tmp_path: Path) -> None:
     shutil.copy(TEMPLATES / "nodes/nodes.py", tmp_path)
     output = called(tmp_path, "splitbrain", "run", "nodes.py", "--mode", "real", "--seed", "1", "--time", "5s")

@@ -70,7 +70,7 @@ def judge(runs, code, printed):
         assert code in (1, 2)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", COMMANDS)
 def test_no_failure_of_a_random_server_is_lost(name, share, monkeypatch, capsys):
     for seed in range(int(60 * share)):
@@ -81,7 +81,7 @@ def test_no_failure_of_a_random_server_is_lost(name, share, monkeypatch, capsys)
         judge(made.runs, code, f"server {seed}: {printed}")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_no_failure_is_lost_in_a_test_suite(share, monkeypatch):
     for seed in range(int(100 * share)):
         server = random_server(seed)
@@ -107,7 +107,7 @@ def with_accidents(monkeypatch, accident, server):
             return
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
 @pytest.mark.parametrize(
     "name", ["run", *(pytest.param(each, marks=pytest.mark.long) for each in ("search", "campaign"))]
@@ -123,14 +123,14 @@ def test_an_accident_in_any_later_phase_leaves_the_verdict(name, accident, monke
 
 
 @pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_accident_leaves_a_test_of_a_suite_failed(accident, monkeypatch):
     for _ in with_accidents(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
         with pytest.raises(AssertionError, match="lost write"):
             verify(STORE, world="simulated")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
 @pytest.mark.parametrize("later", [["shrink"], ["explain", "--shrink"]], ids=str)
 def test_an_accident_in_a_later_command_leaves_the_verdict(later, accident, monkeypatch):
@@ -224,7 +224,7 @@ def test_a_run_that_is_interrupted_after_its_violation_has_failed(name, finder):
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("family", "delay", "is_tolerated"), [("power", "1ms", True), ("disk.torn", 0, False)])
 def test_beyond_the_tolerance_a_tolerated_fault_excuses_no_crash(family, delay, is_tolerated):
     faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay=delay)], {"flaw": "never-restarts"}

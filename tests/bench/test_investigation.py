@@ -87,7 +87,7 @@ def test_a_checkpoint_that_does_not_fit_is_ignored(content, monkeypatch):
     assert len(runs[-1].test.requests) == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_after_ctrl_c_the_smallest_run_is_kept_without_a_repeat(monkeypatch, capsys):
     recorded, smaller = run(stored("stale read"), "run", trials=False), []
 

@@ -44,7 +44,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     return ran
 
 
-@pytest.mark.parametrize("system", [NODES, SERVICE, pytest.param(DATABASE, marks=pytest.mark.throttle)])
+@pytest.mark.parametrize("system", [NODES, SERVICE, pytest.param(DATABASE, marks=pytest.mark.slow)])
 def test_the_systems_pass_if_nothing_raises(run: Run, system: str) -> None:
     code, said = run(system)
     assert code == 0, said
@@ -64,7 +64,7 @@ def test_an_exit_with_code_0_is_no_pass(run: Run, system: str, place: str) -> No
     assert "sys.exit" in said or "SystemExit" in said
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("method", METHODS)
 def test_an_exception_of_an_adapter_is_named(run: Run, method: str) -> None:
     code, said = run(DATABASE, method, "KeyError")
@@ -72,14 +72,14 @@ def test_an_exception_of_an_adapter_is_named(run: Run, method: str) -> None:
     assert "KeyError: 'charged twice'" in said
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_exit_in_the_thread_that_asks_for_roles_is_noticed(run: Run) -> None:
     code, said = run(DATABASE, "role", "SystemExit")
     assert code == BAD_INPUT
     assert "while polling n1: RuntimeError: the adapter raised SystemExit(0)" in said
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "error", "expected", "words"),
     [

@@ -37,7 +37,7 @@ def test_histories_are_linearizable(shape: Shape) -> None:
         assert all(map(is_linearizable, forms.columns(recorded)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", [SMALL, replace(SMALL, crashed=3), replace(SMALL, values=8, cas=True, crashed=2)])
 def test_a_stale_read_cannot_be_explained(shape: Shape) -> None:
     for seed in range(20):
@@ -85,7 +85,7 @@ def test_every_target_is_a_row() -> None:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tiny = rows.Series("length", "tiny", "operations", "columns", {30: SMALL}, 30, {30: "long ago"})
     monkeypatch.setattr(checker, "SERIES", (tiny,))
@@ -99,7 +99,7 @@ def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert picture.read_text().startswith("<svg")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
 @pytest.mark.parametrize("wrong", [False, True])
 def test_whole_processes(wrong: bool, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -126,7 +126,7 @@ def test_ordinary_histories_are_linearizable(kind: str, tmp_path: Path) -> None:
     assert not kernel.NATIVE or read_natively((tmp_path / "h.jsonl").read_bytes(), "paired")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
 @pytest.mark.parametrize(("peer", "result"), [("false", "MISSED"), ("true", "not compared")])
 def test_a_peer_counts_only_with_the_right_verdict(peer: str, result: str, monkeypatch: pytest.MonkeyPatch) -> None:

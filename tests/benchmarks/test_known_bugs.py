@@ -22,7 +22,7 @@ BUG = next(bug for bug in KNOWN.bugs if bug.server == "etcd 3.5.1")
 SERVER = KNOWN.servers[BUG.server]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("bug", KNOWN.bugs, ids=lambda bug: bug.name)
 def test_a_bug_names_what_exists(bug):
     server = KNOWN.servers[bug.server]

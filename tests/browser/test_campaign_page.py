@@ -10,7 +10,7 @@ from served_runs import LINE, served
 from splitbrain.bench.cli import main
 from splitbrain.reports.html.campaign_page import FailureGroupRow, ListedRun, Overview, TrendPoint, render_overview
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 MARKUP = '</script><img src=x onerror="console.log(1)">'
 SCROLLS_SIDEWAYS = "document.documentElement.scrollWidth > innerWidth"

@@ -17,7 +17,7 @@ from splitbrain.reports.events.state import state_after
 from splitbrain.reports.html.run_page import render, render_check
 from splitbrain.reports.trace.storage import read_trace
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 RELEASED = Path(__file__).parents[1] / "released"
 HOSTILE = "</script><img src=x onerror=\"document.title='broken in'\">"

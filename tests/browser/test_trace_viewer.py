@@ -26,7 +26,7 @@ from samples.traced_run import (
 from splitbrain.reports.events.schema import FinalState, Node, Ownership, Window
 from splitbrain.reports.html.viewer.redaction import redacted
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")

@@ -31,7 +31,7 @@ def answered(operations: Sequence[Operation]) -> int:
     return sum(each.outcome == "ok" for each in operations)
 
 
-@pytest.mark.parametrize("count", [80, pytest.param(1000, marks=(pytest.mark.throttle, pytest.mark.long))])
+@pytest.mark.parametrize("count", [80, pytest.param(1000, marks=(pytest.mark.slow, pytest.mark.long))])
 @pytest.mark.parametrize("name", ["kv", "queue", "set", "counter", "mutex"])
 def test_no_order_gets_further_and_no_state_is_missing(name: str, count: int) -> None:
     model, invalid = by_name(name), 0

@@ -12,7 +12,7 @@ from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.run import RunResult
 from splitbrain.checkers.checker import Budget
 
-LONG = (pytest.mark.throttle, pytest.mark.long)
+LONG = (pytest.mark.slow, pytest.mark.long)
 MARKS = {"exactly_once": (), "versioned": (), "snapshot": LONG, "transactions_raft": LONG}
 """The tests of the other systems are slow."""
 SEEN_BY_CLIENTS = {
@@ -25,9 +25,7 @@ SEEN_BY_CLIENTS = {
     "sharded_raft": "accepts-late-transfers",
 }
 """Bugs that break no invariant, where the first bug of the system does."""
-EVERY_SYSTEM = [
-    pytest.param(name, marks=MARKS.get(name, pytest.mark.throttle)) for name in SYSTEMS if system(name).bugs
-]
+EVERY_SYSTEM = [pytest.param(name, marks=MARKS.get(name, pytest.mark.slow)) for name in SYSTEMS if system(name).bugs]
 
 
 def failing_run(name: str, directory: Path) -> RunResult:

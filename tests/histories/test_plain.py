@@ -59,7 +59,7 @@ def is_plain(text: str | bytes) -> bool:
     return plain.read_ours(data, data.index(b"\n") + 1) is not None
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(histories())
 def test_columns_hold_the_operations(history: History) -> None:
     columns = Columns.of(history.operations)
@@ -68,7 +68,7 @@ def test_columns_hold_the_operations(history: History) -> None:
     assert History.from_columns(columns, history.nemesis, history.warnings) == history
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @native
 @given(histories())
 def test_what_a_recorder_writes_is_plain(history: History) -> None:
@@ -91,7 +91,7 @@ def test_values_at_equal_distances_are_plain(first: int, stride: int) -> None:
     assert is_plain(HEADER + "".join(written))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_damaged_files(monkeypatch: pytest.MonkeyPatch) -> None:
     random = Random(1)
     samples = [OURS.encode(), PLAIN.encode(), LONGER.encode()]
@@ -239,7 +239,7 @@ def _answer(random: Random, f: str, given: object) -> object:
 
 
 @pytest.mark.parametrize(("format", "recorded"), [("events", recorded_events), ("paired", recorded_pairs)])
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_foreign_files(
     format: str, recorded: Callable[[Random], str], share: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -257,7 +257,7 @@ def test_foreign_files(
     assert plain_ones > 500 * share or not plain.NATIVE
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_recorded_files_are_plain(real_data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for path in (real_data / "real").glob("*.jsonl"):
         data = path.read_bytes()

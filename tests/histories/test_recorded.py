@@ -34,7 +34,7 @@ def _rows(index: Path) -> Iterator[list[str]]:
     return (line.split("\t") for line in index.read_text().splitlines()[1:])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_logs_and_stores_of_porcupine(real_data: Path) -> None:
     for file, verdict, operations, never_returned in porcupine(real_data):
         history = load(real_data / "porcupine" / file)
@@ -46,7 +46,7 @@ def test_the_logs_and_stores_of_porcupine(real_data: Path) -> None:
         assert found is (Validity.VALID if VALID[verdict] else Validity.INVALID), file
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_histories_of_knossos(real_data: Path) -> None:
     for file, model, operations, crashed, _, verdict in knossos(real_data):
         history = load(real_data / file)
@@ -58,7 +58,7 @@ def test_the_histories_of_knossos(real_data: Path) -> None:
         assert found is (Validity.VALID if VALID[verdict] else Validity.INVALID), file
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_all_of_them_in_one_call(real_data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     listed = {file: VALID[verdict] for file, _, _, _, _, verdict in knossos(real_data)}
     listed |= {f"porcupine/{file}": VALID[verdict] for file, verdict, _, _ in porcupine(real_data)}

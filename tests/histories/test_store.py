@@ -21,7 +21,7 @@ FORMATS = "splitbrain, paired, events, elle, jepsen, jepsen-log, etcd"
 WRITE = 'write one line per operation, as in {"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(histories())
 @settings(max_examples=150)
 def test_a_saved_history_loads_equal(tmp_path_factory: pytest.TempPathFactory, history: History) -> None:
@@ -197,7 +197,7 @@ def test_loading_leaves_the_collector_as_it_was(tmp_path: Path) -> None:
     assert gc.isenabled()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(st.binary(max_size=60))
 @settings(max_examples=150)
 def test_junk_is_an_error_and_never_a_traceback(tmp_path_factory: pytest.TempPathFactory, junk: bytes) -> None:

@@ -20,7 +20,7 @@ class Colour(enum.IntEnum):
     RED = 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(VALUES)
 def test_round_trip(value: Value) -> None:
     assert to_value(to_json(value)) == value

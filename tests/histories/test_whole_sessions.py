@@ -33,7 +33,7 @@ def test_monotonic_reads_span_a_timeout(tmp_path, client, paired, timeouts, last
     assert splitbrain.check(written(tmp_path / "h", rows, paired=paired), level="monotonic-reads").validity == validity
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("paired", [False, True])
 def test_only_a_write_of_unknown_outcome_ends_a_session(tmp_path, paired) -> None:
     steps = [("read", None, "ok"), ("read", None, "timeout"), ("write", 7, "timeout")]

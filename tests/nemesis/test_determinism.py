@@ -19,7 +19,7 @@ for seed in range(100):
 """
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_plans_and_targets_do_not_depend_on_the_hash_seed() -> None:
     printed = {
         subprocess.run(

@@ -18,7 +18,7 @@ WORKLOAD = {
 """The workload of a system, and the one that shows a bug best where it is another."""
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "bug"),
     [(name, bug) for name in ("exactly_once", "versioned", "primary_backup") for bug in system(name).bugs],

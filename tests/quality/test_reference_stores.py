@@ -14,7 +14,7 @@ NAMED = (
     (),  # the default faults
 )
 
-pytestmark = [pytest.mark.throttle, pytest.mark.long]
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 
 def case(name, seed):

@@ -7,7 +7,7 @@ from splitbrain.bench.definition.catalogue import SYSTEMS, system
 
 SEEDS = 3
 
-pytestmark = [pytest.mark.throttle, pytest.mark.long]
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 
 @pytest.mark.parametrize(("name", "servers"), [(name, servers) for name in SYSTEMS for servers in sizes(name)])

@@ -28,7 +28,7 @@ def test_only_planted_bugs_are_stored_under_such_names() -> None:
     assert {*RARE} <= {*BUGS}
 
 
-@pytest.mark.parametrize("bug", [pytest.param(bug, marks=() if bug in QUICK else pytest.mark.throttle) for bug in BUGS])
+@pytest.mark.parametrize("bug", [pytest.param(bug, marks=() if bug in QUICK else pytest.mark.slow) for bug in BUGS])
 def test_every_planted_bug_is_found(bug: str) -> None:
     result = finding(*bug.split("/"))
     assert result.found_by
@@ -38,14 +38,14 @@ def test_every_planted_bug_is_found(bug: str) -> None:
         assert serves == (bug not in NEVER_SERVE)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("bug", RARE)
 def test_the_correct_twin_survives_the_plan_of_a_rare_bug(bug: str) -> None:
     result = run(stored(bug, bug=None))
     assert result or proves_nothing(result), result
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("bug", RARE)

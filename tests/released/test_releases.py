@@ -64,13 +64,13 @@ def test_a_program_prints_what_it_printed(release: Path, tmp_path: Path) -> None
     assert done.stdout.splitlines() == [CORRECTED.get(line, line) for line in expected], done.stderr
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("release", "command", "code"), list(commands()))
 def test_a_command_line_ends_as_it_ended(release: Path, command: str, code: int, tmp_path: Path) -> None:
     require_code(release, command, code, tmp_path)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_tracer
 @pytest.mark.parametrize("name", IN_ONE_FOLDER)
 def test_command_lines_in_one_folder_end_as_they_ended(name: str, tmp_path: Path) -> None:

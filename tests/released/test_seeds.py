@@ -83,14 +83,14 @@ def test_a_test_keeps_the_name_of_its_run_directory(planner):
     assert run_id(splitbrain.Test("raft", seed=1, planner=planner, schedule=(kill,))) == "a4cbcf2122bf"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_third_planner_gives_the_same_events_for_a_slow_system():
     test = splitbrain.Test("slow_raft:system", seed=2, operations=40, planner=3)
     assert splitbrain.run(test).record.event_log == "7292b9d647c128f7275e8ee9c5beccb8"
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_fifth_planner_gives_the_same_events_for_a_server_that_writes_at_its_start(real_data, tmp_path):
     """Release 0.7 recorded the hash."""
     servers = real_data.parent / "servers"

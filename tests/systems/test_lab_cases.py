@@ -19,7 +19,7 @@ CAUGHT = json.loads(Path(__file__).with_name("caught_by_cases.json").read_text()
 @pytest.mark.parametrize(
     ("system", "case"),
     [
-        pytest.param(system, case, id=f"{system}:{case.name}", marks=[pytest.mark.throttle] * (system not in LABS))
+        pytest.param(system, case, id=f"{system}:{case.name}", marks=[pytest.mark.slow] * (system not in LABS))
         for system in (*LABS, "sharded_raft", "transactions_raft")
         for case in cases_of(system.removesuffix("_raft"))
     ],
@@ -36,7 +36,7 @@ def test_the_manual_has_the_cases_and_the_points(lab: str) -> None:
     assert row.endswith(f"| {len(cases_of(lab))} | {sum(case.points for case in cases_of(lab))} |")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("lab", "bug"), [(lab, bug) for lab in LABS for bug in catalogue.system(lab).bugs])
 def test_each_planted_bug_fails_a_case_without_invariants(lab: str, bug: str) -> None:
     name, _, seed = CAUGHT.get(f"{lab}:{bug}", ":1").partition(":")

@@ -29,7 +29,7 @@ def after(changes: list[Write]) -> dict[str, int]:
     return state
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(synced=writes, unsynced=writes, keep=st.integers(0, 12), again=writes)
 def test_a_crash_keeps_what_was_synced_and_a_prefix(
     synced: list[Write], unsynced: list[Write], keep: int, again: list[Write]

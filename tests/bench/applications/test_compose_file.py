@@ -129,7 +129,7 @@ def test_the_forms_of_real_files_are_read(project: Path) -> None:
     assert (cache.environment, cache.health) == ({"ON": "yes", "VERSION": "1.10"}, ("/bin/sh", "-c", "redis-cli ping"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.containers
 @pytest.mark.parametrize("files", [EVERYTHING, SEVERAL])
 def test_compose_reads_the_same(project: Path, files: dict[str, str], request: pytest.FixtureRequest) -> None:

@@ -11,7 +11,7 @@ from traced import needs_tracer
 from splitbrain import ContractError, Fault, Trigger, UsageError, run
 from splitbrain.support.units import SECOND
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 STORE = f"store: {{build: ., command: {sys.executable} -uS store.py, expose: [80]}}"
 IDLE = "app: {build: ., command: sleep 10000}"

@@ -14,7 +14,7 @@ from splitbrain.bench.applications import mounts
 from splitbrain.bench.cli import main
 from splitbrain.reports.model.failure import failure_of
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 IDLE = {"compose.yaml": "services: {app: {build: ., command: sleep 10000}}\nx-splitbrain: {within: 5s}"}
 TOOLS = ("sh", "sleep", "cat", "id", "chown", "stat", "setpriv", "ls", "sync", "mv")

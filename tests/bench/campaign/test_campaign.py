@@ -30,7 +30,7 @@ def rows(name: str) -> list[dict[str, object]]:
     return [json.loads(line) for line in Path("runs", name, "results.jsonl").read_text().splitlines()]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_failures_are_grouped_and_what_is_new_is_said(capsys: pytest.CaptureFixture[str]) -> None:
     Path("mine.toml").write_text('system = "ping_pong"\nfaults = "none"\nbug = "previous-ping"\nseeds = 4\n')
     assert campaign("mine.toml") == 1
@@ -47,7 +47,7 @@ def test_failures_are_grouped_and_what_is_new_is_said(capsys: pytest.CaptureFixt
     assert sorted(str(row["bug"]) for row in rows("mine-2")) == ["any-pong"] * 2 + ["previous-ping"] * 2
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_failed_is_kept_and_reported() -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     written = ("--junit", "junit.xml", "--markdown", "summary.md")
@@ -63,7 +63,7 @@ def test_what_failed_is_kept_and_reported() -> None:
     assert "| ping\\_pong | ping | none | bug previous-ping | - | 3 |" in Path("summary.md").read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_all_runs_that_are_kept_can_be_checked(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign("ping_pong", "--seeds", 2) == 0
     assert main.run(["run", "ping_pong", "--seed", "1"]) == 0
@@ -82,7 +82,7 @@ def test_runs_are_listed_failures_first(capsys: pytest.CaptureFixture[str]) -> N
     assert [(words[3], words[6]) for words in told] == [("invalid", "1:"), ("valid", "3:"), ("valid", "2:")]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_campaign_goes_on_where_it_ended(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign("ping_pong", "--seeds", 3) == 0
     path = Path("runs/ping_pong/results.jsonl")
@@ -94,7 +94,7 @@ def test_a_campaign_goes_on_where_it_ended(capsys: pytest.CaptureFixture[str]) -
     assert "5 runs, 1 already done" in capsys.readouterr().err
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_old_campaigns_may_be_removed() -> None:
     for _ in range(2):
         assert campaign("ping_pong", "--seeds", 1) == 0
@@ -104,7 +104,7 @@ def test_old_campaigns_may_be_removed() -> None:
     assert 'url=ping_pong-3/index.html"' in Path("runs/ping_pong.html").read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_campaign_of_a_given_length_goes_on_with_new_seeds() -> None:
     def first_seed(name: str, *arguments: object) -> int:
         campaign("ping_pong", "--faults", "none", *arguments)
@@ -118,14 +118,14 @@ def test_a_campaign_of_a_given_length_goes_on_with_new_seeds() -> None:
     assert first_seed("ping_pong-4", "--seeds", 1) == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_equal_tests_are_one(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign("ping_pong", "ping_pong", "--seeds", 1) == 0
     assert len(rows("ping_pong")) == 1
     assert "campaign ping_pong: 1 run, one at a time" in capsys.readouterr().err
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_example_that_was_cut_short_is_kept_anew() -> None:
     some = ("ping_pong", "--seeds", 1, "--bug", "previous-ping", "--faults", "none")
     assert campaign(*some) == 1
@@ -155,7 +155,7 @@ def test_what_cannot_be_meant_is_told_in_a_line(
     assert not Path("runs").exists()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_other_tests_are_not_mixed_with_those_that_are_done(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign("ping_pong", "--seeds", 1) == 0
     assert campaign("ping_pong", "--seeds", 1, "--resume", "--faults", "none") == 254
@@ -192,7 +192,7 @@ def test_every_combination_is_tested() -> None:
     assert (contents.seeds, contents.known) == (7, ("raft: one-vote: *",))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_command_line_overrides_the_file() -> None:
     Path("mine.toml").write_text(
         """
@@ -246,7 +246,7 @@ def test_a_file_is_told_what_is_wrong_in_it(text: str, message: str) -> None:
     assert message in str(raised.value)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("path", sorted(HUNTS.glob("*.toml")), ids=lambda path: path.stem)
 def test_the_files_of_the_hunts_are_campaigns(path: Path) -> None:
     assert {job.test.system for job in read(path).tests} == {path.stem}

@@ -67,7 +67,7 @@ def without_times(fields: dict[str, object]) -> dict[str, object]:
     return {name: value for name, value in fields.items() if "seconds" not in name}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -81,7 +81,7 @@ def test_three_jobs_report_what_one_job_reports(tmp_path, arguments):
     assert outcome(tmp_path / "three", 3, arguments) == outcome(tmp_path / "one", 1, arguments)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="looks for processes in /proc")
 def test_a_worker_that_dies_and_ctrl_c_lose_no_seed_and_leave_no_process():
     command = [sys.executable, "-c", WITH_WORKERS, "run", *FAILING, "--seeds", "100000", "-j", "2", "-v"]

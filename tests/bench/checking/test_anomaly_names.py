@@ -68,7 +68,7 @@ def with_refusals(draw: Random) -> tuple[list[Step], str]:
     return steps, flaw
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_answer() -> None:
     draw, seen = Random(1), Counter[str]()
     for _ in range(600):
@@ -109,7 +109,7 @@ def test_a_later_read_of_another_value_clears_the_refused_write() -> None:
     assert (evidence.anomaly, evidence.context) == ("not linearizable", frozenset())
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_value_belongs_to_another_key_only_if_it_was_written_there_alone() -> None:
     draw, seen = Random(2), Counter[str]()
     for _ in range(400):
@@ -144,7 +144,7 @@ def restarted(steps: Sequence[Step], family: str = "power") -> History:
     return build(steps, nemesis=fault)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_write_is_lost_at_a_single_server_if_and_only_if_the_restart_explains_all_answers() -> None:
     draw, seen = Random(3), Counter[tuple[str, str]]()
     for _ in range(400):

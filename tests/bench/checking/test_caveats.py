@@ -41,7 +41,7 @@ def test_the_files_of_a_campaign_show_it():
         assert TEXT in path.read_text(encoding="utf-8"), path
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_pytest_shows_it_once_per_test():
     Path("test_it.py").write_text(
         "import splitbrain\n@splitbrain.seeds(3)\ndef test_it(seed):\n"

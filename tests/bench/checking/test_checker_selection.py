@@ -41,7 +41,7 @@ def check(*arguments: str) -> int:
     return main.run(["check", *arguments])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_is_judged_by_its_workload_and_told_as_in_its_report(capsys: pytest.CaptureFixture[str]) -> None:
     result = run(stored("forgotten replies"), Path("one"))
     assert check("one") == 1

@@ -59,13 +59,13 @@ def test_everything_on_the_history_of_a_model(name):
     judge_by_everything(of_model(name))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WORKLOADS)
 def test_everything_on_the_history_of_a_workload(name):
     judge_by_everything(of_workload(name))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("path", [*FINDINGS, *sorted(CASES.glob("*"))], ids=lambda path: path.name)
 def test_everything_on_a_recorded_history(path):
     try:

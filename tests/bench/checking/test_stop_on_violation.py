@@ -64,7 +64,7 @@ def test_a_workload_that_is_only_judged_when_it_is_over_is_refused() -> None:
         run(Test(system="ping_pong", workload="ping", seed=1, stop_on_violation=True))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_one_read_does_not_show_that_a_write_is_lost() -> None:
     requests = [Request("write", "x", 41, at="100ms"), Request("read", "x", at="1s"), Request("read", "x", at="1.1s")]
     kill = Fault(family="kill", at="300ms", lasts="100ms")

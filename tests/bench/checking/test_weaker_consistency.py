@@ -57,7 +57,7 @@ def test_in_the_report_beside_the_lints() -> None:
     assert "an indeterminate error" in page
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_run_keeps_and_shows_it() -> None:
     stale = stored("sequential")
     result = run(stale, Path("kept"))

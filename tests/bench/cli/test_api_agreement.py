@@ -21,7 +21,7 @@ def said(*arguments: str) -> int:
     return main.run(["check", *arguments])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SYSTEMS)
 def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Broken invariants and liveness included, which no history shows."""
@@ -35,7 +35,7 @@ def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: py
 
 
 @pytest.mark.parametrize("path", HISTORIES, ids=lambda path: path.name)
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_files_are_judged_the_same(path: Path) -> None:
     assert said(str(path), "--time", "20s") == EXITS[splitbrain.check(path, budget=20).validity]
 

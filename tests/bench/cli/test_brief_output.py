@@ -60,7 +60,7 @@ def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
     assert not any("warning" in line for line in lines)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_ends_with_one_verdict_and_two_commands(printed):
     lines = printed(1, "run", *STALE, "--seed", 4)
     assert len(lines) <= 25
@@ -72,7 +72,7 @@ def test_a_failure_ends_with_one_verdict_and_two_commands(printed):
     assert Path(inspect[-1], "report.html").is_file()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_shrunk_failure_shows_only_the_smallest_run_in_25_rows(printed, terminal):
     lines = printed(1, "run", "exactly_once", "--bug", "no-table", "--until-failure", "--seed", 1, "--shrink")
     assert len(lines) <= 25
@@ -91,7 +91,7 @@ def test_the_verdict_names_the_violation_that_is_shown(printed):
     assert "INVALID  invariant one-vote broken: s1 has voted twice" in lines
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_long_evidence_is_cut_and_every_warning_stays(printed, terminal):
     printed(1, "run", *STALE, "--seed", 4)
     results = read_results(find_run("latest", Path("runs")))
@@ -139,7 +139,7 @@ def test_the_line_of_another_seed_is_not_the_heading_of_a_failure(capsys, earlie
     assert capsys.readouterr().out.splitlines()[-2:] == heading
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("columns", ["80", "120"])
 def test_an_invariant_is_printed_in_full_once(printed, monkeypatch, columns):
     monkeypatch.setenv("COLUMNS", columns)
@@ -158,7 +158,7 @@ def test_a_series_ends_with_its_counts(printed):
     assert re.fullmatch(r"10 passed in [\d.]+ s", lines[-1])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_series_lists_a_few_failures_and_writes_junit(printed):
     lines = printed(1, "run", *BUG, "--seed", 1, "--seeds", 15, "--operations", 5, "--junit", "results.xml")
     assert len(lines) <= 30
@@ -169,7 +169,7 @@ def test_a_series_lists_a_few_failures_and_writes_junit(printed):
     assert "there is no directory nowhere" in printed(254, "run", *BUG, "--junit", "nowhere/results.xml")[0]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
     lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--processes", 1)

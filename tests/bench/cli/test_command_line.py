@@ -163,7 +163,7 @@ def test_2_for_unknown(capsys: pytest.CaptureFixture[str]) -> None:
     assert json.loads(capsys.readouterr().out)["grade"] == "unknown"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.CaptureFixture[str]) -> None:
     arguments = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
     with start(arguments) as process:
@@ -253,7 +253,7 @@ def test_254_for_a_place_that_cannot_be_written(capsys: pytest.CaptureFixture[st
     assert err[-1].endswith("cannot be written: Not a directory")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of() -> None:
     with start(["run", "primary_backup", "--seed", "1"], before=little_room(5000)) as process:
         out, err = process.communicate()
@@ -265,7 +265,7 @@ def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of() -> None:
     assert splitbrain("check", run, "--model", "cas-register") == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("room", "lost"), [(6000, "index.html"), (2500, "results.jsonl")])
 def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
@@ -281,7 +281,7 @@ def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: s
     assert out.splitlines()[-2] == "Results: runs/ping_pong/results.jsonl"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "code"), [(VALID, 254), (INVALID, 1)])
 def test_a_report_that_finds_no_room_costs_no_verdict(text: str, code: int) -> None:
     history("h.jsonl", text)
@@ -336,7 +336,7 @@ def test_1_for_a_crash_of_the_system_and_its_line_comes_first(capsys: pytest.Cap
     assert "ZeroDivisionError" in Path("runs/latest/report.html").read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_cannot_be_written_as_it_was_said_is_escaped(capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("unwritable", "--clients", 1) == 1
     assert re.match(r"CRASHED  c0: .*: no file caf\\udce9 \(faulty_systems.py:", capsys.readouterr().out)
@@ -402,7 +402,7 @@ def test_1_for_a_system_that_breaks_the_contract(
 
 
 @pytest.mark.parametrize("attribute", [pytest.param("breathless", marks=pytest.mark.long), "dawdling"])
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first(attribute: str) -> None:
     assert {ping(attribute, "--seed", seed) for seed in range(10)} == {1}
 
@@ -491,7 +491,7 @@ def test_check_answers_in_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert (second["grade"], second["model"], len(second["evidence"])) == ("invalid", "register", 1)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_reader_that_goes_away_changes_no_verdict() -> None:
     with start(["run", "ping_pong", "--seed", "1", "--seeds", "3"]) as process:
         assert process.stdout is not None
@@ -502,7 +502,7 @@ def test_a_reader_that_goes_away_changes_no_verdict() -> None:
     assert all(line.startswith(("running ping_pong", "ping_pong, seed ")) for line in err.splitlines()), err
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "closed", "code"),
     [
@@ -523,7 +523,7 @@ def test_exit_codes_do_not_depend_on_who_reads(arguments: list[str], closed: str
     assert (done.returncode, done.stderr) == (code, "")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
 def test_254_if_the_output_cannot_be_written() -> None:
     history("good.jsonl", VALID)
@@ -570,7 +570,7 @@ def test_the_run_directory_holds_everything() -> None:
         assert path.is_dir() or str(Path.cwd()) not in path.read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_replay_says_whether_the_same_happened(capsys: pytest.CaptureFixture[str]) -> None:
     assert splitbrain("run", "primary_backup", "--seed", 3) == 0
     recorded = Path("runs/latest").resolve()
@@ -581,7 +581,7 @@ def test_replay_says_whether_the_same_happened(capsys: pytest.CaptureFixture[str
     assert {path.name: path.read_bytes() for path in recorded.iterdir() if path.is_file()} == before
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_replay_takes_the_plan_that_was_recorded(capsys: pytest.CaptureFixture[str]) -> None:
     """Whatever the seed draws today: a run whose plan is another one is replayed with that."""
     Path("plan.json").write_text('[{"family": "kill", "on": "s2", "at": 300000000, "lasts": 200000000}]')
@@ -626,7 +626,7 @@ def test_254_for_a_recorded_test_without_clients(capsys: pytest.CaptureFixture[s
     assert "clients is 0" in capsys.readouterr().err
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_replay_by_other_code_warns_and_exact_refuses(capsys: pytest.CaptureFixture[str]) -> None:
     assert splitbrain("run", "primary_backup", "--seed", 3) == 0
     place = Path("runs/latest").resolve()
@@ -694,7 +694,7 @@ def test_one_broken_plug_in_hides_no_other(capsys: pytest.CaptureFixture[str], m
     assert "there is no module nowhere" in err
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
     brief: None, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -721,7 +721,7 @@ def test_the_demo_fails_loudly_if_the_bug_is_not_found(
     assert "the demo failed: " in capsys.readouterr().err
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_process_of_a_server_loads_only_what_servers_need() -> None:
     """Every kill starts one anew."""
     code = "import sys, splitbrain.bench.runtimes.local.server; print({'jinja2', 'click'} & set(sys.modules))"
@@ -738,7 +738,7 @@ def test_help_loads_nothing_heavy() -> None:
     assert "Usage: splitbrain" in done.stdout
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_equal_tests_give_equal_bytes_whatever_the_hash_seed() -> None:
     runs = []
     for hash_seed in ("1", "2"):

@@ -16,7 +16,7 @@ def has_stored_name(result):
     return [failure.name for failure in failures_of(result)] == [STORED_NAME]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_explain_and_regression_tests_use_the_display_name(tmp_path, capsys):
     found = first(seeds("versioned", bug="maybe-is-no"), has_stored_name)
     result = run(found.test, tmp_path / "run")

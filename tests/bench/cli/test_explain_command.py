@@ -54,7 +54,7 @@ def ask(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     return asked
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failing_run_is_shrunk_and_explained(
     ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -83,7 +83,7 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert not run(replace(test, schedule=())).found_by
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(f"run {TWICE} --shrink --shrink-time 1ms".split()) == 1
     assert re.search(r"Key events.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)
@@ -92,7 +92,7 @@ def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytes
     assert shrunk["finished"] is True
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_shrinking_that_a_signal_ends_says_that_it_is_unfinished(
     ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -148,7 +148,7 @@ def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
     assert [each["verdict"] for each in ask("list runs")["items"]] == ["invalid"] * 2
 
 
-@pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.throttle)])
+@pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.slow)])
 def test_a_search_ends_at_the_first_failing_seed(ask: Ask, seeds: int) -> None:
     Path("kill.json").write_text('[{"family": "kill", "at": {"moment": "sync_done", "n": 9}, "lasts": "10ms"}]')
     options = "--bug volatile-table --faults kill.json --operations 20"
@@ -176,7 +176,7 @@ def test_results_of_format_1_are_explained(ask: Ask) -> None:
     assert main.run(["explain"]) == 254
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_campaign_names_the_examples_of_each_cause(ask: Ask) -> None:
     found = ask("campaign ping_pong --bug previous-ping --seeds 3 --processes 1")
     (cause,) = found["causes"]
@@ -184,7 +184,7 @@ def test_a_campaign_names_the_examples_of_each_cause(ask: Ask) -> None:
     assert ask(f"explain {cause['examples'][0]['run']}")["cause"] == cause["cause"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_real_processes_record_who_answered_and_who_led(ask: Ask) -> None:
     found = ask("run raft --world local --servers 3 --faults none --operations 20 --seed 1")
     servers = json.loads((Path(found["run"]) / "servers.json").read_text())

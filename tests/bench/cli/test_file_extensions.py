@@ -15,7 +15,7 @@ def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_campaign_file() -> None:
     Path("CAMP.TOML").write_text('seeds = 1\n[[tests]]\nsystem = "ping_pong"\n')
     assert main.run(["campaign", "CAMP.TOML"]) == 0

@@ -32,7 +32,7 @@ def python(folder, *arguments):
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("absolute", [False, True])
 def test_only_replay_imports_another_projects_code(tmp_path, absolute):
     theirs, ours = tmp_path / "theirs", tmp_path / "ours"

@@ -30,7 +30,7 @@ def shown(folder: Path, **variables: str) -> str:
     return done.stdout
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_hashes_are_the_same_each_time_and_the_environment_is_the_users(tmp_path: Path) -> None:
     number, variable = shown(tmp_path).split()
     assert variable == "None"

@@ -187,7 +187,7 @@ def test_a_wrong_default_gets_one_line(printed, text, problem):
     assert problem in line
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file", "variable", "name"),
     [("here_a.py", "system", "here_a:system"), ("my folder/below_a.py", "mine", "my folder/below_a.py:mine")],

@@ -33,7 +33,7 @@ def test_commands_are_quoted_for_the_shell(platform: str, line: str, monkeypatch
         assert shell.join(["replay", "my runs/a"]) == line
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_arrows_are_readable_in_a_windows_encoding(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
     output = subprocess.check_output([sys.executable, "-m", "splitbrain", "demo"], cwd=tmp_path)
@@ -41,7 +41,7 @@ def test_arrows_are_readable_in_a_windows_encoding(tmp_path: Path, monkeypatch: 
     assert rb"\u2" not in output
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_simulations_and_checks_run_on_any_system(tmp_path: Path) -> None:
     seed = passing("primary_backup", operations=20).test.seed
     codes, text = elsewhere(
@@ -57,7 +57,7 @@ def test_simulations_and_checks_run_on_any_system(tmp_path: Path) -> None:
     assert sys.platform == "darwin" or (tmp_path / "runs" / "latest").read_text().startswith("run: ")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path) -> None:
     campaign = "campaign ping_pong --bug previous-ping --seeds 4 --operations 10 --faults none"
     codes, text = elsewhere(
@@ -67,7 +67,7 @@ def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path)
     assert len((tmp_path / "runs" / "ping_pong" / "results.jsonl").read_text().splitlines()) == 4
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(SERVICE)
     commands = ("run raft --world local --seed 1", "run etcd --seeds 3", "campaign etcd --seeds 5", "run mine:system")

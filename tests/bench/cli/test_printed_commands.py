@@ -11,7 +11,7 @@ from pathlib import Path
 import graded_register
 import pytest
 
-pytestmark = [pytest.mark.throttle, pytest.mark.skipif(sys.platform == "win32", reason="the commands are for sh")]
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform == "win32", reason="the commands are for sh")]
 
 RUN = "splitbrain run store.py --bug forgets --faults kill --seed 1"
 

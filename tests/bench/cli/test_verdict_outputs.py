@@ -105,7 +105,7 @@ def described(case):
     return system, options, [system, *(word for name, value in options.items() for word in (f"--{name}", value))]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("grade", "case"), RUNS, ids=str)
 def test_a_run(places, grade, case):
     system, options, words = described(case)
@@ -119,7 +119,7 @@ def test_a_run(places, grade, case):
     places.all_show(grade)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("grade", "case"), RUNS, ids=str)
 def test_a_campaign_and_a_test_suite(places, grade, case):
     system, options, words = described(case)

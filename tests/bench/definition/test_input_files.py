@@ -81,7 +81,7 @@ def project(tmp_path, monkeypatch):
     return tmp_path / "project"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_tracer
 @pytest.mark.parametrize(
     ("files", "edited"), [pytest.param(NODE, "lib/table.js", marks=needs_node), (SHELL, "lib/late.conf")]

@@ -16,7 +16,7 @@ def test_what_is_left_out_comes_from_the_system(name: str) -> None:
     assert test.world == ("local" if name == "pysyncobj" else "simulated")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_every_system_has_a_test_by_default() -> None:
     for name in BUNDLED:
         assert Test(system=name, seed=0).workload in system(name).workloads

@@ -9,7 +9,7 @@ import coverage
 import forgetful_nodes
 import pytest
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 REPLAY = ("-m", "splitbrain", "replay")
 SAME = "the event logs are equal"

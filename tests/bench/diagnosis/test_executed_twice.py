@@ -14,7 +14,7 @@ from splitbrain.reports.trace.executed_twice import executed_twice
 from splitbrain.reports.trace.from_steps import trace_of_steps
 from splitbrain.reports.trace.index import Index
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 
 def traced(test):

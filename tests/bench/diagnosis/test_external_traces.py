@@ -303,7 +303,7 @@ def test_the_oracle_notices_invented_and_misleading_rows() -> None:
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs Redis")

@@ -58,7 +58,7 @@ def test_a_mistake_in_a_snapshot_has_its_lines(name, lines, tmp_path):
     assert lines <= disk_lines(killed_after_writes(f"snapshot_stores:{name}", 3, tmp_path))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["unsynced", "threaded"])
 def test_a_write_without_a_sync(name, tmp_path):
     trace = killed_after_writes(f"explained_services:{name}", 1, tmp_path)

@@ -60,7 +60,7 @@ def test_runs_that_cannot_be_repeated_are_refused(result: splitbrain.RunResult) 
         replace(result, test=msgspec.structs.replace(result.test, seed=3)).happens_before()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_valid_run_loads_neither_networkx_nor_pandas(tmp_path) -> None:
     code = (
         "import sys, splitbrain as s\n"

@@ -34,7 +34,7 @@ def labels(trace):
     return [field.label for field in trace.conclusions.fields]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_dropped_copy_and_its_partition(tmp_path):
     trace = trace_of(traced_run(stored("lost copy"), tmp_path, trials=True))
     (write,) = selected(trace, IMPORTANT, node="s1", changed="values.z")
@@ -47,7 +47,7 @@ def test_a_dropped_copy_and_its_partition(tmp_path):
     assert "send(" in trace.functions[at.function].source[at.line - trace.functions[at.function].first_line]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_request_that_is_executed_again_after_a_restart(tmp_path):
     trace = trace_of(traced_run(stored("forgotten replies"), tmp_path))
     ((_, again),) = trace.conclusions.executed_twice
@@ -56,7 +56,7 @@ def test_a_request_that_is_executed_again_after_a_restart(tmp_path):
     assert selected(trace, IMPORTANT, kind="start", changed="store.replies.c1")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_new_leader_is_the_point_of_no_return(tmp_path):
     result = traced_run(stored("replaced leader"), tmp_path, trials=True)
     trace, story = trace_of(result), result.record.story
@@ -64,7 +64,7 @@ def test_a_new_leader_is_the_point_of_no_return(tmp_path):
     assert trace.conclusions.point_of_no_return == elected.id == story.sentences[story.turning - 1].position
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_broken_invariant_follows_its_handler(tmp_path):
     trace = trace_of(traced_run(Test(system="causal_broadcast", bug="standing-clock", seed=0, faults="none"), tmp_path))
     assert selected(trace, id=trace.failure, kind="violation", node="s4")
@@ -87,7 +87,7 @@ def test_a_triggered_fault_stands_between_its_trigger_and_its_effect(tmp_path):
     assert result.record.servers == 3  # The view service counts too.
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_write_after_the_sync_is_labelled(tmp_path, monkeypatch):
     execute = VolatileTable.execute
 
@@ -100,7 +100,7 @@ def test_a_write_after_the_sync_is_labelled(tmp_path, monkeypatch):
     assert {(event.synced, event.details["written after the sync"]) for event in writes} == {(True, "last")}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_fault_after_the_failure_is_not_required(tmp_path):
     """A shrunk run may keep such a fault, because another one ends with it."""
     result = run(stored("late fault"))
@@ -117,7 +117,7 @@ def test_a_fault_after_the_failure_is_not_required(tmp_path):
     assert late.isdisjoint(story.needs)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_of_many_faults_the_one_that_dropped_the_write_is_required(tmp_path):
     record = traced_run(stored("unlucky delays"), tmp_path, trials=True).record
     assert [effect.family for effect in record.effects if effect.unit in record.story.needs] == ["messages.loss"]
@@ -166,7 +166,7 @@ def test_without_time_the_trace_has_the_operations_and_says_what_it_lacks(tmp_pa
     assert selected(trace, id=trace.failure, kind="complete")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "wanted"),
     [
@@ -186,7 +186,7 @@ def test_the_telling_event_of_each_kind_of_mistake(name, wanted, tmp_path):
     assert selected(trace_of(traced_run(stored(name), tmp_path)), RELEVANT, **wanted)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "wanted", "is_executed_twice"),
     [
@@ -214,7 +214,7 @@ def test_the_key_events_of_a_minimized_run(name, wanted, is_executed_twice, tmp_
     assert {each.input for each in smallest.history.operations if each.f == "read" and each.input} <= servers
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_quorum_read_has_each_reply_and_the_partial_write(tmp_path):
     problem = Problem(Test(system="quorum_register:system", seed=0, clients=2, keys=1), kinds=["read", "write"])
     result = traced_run(as_test(explore(problem, Strategy(breadth=False, walks=500)).failed), tmp_path)
@@ -226,7 +226,7 @@ def test_a_quorum_read_has_each_reply_and_the_partial_write(tmp_path):
     assert any(event.operation in writes for event in selected(trace, IMPORTANT))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_stuck_shard_has_its_ignored_transfer_its_state_and_its_owner(tmp_path):
     tests = seeds("sharded", bug="deletes-early", servers=1, clients=1, keys=1, faults="none", operations=1)
     trace = trace_of(traced_run(first(tests, lambda result: result.found_by == ("liveness",)).test, tmp_path))
@@ -237,7 +237,7 @@ def test_a_stuck_shard_has_its_ignored_transfer_its_state_and_its_owner(tmp_path
     assert (owned.group, owned.start, owned.end) == ("g1", changes[0].time, changes[1].time)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_shard_with_two_owners_has_its_handoff_and_the_faulty_function(tmp_path):
     tests = seeds("sharded", bug="serves-on", servers=1, faults="none", operations=40)
     trace = trace_of(traced_run(first(tests, lambda result: "linearizable" in result.found_by).test, tmp_path))

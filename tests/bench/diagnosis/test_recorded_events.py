@@ -66,7 +66,7 @@ def test_each_planted_bug_of_the_three_stores(name, bug, actual, tmp_path):
     "name",
     [
         "count from zero",
-        *(pytest.param(name, marks=pytest.mark.throttle) for name in ("old token", "service answers_early")),
+        *(pytest.param(name, marks=pytest.mark.slow) for name in ("old token", "service answers_early")),
     ],
 )
 def test_each_window_starts_from_a_snapshot(name, actual, tmp_path, monkeypatch):
@@ -93,7 +93,7 @@ def failures():
     return [(result.test, result.plan) for result in map(run, tests) if result.found_by]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("batch", range(BATCHES))
 def test_many_failures_of_bundled_systems(failures, batch, tmp_path):

@@ -14,7 +14,7 @@ from splitbrain.reports.terminal.event_table import table_lines
 from splitbrain.systems.primary_backup.client import Client
 from splitbrain.systems.primary_backup.server import Refuse, Server
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 BUGS = [(name, bug) for name in ("primary_backup", "paxos", "sharded") for bug in system(name).bugs]
 NO_FAULTS = Test("primary_backup", servers=2, clients=1, operations=10, faults="none", seed=1)

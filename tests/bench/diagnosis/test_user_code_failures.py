@@ -75,13 +75,13 @@ def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path
     assert result.record.story.states[0].startswith("s1: ")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_servers_at_localhost_are_told_why_they_find_nobody() -> None:
     with pytest.raises(ContractError, match=r"not ready .* at 127.0.0.1:\d+, but each server has its own machine"):
         run(Test(unmapped, seed=1))
 
 
-@pytest.mark.parametrize("world", ["simulated", pytest.param("local", marks=pytest.mark.throttle)])
+@pytest.mark.parametrize("world", ["simulated", pytest.param("local", marks=pytest.mark.slow)])
 def test_ports_of_localhost_lead_to_their_servers(world: str) -> None:
     requests = [Request("read", "x", thread=thread, at="10ms") for thread in range(3)]
     result = run(Test(mapped, seed=1, world=world, clients=3, requests=requests, faults="none", time="200ms"))

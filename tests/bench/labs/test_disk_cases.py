@@ -23,7 +23,7 @@ def _without_importer_afterwards(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lab", "name", "right", "wrong"),
     [
@@ -42,7 +42,7 @@ def test_a_changed_reference_fails_the_case(tmp_path: Path, lab: str, name: str,
     assert score_case(exam, number, folder).points == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not SOLVED.is_dir(), reason="needs the solutions in shared/labs")
 @pytest.mark.parametrize("name", ["killed_while_compacting", "killed_while_catching_up"])
 def test_a_raft_that_takes_leftover_entries_for_new_ones_fails(tmp_path: Path, name: str) -> None:

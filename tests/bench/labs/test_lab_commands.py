@@ -65,7 +65,7 @@ def marked(folder: Path, number: int = 1) -> CaseResult:
     return score_case_with_report(Exam(handouts.lab_of(folder), [1]), number, folder, Path("runs"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_node_reaches_no_file_no_listener_and_no_reference(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LAB_TEST_VARIABLE", "1")
     Path("secret.py").write_text("SEEDS = [1]")
@@ -97,7 +97,7 @@ import splitbrain.systems.ping_pong""")
     assert not Path("written").exists()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_nodes_share_no_memory_and_a_kill_takes_all_of_it() -> None:
     assert marked(pinging("SEEN.add((ctx.id, ctx.epoch))\nassert len(SEEN) == 1"), 5).reason == ""
 
@@ -108,7 +108,7 @@ def test_a_link_in_a_solution_is_not_followed() -> None:
     assert "not a regular file" in marked(Path("mine")).reason
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "words"),
     [
@@ -132,7 +132,7 @@ def test_a_broken_solution_loses_the_case_with_a_reason(code: str, words: str) -
     assert failed.points == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_costs_one_case_and_its_command_shows_it_again(capsys: pytest.CaptureFixture[str]) -> None:
     pinging("print('hello', src)\nassert src != 'c7'")
     assert main.run(["lab", "check", "mine", "--case", "2", "--case", "no_network", "--seed", "8"]) == 1
@@ -144,7 +144,7 @@ def test_a_failure_costs_one_case_and_its_command_shows_it_again(capsys: pytest.
     assert reason in capsys.readouterr().out
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("lab", LABS)
 def test_the_skeleton_starts_and_the_reference_passes_in_the_sandbox(lab: str) -> None:
     assert main.run(["lab", "start", lab, "skeleton"]) == 0
@@ -156,7 +156,7 @@ def test_the_skeleton_starts_and_the_reference_passes_in_the_sandbox(lab: str) -
             assert marked(folder, number).reason == ""
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_grades() -> None:
     pinging("pass", "all/ada")
     pinging("assert msg.number >= 0", "all/=bob")
@@ -179,7 +179,7 @@ def negative(run):
     assert main.run(["lab", "grade", "all", "--secret", "all/ada/secret.py"]) == 254
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
 def test_a_solution_in_utf_16_is_told_to_use_utf_8(encoding: str) -> None:
     solution = pinging("pass") / "solution.py"
@@ -210,7 +210,7 @@ def test_a_class_is_not_taken_for_one_student(
     assert not Path("grades").exists()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_warning_names_each_file_that_is_not_graded(capsys: pytest.CaptureFixture[str]) -> None:
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [1]')
     for file in ("ada/solution.py", "ada/old/solution.py", "ada/bob.py", "eve/solution.py"):
@@ -223,7 +223,7 @@ def test_a_warning_names_each_file_that_is_not_graded(capsys: pytest.CaptureFixt
     ]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
     pinging("pass", os.fsdecode(b"all/m\xfcller"))
     for name in ("_late", ".hidden", "\x1b[31mred", os.fsdecode(b"j\xf6rg")):
@@ -247,7 +247,7 @@ def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
     assert (again.returncode, "SyntaxError" in again.stdout) == (1, True)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_one_submission_gets_feedback_without_the_seed() -> None:
     pinging("assert src != 'c7', '<c7> & \\x1b'")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
@@ -263,7 +263,7 @@ def test_one_submission_gets_feedback_without_the_seed() -> None:
     assert "Ten clients ping at the same time" in "".join(failed.itertext())
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_grading_that_is_interrupted_leaves_the_earlier_grades() -> None:
     Path("all/ada").mkdir(parents=True)
     pinging("pass", "all/bob")
@@ -282,7 +282,7 @@ def pressed(run):
     assert [row[0] for row in csv.reader(Path("grades/unfinished.csv").read_text().splitlines())][1:] == ["ada"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_verdicts_come_before_any_page(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     pinging("1 / 0")
     monkeypatch.setattr(grading, "with_report", lambda _, mark, *__: sys.stdout.write("explaining\n") and mark)
@@ -312,7 +312,7 @@ def test_a_failure_with_the_first_seed_is_shown_before_other_seeds_run(
     ]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_workers_that_share_the_seeds_report_the_first_that_fails(capsys: pytest.CaptureFixture[str]) -> None:
     pinging("assert msg.number % 16")
     outputs = []
@@ -326,10 +326,10 @@ def test_workers_that_share_the_seeds_report_the_first_that_fails(capsys: pytest
     ("lab", "name"),
     [
         ("raft", "term_and_vote_survive"),
-        pytest.param("raft", "killed_while_catching_up", marks=pytest.mark.throttle),
-        pytest.param("paxos", "peers_are_killed_between_writes", marks=pytest.mark.throttle),
-        pytest.param("primary_backup", "quick_restarts", marks=pytest.mark.throttle),
-        pytest.param("sharded", "restarts_before_replies", marks=pytest.mark.throttle),
+        pytest.param("raft", "killed_while_catching_up", marks=pytest.mark.slow),
+        pytest.param("paxos", "peers_are_killed_between_writes", marks=pytest.mark.slow),
+        pytest.param("primary_backup", "quick_restarts", marks=pytest.mark.slow),
+        pytest.param("sharded", "restarts_before_replies", marks=pytest.mark.slow),
     ],
 )
 def test_a_trusted_solution_has_the_same_run_as_in_the_sandbox(lab: str, name: str) -> None:
@@ -366,7 +366,7 @@ class Server(Server):
     assert grading.score_case(Exam(bundled("ping_pong"), [1], trusted=trusted), 1, folder).reason == ""
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.CaptureFixture[str]) -> None:
     page = (Path(__file__).parents[3] / "systems/TEACHING.md").read_text().partition("## Write nodes")[0]
     Path("tickets").mkdir()
@@ -388,7 +388,7 @@ def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.
     assert main.run(["replay", "latest"]) == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_no_process_outlives_a_grading_that_is_killed() -> None:
     pinging("while True: pass", "all/ada")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
@@ -426,7 +426,7 @@ def test_a_server_that_never_syncs_gets_no_points_for_kills_during_syncs() -> No
     assert failure_reason(run(case.test("lab_references:exactly_once", 1, "answers-unlogged")))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_page_of_an_unanswered_operation_shows_the_lost_message() -> None:
     folder = write_solution("ping_pong", Path("mine"), "Client.on_timer_retry = lambda *_: None")
     failed = next(each for number in range(1, 7) if (each := marked(folder, number)).reason)

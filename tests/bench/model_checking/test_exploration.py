@@ -31,7 +31,7 @@ def breadth(given: Problem, bounds: Bounds, **more: Any) -> ExplorationResult:
     return explore(given, Strategy(bounds, walks=0, seconds=600, **more))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not NATIVE, reason="native code was not built")
 @pytest.mark.parametrize(
     ("system", "bug", "servers", "bounds"),
@@ -66,7 +66,7 @@ def reachable(given: Problem, *counters: int, lasting: bool = False, reduced: bo
     return seen, search(space, (*counters, *space.initial_row()[len(counters) :]), lambda *_: True).states
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None:
     given = Problem(Test(system="exactly_once", bug="small-table", seed=0, clients=1, keys=1), kinds=["append", "get"])
 
@@ -88,7 +88,7 @@ def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None
     assert set(enumerated([])) == reachable(given, 2, 1)[0]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_reduction_leaves_out_orders_but_no_states_of_nodes() -> None:
     given = problem("primary_backup", servers=2)
     (full, more), (reduced, fewer) = (reachable(given, 1, 1, lasting=True, reduced=each) for each in (False, True))
@@ -118,7 +118,7 @@ def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, v
     assert widened.searches == plain.searches
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_configurations_agree_with_the_checker() -> None:
     random, model, verdicts = Random(1), cas_register(), []
     for _ in range(150):
@@ -191,7 +191,7 @@ def test_walks_find_nothing_in_correct_systems(system: str) -> None:
     assert explored.succeeded > 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("system", "bug"), [("raft", "lazy-log"), ("primary_backup", "no-dedup")])
 def test_a_walk_fails_as_a_run_and_passes_without_the_bug(system: str, bug: str) -> None:
     failed = explore(problem(system, bug, 3, 3), Strategy(breadth=False, walks=500)).failed

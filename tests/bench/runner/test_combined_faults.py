@@ -103,7 +103,7 @@ def test_a_given_time_gets_one_plain_outage():
         assert (sum(each.outage for each in plan), sum(each.in_outage for each in plan)) == (1, 0)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_database_gets_as_many_outages_as_from_the_second_planner():
     for seed in range(20):
         old, new = (plan_of(Test("etcd", seed=seed, planner=planner)).faults for planner in (2, 3))

@@ -41,19 +41,19 @@ def seconds(result):
     return (effect.stopped - effect.started) / SECOND
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_default_faults_find_a_slow_takeover_without_roles():
     assert failing("standby_service:unseen").found_by == ("linearizable",)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_system_that_never_takes_over_passes_its_outages():
     tests = [made("correct", seed) for seed in range(20)]
     tests = [test for test in tests if any(fault.outage for fault in plan_of(test).faults)]
     assert {run(test).record.grade for test in tests} == {"valid"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_outage_ends_some_time_after_another_server_leads():
     result = run(made("seen", schedule=outage()))
     assert 30 <= seconds(result) <= 33
@@ -99,7 +99,7 @@ def test_in_real_time_clients_go_on_while_the_fault_waits_for_its_first_symptom(
     assert len(times) <= test.operations / 2
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_clients_wait_longer_under_a_fault_with_a_timeout():
     result = run(made("correct", schedule=outage("pause", on="s3", lasts=5 * SECOND, linger=0, timeout=9 * SECOND)))
     during = [each for each in result.history.operations if each.invoked > result.record.effects[0].started]
@@ -107,7 +107,7 @@ def test_clients_wait_longer_under_a_fault_with_a_timeout():
     assert max(each.completed - each.invoked for each in during) > 4 * SECOND
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_given_time_is_kept_and_said_to_be_too_short():
     test = made("seen", schedule=outage(), time=20 * SECOND)
     record = run(test).record
@@ -120,21 +120,21 @@ def test_the_command_of_a_test_has_a_time_only_if_it_was_given():
     assert "--time" not in command(made("seen"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_stated_failover_time_lifts_the_bound():
     record = run(made("too_slow", schedule=outage())).record
     assert any("no new leader appeared within 80 s" in warning for warning in record.warnings)
     assert failing("standby_service:stated", faults="partition").found_by == ("linearizable",)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_with_an_outage_replays(tmp_path):
     result = run(made("quick", schedule=outage(), operations=40), tmp_path / "run", trials=False)
     output = CliRunner().invoke(replay.command, [str(result.directory), "--runs-dir", str(tmp_path)]).output
     assert "the event logs are equal" in output
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_outage_shrinks_to_a_plain_fault():
     result = run(stored("slow takeover"))
     small = shrink(result).result.test
@@ -144,7 +144,7 @@ def test_an_outage_shrinks_to_a_plain_fault():
     assert len(small.requests) <= 4
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_pattern_leaders_needs_a_service_that_tells_who_leads():
     assert failing("standby_service:seen", faults="leaders").found_by == ("linearizable",)
     with pytest.raises(UsageError, match="which server leads: pass `leads=`"):
@@ -158,14 +158,14 @@ def test_mistakes_in_leads_are_named():
         service("x", standby_service.never, standby_service.Session, leads=standby_service.never)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="Linux")
 def test_processes_of_a_service_tell_who_leads():
     result = run(made("quick", world="local", faults="leaders", rate=20, operations=200))
     assert result.record.tested.failovers >= 1  # In real time it is chance whether clients meet both leaders.
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_faults_of_a_class_aim_at_packets_that_a_service_sends():
     effects = [each for seed in range(3) for each in run(made("correct", seed, faults="kinds")).record.effects]
     assert not any(name in effect.detail for effect in effects for name in ("WindowUpdate", "Datagram", "*"))

@@ -62,14 +62,14 @@ def assert_repeat_and_take_a_further_fault(tests, directory):
     assert [read_record(Path(job.directory)).event_log for job in jobs] == logs
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["raft", "slow_raft:system", SERVICE], ids=["nodes", "slow nodes", "service"])
 @with_seeds
 def test_a_plan_repeats_its_run_and_takes_a_further_fault(system, seeds, tmp_path):
     assert_repeat_and_take_a_further_fault((Test(system, seed=seed, operations=50) for seed in seeds), tmp_path)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_tracer
 @with_seeds
 def test_so_does_the_plan_of_a_maelstrom_program(seeds, tmp_path):
@@ -83,7 +83,7 @@ def test_so_does_the_plan_of_a_maelstrom_program(seeds, tmp_path):
     assert_repeat_and_take_a_further_fault((Test("maelstrom", seed=seed, **options) for seed in seeds), tmp_path)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_tracer
 @with_seeds
 def test_so_does_the_plan_of_etcd(installed, seeds, tmp_path):

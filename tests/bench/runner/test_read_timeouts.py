@@ -46,7 +46,7 @@ def test_the_reads_of_bundled_workloads_are_known(name, f):
     assert catalogue.workload(name).changes_nothing(op(f))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_counter_that_loses_answers_is_correct_although_its_operation_is_named_get():
     options = {"seed": 1, "faults": "none", "network": "loopback", "operations": 40, "clients": 1}
     result = run("adapters:of_Tickets", workload="adapters:tickets", **options)
@@ -54,7 +54,7 @@ def test_a_counter_that_loses_answers_is_correct_although_its_operation_is_named
     assert {each.outcome for each in result.history.operations} == {"ok", "info"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_simulated_service_asks_the_workload_too():
     def outcomes(workload):
         history = run("erasing_services:silent", workload=workload, seed=1, faults="none", operations=10).history

@@ -67,7 +67,7 @@ def test_scenarios_make_sense_and_have_only_families_that_the_system_tolerates(t
         {"system": SLOW, "faults": "partition,kill"},
         {"system": SLOW, "time": "20s"},
         {"system": SLOW, "world": "local"},
-        pytest.param({"system": "etcd", "world": "simulated"}, marks=pytest.mark.throttle),
+        pytest.param({"system": "etcd", "world": "simulated"}, marks=pytest.mark.slow),
     ],
 )
 def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(options):
@@ -78,7 +78,7 @@ def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(optio
         )
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
     system = str(BENCHMARKS / "correct_services" / "viewstamped.py")
     tests = (Test(system, seed=seed) for seed in seeds_with_scenarios(system, 40))
@@ -143,7 +143,7 @@ def planted(tmp_path, monkeypatch):
     del sys.modules["planted_bugs"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("bug", ["longest-log-wins", "grants-by-time-of-day"])
 def test_scenarios_find_bugs_that_need_two_faults(bug):
     test = stored(f"scenarios {bug}")
@@ -151,7 +151,7 @@ def test_scenarios_find_bugs_that_need_two_faults(bug):
     assert run(test).found_by == ("linearizable",)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_no_further_outage_repairs_a_system_that_is_stuck():
     test = stored("scenarios silent-peers-never-asked")
     result = run(test)
@@ -162,7 +162,7 @@ def test_no_further_outage_repairs_a_system_that_is_stuck():
     assert len(result.history.operations) < 1000
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(planted):
     """s2 forgets its promise to s3, and accepts a write of s1 under a lower ballot. The retry of s3 replaces it."""
     faults = [
@@ -176,14 +176,14 @@ def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(pla
     assert run(str(BENCHMARKS / "correct_services" / "caspaxos.py"), **options).grade == "valid"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler():
     test = stored("scenarios snapshot-misses-last-record")
     fixed = next(pinned_tests(run(test)))
     assert run(fixed).found_by == ("linearizable",)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_test_with_fixed_requests_gets_new_clients_where_the_run_got_them_at_a_failover():
     test = stored("scenarios restart-forgets-lease")
     result = run(test)

@@ -36,7 +36,7 @@ def test_ctrl_c_keeps_the_faults_that_began(after: int, tmp_path: Path) -> None:
     assert sorted(kept(tmp_path)) == sorted(effect.unit for effect in record.effects) == sorted(begun)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_that_stops_at_a_violation_keeps_no_later_faults(tmp_path: Path) -> None:
     test = Test(system="primary_backup", bug="no-backup-ack", stop_on_violation=True, **LONG)
     record = run(test, tmp_path, trials=False).record

@@ -46,7 +46,7 @@ def ran(tmp_path: Path) -> RunResult:
     return run(test, tmp_path / "run")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
     result = ran(tmp_path)
     assert (result.record.grade, result.exit_code) == ("crashed", 1)
@@ -55,7 +55,7 @@ def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
     assert "out of luck" in result.record.sentence
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_where_a_fault_excuses_it_that_is_a_note_and_it_is_started_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

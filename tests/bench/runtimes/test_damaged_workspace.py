@@ -51,7 +51,7 @@ def once(action):
     return progress
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_directories_of_a_service_are_removed(root: Path) -> None:
     test = Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=30)
     with pytest.raises(BenchError, match=r"not checked, because its temporary directory .* was removed"):
@@ -65,7 +65,7 @@ def test_the_directories_of_a_service_cannot_be_made(root: Path) -> None:
         run(Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=5))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_workspace_of_processes_is_removed(root: Path) -> None:
     kill = Fault(unit=0, family="kill", at=SECOND // 2, lasts=SECOND // 4, on="s1")
     test = Test(system="exactly_once", world="local", seed=1, schedule=[kill], time=2 * SECOND, rate=50)
@@ -73,7 +73,7 @@ def test_the_workspace_of_processes_is_removed(root: Path) -> None:
         run(test, root.parent / "run", progress=once(lambda: shutil.rmtree(root)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_disk_of_a_process_cannot_grow(root: Path) -> None:
     def limit() -> None:
         [record] = root.glob(f"*/{PROCESS_LIST_FILE}")

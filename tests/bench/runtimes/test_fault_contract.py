@@ -239,7 +239,7 @@ def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys
             assert family.rpartition(".")[2] in line
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -> None:
     if case.kind == "databases" and (reason := network.missing(case.network) or library.missing()):
         pytest.skip(reason)

@@ -27,7 +27,7 @@ def frame(port: int, sequence: int, data: bytes) -> bytes:
     return bytes(14) + ip + struct.pack("!HHI4xBB6x", port, 80, sequence, 0x50, 0x18) + data
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["namespaces", "proxies"])
 def test_held_data_arrives_whole_and_the_other_direction_goes_on(name: str) -> None:
     if reason := missing(name):

@@ -38,7 +38,7 @@ def until_heal(family: Any, on: str) -> dict[str, Any]:
 
 @pytest.mark.parametrize("family", ["kill", "crash"])
 @pytest.mark.parametrize(
-    "world", ["simulated", *(pytest.param(name, marks=[linux, pytest.mark.throttle]) for name in [*ONE_SERVER][1:])]
+    "world", ["simulated", *(pytest.param(name, marks=[linux, pytest.mark.slow]) for name in [*ONE_SERVER][1:])]
 )
 def test_a_killed_server_answers_after_heal_and_a_crashed_one_does_not(world: str, family: str) -> None:
     result = run(Test(**ONE_SERVER[world], **SHORT, **until_heal(family, "one"), servers=1, beyond_tolerance=True))
@@ -70,7 +70,7 @@ spare = external(
 
 
 @linux
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_clients_of_a_crashed_server_of_a_database_are_served_by_the_others() -> None:
     test = Test(system=f"{__name__}:spare", workload="register", world="local", **SHORT, **until_heal("crash", "n1"))
     record = run(test).record

@@ -54,7 +54,7 @@ def driver(shared: Driver) -> Iterator[Driver]:
     shared.world.perform(Discard(0))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_operations_are_answered_and_timers_fire(driver: Driver) -> None:
     assert driver.notes("s1")[0] >= 0
     assert driver.told("pass", "s1", "s2") == "passed by s1"
@@ -63,7 +63,7 @@ def test_operations_are_answered_and_timers_fire(driver: Driver) -> None:
     assert driver.world.now - before >= 30 * MILLISECOND
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_killed_server_keeps_what_it_synced_and_starts_again_in_its_next_epoch(driver: Driver) -> None:
     driver.told("note-synced", "s1", "a")
     epoch, notes = driver.notes("s1")
@@ -76,7 +76,7 @@ def test_a_killed_server_keeps_what_it_synced_and_starts_again_in_its_next_epoch
     assert driver.count(unit) == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_disk_faults_take_what_was_not_synced_or_all(driver: Driver) -> None:
     driver.told("note-synced", "s1", "synced")
     driver.told("note", "s1", "+")
@@ -127,7 +127,7 @@ def test_faults_of_messages_have_effects_that_are_counted(driver: Driver, family
     assert driver.count(unit) == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("moment", MOMENTS)
 def test_a_trigger_strikes_the_server_at_which_its_moment_comes(driver: Driver, moment: TriggerEvent) -> None:
     epochs = driver.notes("s1")[0], driver.notes("s2")[0]

@@ -55,7 +55,7 @@ def test_only_a_reaction_to_a_peer_is_a_trigger(ending, sends, triggers):
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path, real_data):
     servers = real_data.parent / "servers"
     if not (servers / "quorum.c").exists():
@@ -86,7 +86,7 @@ def test_a_walk_without_sense_is_refused(make, message):
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("servers", [3, pytest.param(5, marks=pytest.mark.long)])
 def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run(servers):
     result = run(with_churn_plan(walk("none", servers=servers, keys=16), 8))
@@ -102,7 +102,7 @@ def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     test, results = walk("forgets", *[WHOLE] * 3, replace(WHOLE, restarts="survivor"), keys=16), []
@@ -120,7 +120,7 @@ def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, 
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("flaw", "name", "size"),
     [("three-servers", "servers", 5), pytest.param("five-keys", "keys", 16, marks=pytest.mark.long)],

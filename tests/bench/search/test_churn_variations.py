@@ -87,7 +87,7 @@ def test_variations_depend_on_the_planner(planner, expected):
     assert used & VARIATIONS == expected
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "scene"),
     [
@@ -118,7 +118,7 @@ def test_other_searches_keep_their_workload(system, fields, tmp_path):
     assert {each.test.workload for each in planned_jobs(Job(test=Test(system, **fields)), tmp_path)} == {"register"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "uses_kv"), [(["paxos"], True), (["paxos", "--workload", "register"], False), (["named.toml"], False)]
 )
@@ -140,7 +140,7 @@ def test_only_a_configured_workload_needs_its_own_conclusive_run(configurations,
     assert bool(inconclusive_reason_of(tally)) == objects
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_anomaly_has_one_group_and_one_known_pattern_in_both_workloads():
     def stale_read(workload):
         tests = (

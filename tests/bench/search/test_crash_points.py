@@ -24,7 +24,7 @@ from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import SECOND
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 STORE = "compacting_store:system"
 

@@ -16,7 +16,7 @@ NODE = shlex.join(
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_response_ends_a_step_before_its_deadline():
     plan = Plan([], Outline("30s"), walk=[Scene(writes=1, ends_at="response")] * 2)
     test = Test("maelstrom", binaries={"node": NODE}, workload="lin_kv", world="simulated", servers=3, plan=plan)

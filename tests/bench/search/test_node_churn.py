@@ -46,7 +46,7 @@ def test_a_scene_ends_by_what_a_handler_sends(ending, counted):
         assert count.record_delivery("s2", "s1", 1, receivers) == expected
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_search_starts_with_plain_seeds_and_then_mixes_in_walks_of_several_sizes():
     test = Test("paxos", seed=1)
     tests = planned(test, 50)
@@ -69,13 +69,13 @@ def test_a_walk_uses_only_the_requested_faults():
     assert not any(each.loses_quorum or each.interrupts_writes or each.message_faults for each in scenes)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_walks_reach_every_group_of_a_sharded_store():
     groups = {with_churn_plan(Test("sharded", seed=seed), 1).plan.walk[0].group for seed in range(40)}
     assert len(groups) == 4
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_shards_move_while_leaders_are_isolated():
     result = run(walk("sharded", *[replace(COMMIT, group="g1")] * 12))
     first_fault = min(each.started for each in result.record.effects)
@@ -94,13 +94,13 @@ def test_rules_and_races_are_recorded_faults_with_an_effect(fields, family):
     assert {each.family for each in result.record.effects if each.count} == {"partition", family}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["primary_backup", "paxos", "raft", "sharded"])
 def test_a_correct_store_passes(system):
     assert run(with_churn_plan(Test(system, seed=1, keys=32, clients=10), 30)).grade == "valid"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     scenes, results = [replace(COMMIT, hides=True)] * 8, []
@@ -116,7 +116,7 @@ def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monke
     assert len(shrink(results[0]).result.history) <= 6
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_replay_makes_no_claim_about_faults_that_a_rerun_cannot_remove(tmp_path, capsys):
     test = walk("paxos", *[replace(COMMIT, hides=True)] * 8, bug="ignores-votes", goal="linearizable")
     recorded = run(test, tmp_path / "walk", trials=False)

@@ -93,7 +93,7 @@ def test_the_plans_do_not_depend_on_the_number_of_workers(tmp_path):
         assert (tmp_path / str(count) / "sites.json").read_text() == (tmp_path / "alone" / "sites.json").read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_idle_workers_start_independent_runs_and_a_resumed_campaign_fills_the_gaps(tmp_path):
     whole = search(tmp_path, workers := Workers(8), 60, campaign=tmp_path / "night")
     assert [job.number for job in workers.begun[:5]] == [0, 1, 2, 40, 56]
@@ -170,7 +170,7 @@ def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_pa
     assert sizes(avoided=("servers",)) == [(3, 6, 16)] * 2
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_later_walks_have_triggers_and_a_longer_timeout_unless_that_is_fixed(tmp_path):
     def walks(job):
         tests = of_kind(search(tmp_path, seeds=20, job=job), "walk")[2:4]

@@ -48,7 +48,7 @@ def point(name):
     return SuspensionPoint(symbol=name, step="before lock", in_source=str, function=str)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)  # Inlining would change the name of the stall point.
 def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_unlock",))
@@ -60,7 +60,7 @@ def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
     assert any(re.match(window, each.place.words) for each in result.record.effects)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_search_finds_the_race_and_names_its_window(store):
     """A stall with the lock held shows the race too: the threads that wait for the lock then take it in the window."""
     printed = module("splitbrain", "run", STORE, "--until-failure", "--seed=1", "--seeds=12", "-j1", "--no-shrink")
@@ -71,7 +71,7 @@ def test_a_search_finds_the_race_and_names_its_window(store):
     assert "stall: in " in Path("runs/sites.json").read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
     result = run(STORE, "kept", faults="stall", options={"code": "crashing"}, seed=1)
@@ -87,7 +87,7 @@ def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
     assert "--emit-test" not in printed
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
@@ -100,7 +100,7 @@ def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
     assert told[-1].record.place.count("a thread of n1 was suspended") == 2
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
@@ -118,7 +118,7 @@ def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch
     assert any("in `swap` (store.c:16)" in each for each in record.warnings)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)
 def test_the_blame_goes_from_the_holder_of_the_lock_to_the_window(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_lock",))
@@ -127,7 +127,7 @@ def test_the_blame_goes_from_the_holder_of_the_lock_to_the_window(store):
     assert re.search(r"store.c:16\), after|store.c:17\), before", told[-1].record.place)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
     drawn = run(STORE, faults="stall", options={"code": "mended"}, operations=150, seed=1)
     assert drawn.grade == "valid"
@@ -138,7 +138,7 @@ def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
     assert run(replace(drawn.test, plan=plan)).record.event_log == drawn.record.event_log
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_threads_stand_at_no_more_servers_than_may_be_paused(store):
     effects = run(STORE, faults="stall,pause", servers=3, operations=300, seed=1).record.effects
     assert len({each.targets for each in effects if each.family == "stall"}) > 1

@@ -50,7 +50,7 @@ def stale() -> RunResult:
     return run(stored("stale read"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_any_number_of_processes_finds_the_same_small_test(stale: RunResult, monkeypatch: pytest.MonkeyPatch) -> None:
     alone = shrink(stale)
     assert alone.result is not None

@@ -47,7 +47,7 @@ def after(tmp_path_factory):
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("change", HARMLESS)
 def test_both_tests_fail_after_a_harmless_change(change, after):
@@ -55,7 +55,7 @@ def test_both_tests_fail_after_a_harmless_change(change, after):
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 def test_both_tests_pass_after_the_fix_and_say_that_their_site_is_gone(after):
     printed = after(FIX)

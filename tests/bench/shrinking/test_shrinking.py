@@ -122,7 +122,7 @@ def test_a_wait_ends_before_the_test_does() -> None:
     assert simplest(shorter_waits, test, lambda test: True) == test
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_small() -> None:
     loss = Fault(unit=98, family="messages.loss", rate=0.01, at=0, lasts="1s", until=Trigger(moment="stop", follows=99))
     test = stored("sequential")
@@ -139,7 +139,7 @@ def test_values_become_small_and_stay_in_order() -> None:
     assert [request.input for request in found.requests] == [(None, 2), (2, 1), -3]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BUGS)
 def test_little_is_left_of_a_failing_run_and_it_is_the_bugs(name: str, smallest: dict[str, RunResult]) -> None:
     result = smallest[name]
@@ -198,7 +198,7 @@ def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "def test_crash() -> None:" in text
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_from_the_command_line(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -214,7 +214,7 @@ def test_from_the_command_line(
     assert "test_mine.py already exists" in capsys.readouterr().err
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_of_a_run_in_real_time_the_history_is_made_small(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

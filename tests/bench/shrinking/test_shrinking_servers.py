@@ -15,7 +15,7 @@ from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.model.failure import cause
 from splitbrain.support.units import MILLISECOND, SECOND
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
 FAULTS = (

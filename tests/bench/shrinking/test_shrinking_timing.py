@@ -83,7 +83,7 @@ def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> Non
         assert needed <= {(each.thread, each.f, each.input) for each in test.requests}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_costly_walk_loses_scenes_even_if_that_needs_another_seed() -> None:
     needed = Scene(writes=1, packets=2)
     plan = Plan([], Outline("30s"), walk=[*[Scene(writes=3)] * 6, needed])
@@ -107,7 +107,7 @@ def test_a_pause_delays_later_events_and_extends_active_faults() -> None:
     assert with_pause(timeline("2s", "2s", "4s", "6s"), 2 * SECOND, SECOND) == timeline("3s", "3s", "5s", "7s")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_quorum_race_under_random_loss_shrinks_to_a_few_operations() -> None:
     """A read without write-back fails only with two lost messages and two particular read quorums."""
     loss = Fault(family="messages.loss", at=0, lasts="20s", rate=0.15)
@@ -141,7 +141,7 @@ def test_a_fault_follows_its_client_when_clients_are_renumbered() -> None:
     assert next(fewer_clients(test)).schedule[0].on == "c0 > s1,s2"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_bisection_finds_the_step_that_did_the_damage() -> None:
     scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
     trials = trials_of(
@@ -161,7 +161,7 @@ def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
     assert sum(0 <= lead < SECOND // 25 for lead in leads) > 20
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_windows_cover_every_scene_before_the_failure() -> None:
     scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
     walk = run(Test("raft", plan=Plan([], Outline("30s"), walk=scenes), seed=1))

@@ -23,7 +23,7 @@ def contents(place: Path) -> dict[str, bytes]:
     return {str(path.relative_to(place)): path.read_bytes() for path in place.rglob("*") if path.is_file()}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_in_real_time_gets_a_directory_of_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     command = ["run", "ping_pong", "--world", "local", "--seed", "1", "--faults", "none", "--operations", "5"]
@@ -49,7 +49,7 @@ def test_benches_at_once_never_share_a_directory(tmp_path: Path) -> None:
         assert read_recorded(each.path) == RECORDED
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_simulated_run_is_replaced_by_its_equal_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     first = run(PING, tmp_path / "id").directory
     assert first == tmp_path / "id"

@@ -24,7 +24,7 @@ def run(pytester: pytest.Pytester, *options: str) -> pytest.RunResult:
     return pytester.runpytest_subprocess("-p", "no:cacheprovider", "-rA", *options)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
 def test_each_seed_is_a_test(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
     pytester.makepyfile(SUITE)
@@ -40,7 +40,7 @@ def test_seeds_are_counted() -> None:
         seeds(test_seeds_are_counted)  # type: ignore[arg-type]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_seeds_are_named(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(SUITE.replace("seeds(4)", "seeds([2, 17])"))
     result = run(pytester)
@@ -48,7 +48,7 @@ def test_seeds_are_named(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines_random(["FAILED *::test_store[[]2[]]*", "PASSED *::test_store[[]17[]]*"])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_one_seed_can_be_chosen(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(SUITE)
     result = run(pytester, "--splitbrain-seed", "77")
@@ -56,7 +56,7 @@ def test_one_seed_can_be_chosen(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines_random(["PASSED *::test_store[[]77[]]*"])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
 def test_each_test_gets_a_seed_even_without_time(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
     pytester.makepyfile(TWO_TESTS)
@@ -69,7 +69,7 @@ def test_each_test_gets_a_seed_even_without_time(pytester: pytest.Pytester, work
     )
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_tests_share_the_time(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(TWO_TESTS)
     pytester.makeconftest(ONE_SECOND_EACH)
@@ -114,7 +114,7 @@ class TestPlain:
 """
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_methods_of_unittest_try_each_seed(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_methods=UNITTEST)
     result = run(pytester)
@@ -127,14 +127,14 @@ def test_methods_of_unittest_try_each_seed(pytester: pytest.Pytester) -> None:
     alone.stderr.fnmatch_lines_random(["FAIL: test_store*(seed=2)", "FAIL: test_awaited*(seed=1)", "Ran 2 tests*"])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_time_that_is_none_is_refused(pytester: pytest.Pytester) -> None:
     result = run(pytester, "--splitbrain-time", "soon")
     assert result.ret == pytest.ExitCode.USAGE_ERROR
     result.stderr.fnmatch_lines(["*'soon' is not a duration: expected a number with ms, s, m or h, as in 10m*"])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -150,7 +150,7 @@ def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> Non
     run(pytester).assert_outcomes(passed=1)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_shows_what_is_wrong_and_not_our_code(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -215,7 +215,7 @@ class TestCase(unittest.TestCase):
 """
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
 def test_a_test_fails_if_all_its_seeds_proved_nothing(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
     pytester.makepyfile(SKIPPING)

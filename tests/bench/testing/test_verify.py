@@ -21,7 +21,7 @@ def test_a_run_that_passes_is_returned() -> None:
     assert result.test.servers == 5  # as on the command line
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -38,7 +38,7 @@ def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
     assert whole.startswith("  splitbrain run primary_backup --bug no-backup-ack")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_of_chosen_requests_shows_how_to_see_it_again_and_no_more(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -51,7 +51,7 @@ def test_a_failure_of_chosen_requests_shows_how_to_see_it_again_and_no_more(
     assert command.startswith("  splitbrain replay runs/verify/")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_with_hypothesis_a_failure_is_quick_and_only_the_last_is_kept(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -67,7 +67,7 @@ def test_with_hypothesis_a_failure_is_quick_and_only_the_last_is_kept(
     assert len([*tmp_path.glob("runs/verify/*/report.html")]) == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_of_real_servers_is_kept_and_a_pass_is_not(tmp_path: Path) -> None:
     local = {"world": "local", "faults": "none", "operations": 20, "time": "1s", "runs_dir": tmp_path}
     assert verify("ping_pong", **local).directory is None

@@ -122,7 +122,7 @@ def plausible(source: random.Random, operations: Sequence[Operation]) -> tuple[O
     return tuple(mended(each) for each in operations)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("count", "histories"), [(3, 1000), (4, 3000), (5, 150)])
 def test_the_verdict_is_that_of_the_definition(count: int, histories: int) -> None:
     source = random.Random(count)
@@ -136,7 +136,7 @@ def test_the_verdict_is_that_of_the_definition(count: int, histories: int) -> No
     assert min(seen.values()) > histories / 50
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_with_deletes_nothing_is_found_where_the_definition_holds() -> None:
     source = random.Random(7)
     found = missed = 0

@@ -103,7 +103,7 @@ def test_too_many_operations_are_not_looked_at(monkeypatch: pytest.MonkeyPatch) 
     assert lines(graded)[-1] == "1 more suspect key was not checked: too many operations"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_grade_says_what_each_checker_says() -> None:
     """Of all keys, though only those in doubt are looked at."""
     seen: Counter[str] = Counter()

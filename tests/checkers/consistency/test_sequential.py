@@ -80,7 +80,7 @@ def without_what_nobody_shows(operations: Sequence[Operation]) -> list[Operation
     return kept
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_all_that_is_said_of_small_histories_is_true() -> None:
     seen: Counter[tuple[bool, bool, bool]] = Counter()
     model = cas_register()
@@ -109,7 +109,7 @@ def test_all_that_is_said_of_small_histories_is_true() -> None:
     assert seen[False, False, True] > 300, seen
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_on_one_key_the_session_guarantees_are_sequential_consistency() -> None:
     seen: Counter[bool] = Counter()
     for choose, shape in shapes("one key", 3_000, keys=1, cas=False, unique=True):

@@ -118,7 +118,7 @@ def test_nothing_traceable_is_unknown() -> None:
     assert sessions(register()).check(one_after_another((1, "write", 1)), Budget()).validity is Validity.UNKNOWN
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_linearizable_histories_keep_all_guarantees() -> None:
     """Crashed, refused and concurrent operations, several registers, values written more than once."""
     reads = 0
@@ -130,7 +130,7 @@ def test_linearizable_histories_keep_all_guarantees() -> None:
     assert reads > 20_000
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_exactly_what_no_order_keeps_is_broken() -> None:
     """Against all orders of the versions."""
     seen: dict[object, int] = {}
@@ -258,7 +258,7 @@ def assert_is_cycle(register: Versions, found: SessionViolation) -> None:
     )
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_long_histories() -> None:
     history = made(random.Random(1), Shape(size=20_000, processes=10, keys=3, crash=0.001))
     assert session_violations(cas_register(), history) == ()

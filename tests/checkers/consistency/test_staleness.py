@@ -65,7 +65,7 @@ def oldest(operations: tuple[Operation, ...]) -> int | None:
     return rest(frozenset(), (None,))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_bounds_hold_and_are_exact_up_to_one_write() -> None:
     seen: Counter[int | None] = Counter()
     loose = 0
@@ -117,7 +117,7 @@ def test_orders_respect_real_time() -> None:
         assert found is None or age(writes, found) <= 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_orders_with_no_read_older_than_one_write_are_found() -> None:
     """Against all orders of the writes that respect real time."""
     seen: Counter[int] = Counter()
@@ -139,7 +139,7 @@ def respects_real_time(writes: Sequence[Write], order: Sequence[int]) -> bool:
     return all(writes[each].end > latest for each, latest in zip(order, latest_calls, strict=True))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_zones_agree_with_the_linearizability_checker() -> None:
     for choose, shape in shapes("atomic", 500, **NO_CAS):
         shape.size, shape.wrong = choose.randint(10, 40), choose.choice([0, 0.03, 0.1])
@@ -173,7 +173,7 @@ def test_values_written_twice_leave_the_upper_bound_open() -> None:
     assert verdict.reason == 'the stalest reads were at least 2 writes old, on key "x"'
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_linearizable_histories_have_no_stale_reads() -> None:
     for choose, shape in shapes("fresh", 3_000, wrong=0):
         shape.size = choose.randint(2, 14)
@@ -183,7 +183,7 @@ def test_linearizable_histories_have_no_stale_reads() -> None:
             assert measured.unexplained == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_long_histories() -> None:
     history = made(random.Random(1), Shape(size=20_000, processes=10, crash=0.001, cas=False, wrong=0.0))
     (measured,) = measure(register(), history)

@@ -30,7 +30,7 @@ def anomalies(verdict: Verdict) -> list[tuple[str, Value]]:
     return [(each["anomaly"], each["value"]) for each in findings]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("model", "checker"),
     [

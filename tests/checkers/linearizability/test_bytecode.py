@@ -21,7 +21,7 @@ from splitbrain.histories.operation import Operation
 pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="native code only")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", KINDS)
 def test_programs_do_what_steps_do(name: str) -> None:
     model = KINDS[name].model
@@ -37,7 +37,7 @@ def test_programs_do_what_steps_do(name: str) -> None:
     assert said > 750
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_parts_of_a_history_show_that_there_is_no_order() -> None:
     """From any state: of what came before, nothing is known."""
     found = 0

@@ -42,7 +42,7 @@ def test_a_valid_history_needs_no_operation_objects(name: str) -> None:
     assert "operations" not in vars(history)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("read", "validity"), [(0, Validity.INVALID), (2**64, Validity.VALID)])
 def test_many_equal_steps_do_not_overflow(read: int, validity: Validity) -> None:
     history = in_turn(*[("add", 2**55, None)] * 512, ("read", None, read))

@@ -165,7 +165,7 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
     assert found > 400
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_more_open_operations_and_more_crashed_ones_than_a_word_has_bits() -> None:
     wide = Shape(size=400, values=0, clients=150, crash=0.5, wrong=0, unique=True, cas=False, ties=False)
     decided = {True: 0, False: 0}

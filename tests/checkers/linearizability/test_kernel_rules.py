@@ -53,7 +53,7 @@ def is_ever_wrong(decide: Callable[[RegisterColumns], bool | None], count: int =
     return False
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_unbroken() -> None:
     for way in (SearchMethod.ALL, SearchMethod.DEPTH, SearchMethod.BREADTH):
         assert not is_ever_wrong(partial(by_search, way=way), 500)
@@ -331,7 +331,7 @@ def started_from_the_initial_value(patch: Patch) -> None:
     patch.setattr(wgl, "segment", segment)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "breaking", [open_operations_must_return, open_operations_left_out, started_from_the_initial_value]
 )

@@ -83,7 +83,7 @@ def with_a_value_that_is_gone(operations: list[Operation]) -> list[Operation]:
     return [*changed[:late], replace(changed[late], output=9), *changed[late + 1 :]]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["register", "cas-register", "kv"])
 def test_what_finds_evidence_in_large_objects_finds_it_in_small_ones(
     name: str, monkeypatch: pytest.MonkeyPatch
@@ -154,7 +154,7 @@ def objects(model: Model, size: int, crash: float = 0.0) -> list[Operation]:
     return Maker(model, random.Random(model.name), shape).history()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "f", "distance", "anomalies", "largest"),
     [

@@ -44,7 +44,7 @@ def judged(history: History) -> Verdict:
     return linearizable(by_name("register")).check(history, Budget(seconds=None))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(local_search, "NEARBY_OPERATIONS", 40)
     looked_at: list[int] = []
@@ -67,7 +67,7 @@ def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> No
     assert min(looked_at) < 100
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_it_is_explained_as_if_all_operations_were_at_hand(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in range(60):
         history = History(tuple(spoilt(seed)))

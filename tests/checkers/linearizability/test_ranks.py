@@ -32,7 +32,7 @@ def hard(choose: random.Random) -> Shape:
     return Shape(size=300, processes=8, crash=0, refuse=0, wrong=choose.choice((0, 0.01)), twice=0.95)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_few_values_and_many_clients_are_no_hindrance() -> None:
     """The search for all models follows every order in which the values may have come."""
     model = queue()

@@ -69,7 +69,7 @@ def test_refused_writes_of_which_nobody_knows_whether_they_took_effect(real_data
     assert list(verdict.details["engines"]) == ["zones"]  # type: ignore[call-overload]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_porcupine_logs(real_data: Path) -> None:
     for file, expected in rows(real_data / "porcupine"):
         text = (real_data / "porcupine" / file).read_text()
@@ -78,7 +78,7 @@ def test_porcupine_logs(real_data: Path) -> None:
         assert verdict.validity is (Validity.VALID if expected == "Ok" else Validity.INVALID), file
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_knossos_histories(real_data: Path) -> None:
     for file, model, *_, expected in rows(real_data / "knossos"):
         if model.startswith("cas-register"):

@@ -91,7 +91,7 @@ def test_columns_are_those_of_the_operations(model: str) -> None:
             assert each.columns == register_columns(judged_by, present)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_is_said_is_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
     judge = linearizable(by_name("cas-register")).check
     for seed in range(400):

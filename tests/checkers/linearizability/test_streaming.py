@@ -111,7 +111,7 @@ def in_own_processes(all_operations: Iterator[list[Operation]]) -> Iterator[list
             yield operations
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("unique", [True, False])
 def test_longer_ones_with_lost_operations(unique: bool) -> None:
     model = by_name("cas-register")
@@ -125,7 +125,7 @@ def test_longer_ones_with_lost_operations(unique: bool) -> None:
     assert min(seen.values()) > 10
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_memory_is_that_of_what_is_open_and_what_was_lost() -> None:
     """Two thousand reads and writes by five processes of which a few crash."""
     model = by_name("register")

@@ -59,7 +59,7 @@ def busy(seed: int, size: int = 300, *, sign: int = 1) -> list[Operation]:
     return [replace(each, index=index) for index, each in enumerate(operations)]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("sign", [1, -1])
 def test_many_clients_are_no_hindrance(sign: int) -> None:
     """The search for all models follows every sum that the open steps allow."""

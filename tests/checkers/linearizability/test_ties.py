@@ -56,7 +56,7 @@ def drawn(random: Random) -> Iterator[Row]:
             time = end
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_every_order_within_a_time_stamp_is_tried_and_each_client_keeps_its_own() -> None:
     random = Random(4)
     seen = {True: 0, False: 0}

@@ -78,7 +78,7 @@ def scale(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> fl
     return 1 if kernel.NATIVE else 0.05
 
 
-@pytest.mark.parametrize("count", [2_000, pytest.param(100_000, marks=[pytest.mark.throttle, pytest.mark.long])])
+@pytest.mark.parametrize("count", [2_000, pytest.param(100_000, marks=[pytest.mark.slow, pytest.mark.long])])
 def test_small_histories_agree_with_brute_force(count: int, scale: float) -> None:
     verdicts = Counter[bool]()
     for seed in range(round(count * scale)):
@@ -96,7 +96,7 @@ def test_longer_histories_agree_with_the_general_search(share: float, scale: flo
         assert_agreement(columns, kernel.search(columns).valid)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not kernel.NATIVE, reason="too slow without native code")
 def test_counting_decides_histories_on_which_the_general_search_stalls() -> None:
     recorded = (History.from_records(stale_replica.history(Random(seed), 12, 0.04)) for seed in range(6))

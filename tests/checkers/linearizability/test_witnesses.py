@@ -42,7 +42,7 @@ def has_witnessed_loss(history: History) -> bool:
     return False
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("model", ["kv", "cas-register"])
 def test_a_name_never_points_to_a_defect_that_the_store_lacks(model: str, share: float) -> None:
     random, names = Random(1), Counter[str]()

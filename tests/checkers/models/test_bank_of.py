@@ -31,7 +31,7 @@ def test_no_part_of_a_linearizable_history_is_evidence(name: str, share: float) 
     assert sound > 2_000 * share
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["bank", "bank:3"])
 def test_what_is_invalid_comes_with_evidence(name: str) -> None:
     model, found = KINDS[name].model, 0

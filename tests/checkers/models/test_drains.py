@@ -44,7 +44,7 @@ def drained(seed: int) -> History:
     return History(tuple(operations))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["queue", "unordered-queue"])
 def test_several_may_drain_a_queue_at_once(name: str) -> None:
     for seed in range(60):
@@ -57,7 +57,7 @@ def test_several_may_drain_a_queue_at_once(name: str) -> None:
         assert check(History(tuple(lost)), by_name(name)).validity == "invalid"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("twice", [False, True])
 @pytest.mark.parametrize(("name", "in_order"), [("queue", True), ("unordered-queue", False)])
 def test_verdicts_are_those_of_who_drains_element_by_element(name: str, in_order: bool, twice: bool) -> None:
@@ -81,7 +81,7 @@ def test_every_engine_keeps_the_turns(name: str, engine: str) -> None:
         assert found[0] == found[1], operations
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_many_may_drain_a_long_queue_at_once() -> None:
     """Each value is enqueued once, so that nothing has to be searched."""
     size, drains = 4_000, 8

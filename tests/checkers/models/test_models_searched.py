@@ -37,7 +37,7 @@ def compared(model: Model, operations: list[Operation]) -> bool:
     return expected
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", LOCKS)
 def test_locks(name: str) -> None:
     model = by_name(name)
@@ -71,7 +71,7 @@ def transfers(count: int) -> Iterator[list[Operation]]:
         yield list(build(rows).operations)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_banks_of_which_nobody_says_what_they_held_at_first() -> None:
     """Some first balances explain the history exactly if the model says so."""
     unknown = by_name("bank")

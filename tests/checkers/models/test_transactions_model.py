@@ -103,7 +103,7 @@ def drawn(model: Model, choose: random.Random) -> list[Operation]:
     return operations
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_hints_change_no_verdict() -> None:
     model = transactions()
     bare = changed(model, is_read=lambda _: False, observes=lambda _operation, _mutator: True)

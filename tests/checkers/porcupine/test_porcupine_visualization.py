@@ -174,7 +174,7 @@ def test_size_is_bounded() -> None:
     assert len(page) < 1_000_000
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_partitions_beyond_the_bound_are_counted() -> None:
     model = Model(init=MODEL.init, step=MODEL.step, partition=lambda operations: [[one] for one in operations])
     history = [Operation(number, 1, 0, None, 1) for number in range(5_500)]
@@ -195,7 +195,7 @@ def test_an_empty_history_has_a_page() -> None:
     assert data_of(page_of([]))["result"] == "Ok"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_same_input_gives_same_bytes(tmp_path: Path) -> None:
     program = """
 import sys

@@ -66,7 +66,7 @@ def simulated(seed: int) -> tuple[list[Step], bool]:
     return sorted(steps, key=lambda step: step[5]), causal
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_agrees_with_the_definition() -> None:
     verdicts = []
     for seed in range(2000):

@@ -34,7 +34,7 @@ def cases(name: str) -> list[Any]:
     return [*map(json.loads, (FOLDER / "corpora" / name).read_text().splitlines())]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_files() -> None:
     compared = 0
     for row in (FOLDER / "corpora.tsv").read_text().splitlines():

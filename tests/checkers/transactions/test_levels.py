@@ -7,14 +7,14 @@ from splitbrain.checkers.transactions.levels import EVERY, weaker
 from splitbrain.checkers.verdict import Validity
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_levels_are_judged_as_every_order_says(kind: str) -> None:
     found = compare(0, 150, kind)
     assert min(found[Validity.VALID], found[Validity.INVALID]) > 100
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_many_more_histories(kind: str) -> None:

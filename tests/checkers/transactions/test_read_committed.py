@@ -91,7 +91,7 @@ def test_without_last_reads_it_is_not_known(outcome: Outcome) -> None:
     assert verdict(txn(0, 0, (w("x", 1),)), asked)[0] is Validity.UNKNOWN
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_commits_at_once_is_always_read_committed() -> None:
     """Transactions that take effect one by one at their commit, over reads of any committed state on the way."""
     for seed in range(1500):

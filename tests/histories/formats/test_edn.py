@@ -160,7 +160,7 @@ def test_text_that_is_cut_off(text: str, message: str) -> None:
 
 @given(VALUES)
 @settings(max_examples=300)
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_is_written_is_read_again(value: Value) -> None:
     found = one(write(value))
     assert found == value
@@ -168,7 +168,7 @@ def test_what_is_written_is_read_again(value: Value) -> None:
     assert "\n" not in write(value)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(st.text(alphabet='{}[]()#_"\\;:,^a1/.-N \n', max_size=40))
 @settings(max_examples=500)
 def test_any_text_is_read_or_refused(text: str) -> None:

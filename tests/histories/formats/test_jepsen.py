@@ -411,7 +411,7 @@ def test_bytes_that_are_no_text() -> None:
         read("h", b'[{"type":"\xff"}]', "elle", {})
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(histories())
 @settings(max_examples=200)
 def test_what_is_written_as_edn_loads_equal(history: History) -> None:

@@ -294,7 +294,7 @@ def same_natively(texts: list[bytes], format: str) -> int:
 
 
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_native_code_reads_the_same_json() -> None:
     random = Random(2)
     texts = [recorded_in_json(random).encode() for _ in range(300)]
@@ -302,7 +302,7 @@ def test_native_code_reads_the_same_json() -> None:
     assert same_natively(texts, "elle") > 60
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 def test_native_code_reads_the_same_edn() -> None:
     random = Random(1)

@@ -23,7 +23,7 @@ def outcomes(kernel, count):
     return [*map(json.loads, done.stdout.splitlines())]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("each", [12, pytest.param(60, marks=pytest.mark.long)])
 def test_native_code_and_python_agree_on_mutants(each):

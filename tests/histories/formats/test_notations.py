@@ -16,7 +16,7 @@ from splitbrain.bench.cli.main import run
 FILES = 250
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 225), (True, 0, 150)])
 def test_verdicts(held_back: bool, wrong: int, right: int) -> None:
     """At most so many verdicts are wrong, and at least so many right."""
@@ -32,7 +32,7 @@ def test_notations_that_are_easily_misread() -> None:
     ] == []
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 def test_many_verdicts() -> None:
     results = Counter(
@@ -84,7 +84,7 @@ def test_a_word_that_is_taken_literally_is_printed_if_it_was_in_doubt(
     assert (answered["grade"], answered["reading"]["options"]) == ("invalid", asked["reading"]["options"])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_notations_differ_and_repeat() -> None:
     """The same seed writes the same file; all objects and containers occur, with valid histories and invalid ones."""
     files = [written(f"ci.{number}") for number in range(600)]

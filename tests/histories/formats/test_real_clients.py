@@ -15,7 +15,7 @@ from recorders import real_clients as real
 
 import splitbrain
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 Recordings = dict[tuple[str, str], list[real.Done]]
 """By the client's name, and by the verdict that is right."""

@@ -150,7 +150,7 @@ def surprise(random: Random, rows: list[dict]) -> None:
             record[field] = odd
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_random_late_surprises(layout: Callable, small_samples: None, share: float) -> None:
     count, taken = round(300 * share), 0
@@ -165,7 +165,7 @@ def test_random_late_surprises(layout: Callable, small_samples: None, share: flo
     assert taken > count / 5
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_other_recorders_and_the_examples_of_all_rules(share: float) -> None:
     files = [path.read_bytes() for path in sorted((Path(__file__).parents[1] / "rules").glob("*/*"))]
     files += [written(f"sampled.{number}").text.encode() for number in range(round(2_000 * share))]
@@ -179,7 +179,7 @@ def loaded(path: Path) -> object:
         return str(error)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "expected"),
     [

@@ -160,7 +160,7 @@ def judged(path: Path, data: bytes) -> object:
     return verdict.validity, verdict.reason, [each.operations for each in verdict.evidence]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("variation", VARIATIONS)
 def test_the_same_verdict_and_evidence(tmp_path: Path, variation: str) -> None:
     verdicts = set()

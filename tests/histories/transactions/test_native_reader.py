@@ -41,7 +41,7 @@ def test_our_own_format(tmp_path: Path) -> None:
         same(found, transactions_of(history))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("lists", [True, False])
 def test_edn_and_registers(lists: bool, tmp_path: Path) -> None:
     random = Random(4)

@@ -63,7 +63,7 @@ def test_sqlite(journal: str, share: float, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("workload", [SEVERAL_TABLES, INCREMENTS], ids=["several tables", "increments"])
 def test_sqlite_with_other_tables(workload: Workload, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, "wal"), "wal", "strict-serializable", 30, tmp_path, workload)
@@ -125,7 +125,7 @@ def mariadb(_wanted: None) -> Iterator[Engine]:
         yield engine
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.servers
 @pytest.mark.parametrize(
     ("setting", "promised"),
@@ -140,7 +140,7 @@ def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path)
         compare(postgres, setting, promised, runs, tmp_path, workload)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.servers
 @pytest.mark.parametrize(
     ("setting", "promised"),

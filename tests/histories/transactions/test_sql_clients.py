@@ -71,12 +71,12 @@ def test_sqlite(record: Record, share: float, tmp_path: Path) -> None:
     compare(record, share, tmp_path)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_duckdb(tmp_path: Path) -> None:
     compare(with_duckdb, 1, tmp_path, "strong-snapshot-isolation")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.servers
 def test_psycopg(pytestconfig: pytest.Config, tmp_path: Path) -> None:
     if "servers" not in pytestconfig.option.markexpr:

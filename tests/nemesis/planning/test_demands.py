@@ -110,7 +110,7 @@ def deaf_view_service(monkeypatch):
     monkeypatch.setattr(ViewService, "take_report", lambda self, msg: None)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.usefixtures("deaf_view_service")
 def test_a_store_that_never_fails_over_fails_only_if_it_promised_to(tmp_path):
     result = sb.run(sb.Test(system="primary_backup", seed=1, operations=20), tmp_path)
@@ -187,7 +187,7 @@ def test_a_promise_that_was_not_made_is_not_tested():
             run(correct, faults=name)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
     wrong = failing(loses_log, faults="between-writes")
     assert any("delete log/#, put snapshot" in each.writes for each in wrong.record.effects)
@@ -217,7 +217,7 @@ def test_real_processes_refuse_the_faults_of_the_simulator(name):
         run("raft", world="local", faults=name)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_kills_fall_between_the_file_operations_of_a_service():
     result = failing("compacting_service:wrong", faults="between-writes")
     assert any("remove log, create log.new" in each.writes for each in result.record.effects)

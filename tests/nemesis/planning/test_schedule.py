@@ -74,7 +74,7 @@ def test_faults_of_one_family_do_not_overlap(seed: int) -> None:
         ends[fault.family] = over(fault)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(SEEDS)
 def test_there_are_quiet_gaps_between_episodes(seed: int) -> None:
     end, gaps = 0, 0
@@ -85,7 +85,7 @@ def test_there_are_quiet_gaps_between_episodes(seed: int) -> None:
     assert gaps >= len(faults) / 2 - 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_every_run_draws_other_families_and_all_parts_of_them_come_up() -> None:
     parts = Counter(
         frozenset(fault.family for fault in draw(seed, duration=SCHEDULE_LENGTH_NS) if fault.family in BASIC_FAULTS)
@@ -94,7 +94,7 @@ def test_every_run_draws_other_families_and_all_parts_of_them_come_up() -> None:
     assert len(parts) == 2 ** len(BASIC_FAULTS) - 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_plans_grow_with_the_run_and_fill_it() -> None:
     """Patterns too, and each part of a long run has families of its own."""
     duration = 30 * SCHEDULE_LENGTH_NS
@@ -108,7 +108,7 @@ def test_plans_grow_with_the_run_and_fill_it() -> None:
     assert [fault.unit for fault in leaders] == list(range(len(leaders)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(SEEDS, st.sampled_from([2 * SECOND, 3 * SCHEDULE_LENGTH_NS]))
 def test_every_fault_is_over_when_its_schedule_is(seed: int, duration: int) -> None:
     """So clients are served after it, however little they were before."""
@@ -132,7 +132,7 @@ def test_no_more_servers_are_to_stop_for_good_than_may() -> None:
     assert crashes == [1] * 20
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_fixed_families_are_all_used() -> None:
     for seed in range(50):
         assert {fault.family for fault in draw(seed, "partition,kill", duration=60 * SECOND)} == {"partition", "kill"}
@@ -172,7 +172,7 @@ def test_kills_and_pauses_meet_where_two_servers_may_be_away() -> None:
     assert any(second.begins < first.begins + first.lasts for first, second in itertools.pairwise(faults))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(SEEDS)
 def test_parameters_belong_to_their_families(seed: int) -> None:
     for fault in draw(seed, ",".join(allowed(EVERYTHING)), EVERYTHING):
@@ -318,7 +318,7 @@ def effect(fault: Fault, duration: int, source: random.Random) -> Effect | None:
     return done
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_hardly_any_run_is_inert() -> None:
     silent = 0
     for seed in range(2000):

@@ -218,7 +218,7 @@ def random_cases(number: int) -> Iterator[tuple[History, str]]:
         yield history, explain(judge(history, draw.choice(ANOMALIES), indexes), history, 0)[0]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_no_evidence_however_wrong_makes_it_say_what_is_not_so() -> None:
     said: Counter[str] = Counter()
     for history, text in random_cases(3_000):

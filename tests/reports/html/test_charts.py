@@ -214,7 +214,7 @@ def test_pages_and_notebooks_have_the_same_colours() -> None:
     assert all(f"--{name}: {colour};" in page for name, colour in {**OUTCOMES, "fault": FAULT}.items())
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_matplotlib_shows_the_same() -> None:
     pyplot = pytest.importorskip("matplotlib.pyplot")
     pyplot.switch_backend("agg")

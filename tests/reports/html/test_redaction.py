@@ -89,7 +89,7 @@ def test_events_lose_their_text_and_payloads(kind):
     assert MARKER not in all_text(page_of(redacted(traced)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_tracer
 @pytest.mark.parametrize("bug", ["crash", "liveness", "lost-write"])
 def test_the_report_of_a_real_server_has_no_marker(tmp_path, monkeypatch, bug):
@@ -107,7 +107,7 @@ def test_the_report_of_a_real_server_has_no_marker(tmp_path, monkeypatch, bug):
     assert shared.partition(MARKER)[2][:100] == ""
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_show_writes_a_copy_and_refuses_a_damaged_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("webbrowser.open", lambda url: True)
     report = run("forgetful_nodes:system", tmp_path / "run", seed=1, faults="none").report

@@ -186,7 +186,7 @@ def once(texts: Iterable[str]) -> list[str]:
     return [*dict.fromkeys(text.encode("ascii", "ignore").decode() for text in texts)]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_tshark_agrees(tshark: dict[str, dict[str, list[str]]]) -> None:
     for driver in drivers("http"):
         ours, its = decoded(RECORDED[driver]), tshark[driver]

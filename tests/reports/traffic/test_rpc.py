@@ -107,7 +107,7 @@ def grpc_packets() -> Packets:
     return packets
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("piece_bytes", [1, 7, 10**6])
 def test_gob_agrees_with_gos_encoder(go_streams: list[tuple[bytes, list[Any]]], piece_bytes: int) -> None:
     for stream, values in go_streams:
@@ -116,7 +116,7 @@ def test_gob_agrees_with_gos_encoder(go_streams: list[tuple[bytes, list[Any]]], 
         assert [value for piece in pieces for _, value in parser.feed(piece)] == values
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_mutated_gob_is_decoded_or_shown_as_bytes(go_streams: list[tuple[bytes, list[Any]]], share: float) -> None:
     random = Random(1)
     for _ in range(int(10_000 * share)):
@@ -156,7 +156,7 @@ def test_fragments_of_unknown_protocols_are_joined() -> None:
     assert rows(traffic_of(packets, 4)) == [r'{"Term":1}\n', r'{"Term":22}\n', "c8 c9 ca cb cc cd ce cf d0"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("piece_bytes", [3, 10**6])
 @pytest.mark.parametrize("program", ["kv_pb2.py", "plain", "compressed"])
 def test_grpc_uses_embedded_descriptors_and_hides_control_frames(
@@ -182,7 +182,7 @@ def test_grpc_uses_embedded_descriptors_and_hides_control_frames(
     assert dict(found)["Missing#5 reply"]["status"] == 12
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_mutated_grpc_is_decoded_or_shown_as_bytes(grpc_packets: Packets, share: float) -> None:
     random = Random(1)
     for _ in range(int(3_000 * share)):

@@ -77,7 +77,7 @@ def test_clocks_that_drift_are_within_their_bounds(system: str) -> None:
     assert drifting(system) == {Validity.VALID}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_drift_breaks_a_bound_that_does_not_grow() -> None:
     assert Validity.INVALID in drifting("cristian", "forgets-drift")
 
@@ -160,7 +160,7 @@ def test_clocks_drift_apart_without_their_master_and_say_so() -> None:
     assert int(str(late[1])) - int(str(early[1])) > 90 * MS
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_default_faults_of_the_time_systems_include_drift() -> None:
     drifts = [
         effect

@@ -27,7 +27,7 @@ def installed() -> None:
 
 
 @pytest.mark.usefixtures("installed")
-@pytest.mark.parametrize("workload", ["bank", pytest.param("ranges", marks=pytest.mark.throttle)])
+@pytest.mark.parametrize("workload", ["bank", pytest.param("ranges", marks=pytest.mark.slow)])
 def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path: Path) -> None:
     arguments = [
         "run",
@@ -47,7 +47,7 @@ def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path:
     assert not list(marked_pids(f"{root()}/{os.getpid()}-"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.usefixtures("installed")
 def test_an_ordinary_user_runs_it(tmp_path: Path) -> None:
     """Such a user is root in the namespaces of the run, and PostgreSQL refuses root."""

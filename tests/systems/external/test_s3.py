@@ -93,7 +93,7 @@ def invoke(url, f, value=None, key="x", **options):
         return connection.invoke(Invocation(operation=0, process=0, f=f, key=key, input=value, time=0))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["strict", "defaults"])
 @pytest.mark.parametrize("login", ["", "given:secret@"])
 def test_the_driver_takes_nothing_from_its_surroundings(store, login, driver, tmp_path, monkeypatch):
@@ -133,7 +133,7 @@ def test_the_driver_takes_nothing_from_its_surroundings(store, login, driver, tm
     assert ("Credential=given/" in headers["Authorization"]) if login else "Authorization" not in headers
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("salt", [b"", b"encrypted"])
 def test_compare_and_set_does_not_depend_on_the_form_of_tags(store, salt):
     store.salt, url = salt, f"s3://{store.place}/shop"
@@ -142,7 +142,7 @@ def test_compare_and_set_does_not_depend_on_the_form_of_tags(store, salt):
     assert invoke(url, "read") == 5
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_objects_are_answered_with_their_tags(store):
     url = f"s3://{store.place}/shop"
     tag = invoke(url, "create", 1)
@@ -153,7 +153,7 @@ def test_objects_are_answered_with_their_tags(store):
     assert invoke(url, "get") is None
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("failure", "outcome"), [((500, "InternalError"), Unknown), ((403, "AccessDenied"), Refused)])
 def test_a_write_is_sent_once(store, failure, outcome):
     store.failure = error(*failure)
@@ -162,7 +162,7 @@ def test_a_write_is_sent_once(store, failure, outcome):
     assert len(store.requests) == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("f", "value"), [("create", 1), ("cas", (None, 1))])
 def test_a_condition_that_fails_after_a_retry_says_nothing(store, f, value):
     store.failure = error(500, "InternalError")
@@ -172,7 +172,7 @@ def test_a_condition_that_fails_after_a_retry_says_nothing(store, f, value):
     assert invoke(f"s3://{store.place}/shop", f, value, driver="defaults") is False
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_conditional_delete_says_nothing_in_a_store_where_it_succeeds_for_a_missing_object(store):
     store.like_ceph, url = True, f"s3://{store.place}/shop"
     with pytest.raises(Unknown, match="deleted or missing"):
@@ -182,7 +182,7 @@ def test_a_conditional_delete_says_nothing_in_a_store_where_it_succeeds_for_a_mi
     assert invoke(url, "delete") is None
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_set_has_only_the_elements_of_its_run(store):
     store.objects, url = {"other/elements/1": b"1"}, f"s3://{store.place}/shop"
     for element in (10, 2):
@@ -194,7 +194,7 @@ def test_a_session_token_is_a_secret():
     assert public("s3://key:secret@host/shop?token=secret") == "s3://key@host/shop"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("conditions", "grade"), [(True, "valid"), (False, "invalid")])
 @pytest.mark.parametrize("workload", ["objects", pytest.param("register", marks=pytest.mark.long)])
 def test_a_store_that_ignores_conditions_is_found(store, conditions, grade, workload):
@@ -205,7 +205,7 @@ def test_a_store_that_ignores_conditions_is_found(store, conditions, grade, work
     assert store.objects == {"other": b"1"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_missing_extra_is_named_and_disturbs_nothing_else(monkeypatch, capsys):
     monkeypatch.setattr("splitbrain.systems.external.catalogue.find_spec", lambda name: None)
     for name in ("s3", "s3://127.0.0.1/shop"):

@@ -28,7 +28,7 @@ def test_each_setting_has_its_level_and_no_stronger_one(isolation: str, workload
     assert found.strongest == LEVELS[isolation]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("bug", "anomaly"), ANOMALIES)
 def test_each_bug_causes_the_anomaly_that_the_readme_names(bug: str, anomaly: str) -> None:
     runs = (judged(seed, bug=bug, workload="ranges" if bug in OF_RANGES else "append") for seed in range(SEEDS))

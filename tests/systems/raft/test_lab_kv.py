@@ -74,7 +74,7 @@ def test_logs_and_snapshots_stay_small() -> None:
         assert len(replies) == 1, "one reply for each client, however many it got"  # type: ignore[arg-type]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_fifteen_clients_seven_servers_random_keys_everything_at_once_linearizable(seed: int) -> None:
     record = run(

@@ -162,7 +162,7 @@ def test_a_recipe_that_answers_no_questions_kills_only_when_asked() -> None:
     assert (families(), families(faults="kill")) == ({"pause"}, {"kill"})
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_pod_without_an_owner_is_not_deleted_and_the_context_is_pinned() -> None:
     Path("kubectl").write_text('#!/bin/sh\ncat "$1.json"')
     Path("kubectl").chmod(0o755)

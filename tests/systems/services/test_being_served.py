@@ -39,7 +39,7 @@ def test_the_clients_of_a_crashed_server_need_not_be_served() -> None:
     assert record.liveness.sentence.startswith("every client of a remaining server was served")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "reason"),
     [("stops_early", "few-successes"), ("stops_late", "stopped-serving"), ("seldom", "few-successes")],

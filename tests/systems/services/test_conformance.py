@@ -45,14 +45,14 @@ def test_the_table_of_the_manual_is_true(row: str) -> None:
 
 
 @on_linux
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_tiny_programs_behave_as_on_this_machine() -> None:
     others = [case for case in compared("programs") if case[1] != "passed"]
     assert [case[:2] for case in others] == [["other_process", "refused"]], others
 
 
 @on_linux
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.timeout(900)
 def test_the_tests_of_asyncio_pass_in_a_node() -> None:

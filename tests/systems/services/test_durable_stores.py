@@ -14,7 +14,7 @@ from splitbrain.nemesis.family import Family
 ROUNDS = 10
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("family", ["kill", "disk.reorder", "disk.torn"])
 def test_only_stores_that_do_not_sync_lose_something(family: Family) -> None:
     """They are tried at the same time: whatever one of them syncs must not help another."""
@@ -39,7 +39,7 @@ def test_sqlite_keeps_its_shared_memory_beside_the_database(tmp_path: Path, monk
     assert not [*tmp_path.iterdir()]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_leaves_no_database_of_a_service_open(tmp_path: Path) -> None:
     """A series would otherwise run out of file descriptors. The process is a new one, without those of other tests."""
     service = Path(__file__).parents[3] / "benchmarks" / "detection" / "correct_services" / "chain.py"
@@ -53,7 +53,7 @@ print(*(link.resolve().name for link in pathlib.Path("/proc/self/fd").iterdir())
     assert "chain.db" not in done.stdout
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_python_exits_cleanly_while_a_service_has_sqlite_open(tmp_path: Path) -> None:
     service = Path(__file__).parents[3] / "benchmarks" / "detection" / "correct_services" / "chain.py"
     program = f"import splitbrain; splitbrain.run({str(service)!r}, seed=1, operations=10, faults='none')"

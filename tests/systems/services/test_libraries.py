@@ -18,7 +18,7 @@ LIBRARIES = {"aiohttp": ["aiohttp"], "redis": ["redis"], "starlette": ["starlett
 
 
 @pytest.mark.parametrize("library", LIBRARIES)
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_they_run_unmodified_and_the_same_in_fresh_processes(library: str) -> None:
     for package in LIBRARIES[library]:
         pytest.importorskip(package)

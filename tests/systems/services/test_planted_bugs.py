@@ -12,7 +12,7 @@ from splitbrain.reports.events.schema import RELEVANT
 VARIANTS = ("reads_locally", "writes_again", "answers_early")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None:
     assert run(stored(f"service {variant}")).grade == "invalid"
@@ -23,10 +23,8 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
     ("variant", "wanted"),
     [
         ("reads_locally", {"node": "s2", "type": "Data", "changed": "disk.log"}),
-        pytest.param(
-            "answers_early", {"node": "s2", "kind": "kill", "changed": "disk.log"}, marks=pytest.mark.throttle
-        ),
-        pytest.param("writes_again", {"sender": "c4", "type": "Data"}, marks=pytest.mark.throttle),
+        pytest.param("answers_early", {"node": "s2", "kind": "kill", "changed": "disk.log"}, marks=pytest.mark.slow),
+        pytest.param("writes_again", {"sender": "c4", "type": "Data"}, marks=pytest.mark.slow),
     ],
 )
 def test_the_key_events_show_what_the_service_has_done(variant: str, wanted: dict[str, str], tmp_path: Path) -> None:

@@ -138,7 +138,7 @@ def test_python_may_keep_what_it_compiles(elsewhere: bool, tmp_path: Path, monke
         assert list(tmp_path.rglob(f"{name}_later.*.pyc"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_files_that_are_replaced_again_and_again_give_the_same_run() -> None:
     """Their inodes come and go as the disk of this machine likes it, and their sizes stay the same."""
     runs = set()

@@ -57,7 +57,7 @@ def test_eight_groups_join_and_leave(monkeypatch: pytest.MonkeyPatch, tested: Sy
     assert {group for group, _ in cluster.configuration().groups} == {"g1", "g2", "g3"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @BOTH
 def test_a_lock_in_the_store_has_one_holder_while_shards_move_on_an_unreliable_network(tested: System) -> None:
     """2025 AcquireLockConcurrentUnreliable: who holds the lock counts up, and no count is lost."""
@@ -104,7 +104,7 @@ def test_many_clients_while_groups_join_and_leave_linearizable(name: str, faults
     assert record.grade in ("valid", "inert"), record.sentence
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @NAMES
 @pytest.mark.parametrize("faults", ["partition", "partition,messages"])
 def test_partitions_of_master_and_groups_while_clients_go_on_linearizable(name: str, faults: str) -> None:

@@ -18,7 +18,7 @@ def test_04_shards_move_on_a_move() -> None:
     cluster.get_all()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("rate", [0.0, 0.2])
 def test_06_nobody_waits_for_2_s_while_minorities_are_cut_off(rate: float) -> None:
     cluster = ShardedCluster(clients=4)
@@ -35,7 +35,7 @@ def test_06_nobody_waits_for_2_s_while_minorities_are_cut_off(rate: float) -> No
     assert cluster.keep_asking(12_000, 4, disturb) < (2000 if rate == 0 else 4000)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("rate", [0.0, 0.2])
 def test_07_to_09_nobody_waits_for_4_s_while_shards_move_all_the_time(rate: float) -> None:
     cluster = ShardedCluster(clients=5)

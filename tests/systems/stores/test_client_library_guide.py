@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from traced import needs_tracer, require
 
-pytestmark = [needs_tracer, pytest.mark.throttle, pytest.mark.servers]
+pytestmark = [needs_tracer, pytest.mark.slow, pytest.mark.servers]
 
 DOCS = Path(__file__).parents[3] / "docs"
 TRANSCRIPTS = runpy.run_path(str(DOCS / "transcripts.py"))

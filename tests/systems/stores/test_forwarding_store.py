@@ -10,7 +10,7 @@ from traced import needs_namespaces, needs_tracer
 
 from splitbrain import ContractError, Fault, Group, Lines, Process, RunResult, UsageError, run, store
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 PROGRAM = f"{sys.executable} -S {Path(__file__).parents[2] / 'helpers' / 'forwarding_server.py'}"
 REQUESTS = {"write": "set {key} {value}", "read": "get {key}", "missing": "none", "unknown": "error"}

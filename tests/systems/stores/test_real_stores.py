@@ -14,7 +14,7 @@ from traced import require
 
 from splitbrain import SECOND, Fault, Unknown, run
 
-pytestmark = [pytest.mark.servers, pytest.mark.throttle]
+pytestmark = [pytest.mark.servers, pytest.mark.slow]
 
 ETCD = """etcd --listen-client-urls http://127.0.0.1:{0} --advertise-client-urls http://127.0.0.1:{0}
     --listen-peer-urls http://127.0.0.1:{1} --initial-advertise-peer-urls http://127.0.0.1:{1}

@@ -86,7 +86,7 @@ def test_a_mismatch_is_confirmed_by_a_comparison_that_had_to_fail() -> None:
     assert unconfirmed_guesses(history_of(steps), exchanges) == [exchanges[1]]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("style", TCP_STYLES)
 def test_a_declined_request_is_never_confirmed(style: str, share: float) -> None:
     adapter = declared(style, "correct", 0).database

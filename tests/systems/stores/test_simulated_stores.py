@@ -16,7 +16,7 @@ from splitbrain import Fault, Lines, RunResult, UsageError, run, store
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.support.units import SECOND
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 SERVER = f"{sys.executable} -S ../../helpers/joining_server.py {{address}} {{first.address}} {{port}}"
 BARE = Lines(write="set {key} {value}", read="get {key}", join="join {address}", keep_alive=False)

@@ -16,7 +16,7 @@ from splitbrain import SECOND, Fault, RunResult, System, UsageError, check, run,
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 RESTART = Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND // 2)
 FAULT_FREE: dict[str, Any] = {"faults": "none", "operations": 60, "trials": False}

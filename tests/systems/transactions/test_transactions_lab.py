@@ -112,7 +112,7 @@ def test_02_messages_can_be_sent() -> None:
     assert cluster.swap(a, b) == ("2", "1")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "moving"), [(0.0, False), (0.2, False), (0.2, True)], ids=["05", "06", "07"])
 def test_05_to_07_nobody_waits_for_4_s(rate: float, moving: bool) -> None:
     cluster = Transactions(clients=6)

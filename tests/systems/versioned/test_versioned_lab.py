@@ -34,7 +34,7 @@ def test_a_put_on_a_version_of_a_key_that_is_not_there_writes_nothing() -> None:
     assert made.ask("get") == (None, 0)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_server_keeps_nothing_for_a_client() -> None:
     """MemPutManyClients, with 500 clients: of all their puts the last one is kept."""
     made = cluster(clients=500)

@@ -47,7 +47,7 @@ def address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.Fix
         yield str(json.loads(Path("scheduler.json").read_text())["address"])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     assert main.run(["campaign", "ping_pong", "--seeds", "3", "--keep", "1", "--cluster", address, *bug]) == 1
@@ -58,7 +58,7 @@ def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_aimed_runs_learn_there_as_they_do_here(address: str) -> None:
     store = Path(__file__).parents[3] / "helpers" / "compacting_store" / "__init__.py"
     campaign = ["campaign", str(store), "--world", "simulated", "--seeds", "3", "--time", "5s", "--clients", "1"]
@@ -77,14 +77,14 @@ def test_aimed_runs_learn_there_as_they_do_here(address: str) -> None:
     assert tried() == [first, drawn, second]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_each_campaign_has_its_own_limits(address: str) -> None:
     campaign = ["campaign", "ping_pong", "--faults", "none", "--seeds", "1", "--cluster", address]
     assert main.run([*campaign, "--operations", "1000000", "--time", "100000s", "--test-time", "1ms"]) != 0
     assert main.run([*campaign, "--operations", "10000", "--time", "1000s"]) == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["scheduler", "worker"], indirect=True)
 def test_a_cluster_without_splitbrain_is_refused_at_the_start(
     address: str, request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[str]
@@ -98,7 +98,7 @@ def test_a_cluster_without_splitbrain_is_refused_at_the_start(
     assert not Path("runs/ping_pong").exists()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -> None:
     job = Job(test=Test(system="ping_pong", faults="none"))
     with (
@@ -119,7 +119,7 @@ def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -
     assert [row.grade for row in rows] == ["valid"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_killed_worker_loses_nothing(address: str) -> None:
     for seed in range(CYCLES):
         campaign = begin("--cluster", address)

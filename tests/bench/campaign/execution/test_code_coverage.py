@@ -64,7 +64,7 @@ def splitbrain(folder: Path, arguments: str) -> str:
     return done.stdout
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_campaign_of_a_service_lists_unreached_code_also_after_a_resume(tmp_path: Path) -> None:
     (tmp_path / "store.py").write_text(STORE)
     (tmp_path / "tested.py").write_text(TESTED)
@@ -82,7 +82,7 @@ def test_a_campaign_of_a_service_lists_unreached_code_also_after_a_resume(tmp_pa
     assert "except MemoryError:" in (tmp_path / "runs/c/index.html").read_text()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_series_of_a_users_nodes_has_only_their_files(tmp_path: Path) -> None:
     splitbrain(tmp_path, "new mine --kind nodes")
     found = json.loads(splitbrain(tmp_path / "mine", "run nodes:system --seed 1 --faults none --coverage --json"))
@@ -92,7 +92,7 @@ def test_a_series_of_a_users_nodes_has_only_their_files(tmp_path: Path) -> None:
     assert found["coverage"]["nodes:system"]["files"] == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_bundled_system_runs_as_without_coverage_and_has_none_of_the_benchs_files() -> None:
     test = Test(system="exactly_once", seed=1, operations=20)
     plain, measured = run_job(Job(test=test)), run_job(Job(test=test, coverage=True))

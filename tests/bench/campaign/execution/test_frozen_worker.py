@@ -18,7 +18,7 @@ from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.runtimes.bundle import bundle_of
 
 pytest.importorskip("distributed")
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 SYSTEM = """
 import dataclasses, os, pathlib, signal

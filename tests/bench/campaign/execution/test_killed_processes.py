@@ -21,7 +21,7 @@ def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_worker(seed: int) -> None:
     campaign = begin("--processes", "2")
     wait_for_a_moment(campaign, seed)
@@ -32,7 +32,7 @@ def test_a_worker(seed: int) -> None:
     require_complete()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_campaign_itself(seed: int) -> None:
     campaign = begin("--processes", "2")
     wait_for_a_moment(campaign, seed)
@@ -48,7 +48,7 @@ def test_the_campaign_itself(seed: int) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small disk")
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_full_disk(seed: int) -> None:
     runs = Path("runs")
     runs.mkdir()

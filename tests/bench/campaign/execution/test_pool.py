@@ -37,7 +37,7 @@ def jobs(system: str, seeds: int, operations: int = 100) -> list[Job]:
         ("hangs", Limits(seconds=3), "timed out", "the run did not finish within 3 s"),
     ],
 )
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, grade: str, sentence: str) -> None:
     rows: list[ResultRow] = []
     with Pool(1, limits) as pool:
@@ -48,7 +48,7 @@ def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, gra
     assert {row.sentence for row in rows if row.grade == grade} == {sentence}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_test_whose_process_is_killed_runs_again() -> None:
     rows: list[ResultRow] = []
     asked = iter(range(1000))
@@ -64,7 +64,7 @@ def test_a_test_whose_process_is_killed_runs_again() -> None:
     assert [(row.number, row.grade) for row in rows] == [(0, "valid"), (1, "valid"), (2, "valid")]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pytest.MonkeyPatch) -> None:
     """Their processes are still starting then."""
     monkeypatch.setattr("splitbrain.bench.campaign.execution.pool.MODULE", "late_worker")
@@ -102,7 +102,7 @@ with pool.Pool(2, forking=contextlib.nullcontext) as workers:
 """
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="workers are forked on Linux only")
 def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
     variables = {**os.environ, "PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}
@@ -116,7 +116,7 @@ def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
     }
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_stays_if_its_worker_dies_while_it_explains(monkeypatch, tmp_path) -> None:
     fatal = "import os, splitbrain.reports.html.run_page as page\npage.render = lambda *_, **__: os._exit(7)\n"
     (tmp_path / "sitecustomize.py").write_text(fatal)

@@ -27,7 +27,7 @@ option = "isolation=snapshot"
 """
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_each_row_has_the_options_of_its_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("mine.toml").write_text(PLAN)

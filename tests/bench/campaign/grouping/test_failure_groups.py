@@ -148,7 +148,7 @@ def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
     assert len(failure_groups_of(tally, lambda _: None)) == 4
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_each_cause_has_a_shrunk_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -35,7 +35,7 @@ def test_it_stays_the_same_with_another_seed_and_when_the_test_gets_smaller() ->
     assert len({*whole, *smaller}) == 1
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_how_many_findings_there_are_does_not_count() -> None:
     assert causes("broadcast", "no-resend") == ["converged-set: missing at …"] * 2
     assert cause(failing("snapshot", bug="one-marker")) == "liveness: client … no snapshot succeeded within … s"

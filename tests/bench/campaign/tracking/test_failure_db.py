@@ -23,7 +23,7 @@ from splitbrain.bench.cli import main
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 
 CAUSES = {
     "x": "linearizable: stale read, of get",

@@ -31,7 +31,7 @@ system = replace(graded, name="store", deploy=lambda *_: Deployment({{"s1": Stor
 RARE, SECOND = '"forgets" if luck < 0.25 else None', '"greedy"'
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_six_nights(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")

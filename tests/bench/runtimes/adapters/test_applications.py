@@ -28,7 +28,7 @@ def simulated(name: str, **options: Any) -> RunResult:
 
 
 @needs_tracer
-@pytest.mark.throttle
+@pytest.mark.slow
 class TestSimulated:
     def test_groups_start_in_steps_and_a_late_worker_passes(self, tmp_path: Path) -> None:
         result = simulated("steps", directory=tmp_path / "run")

@@ -21,7 +21,7 @@ Redis()
 """
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_adapters_load_without_their_drivers_and_a_call_says_what_is_missing(tmp_path: Path) -> None:
     for package in (msgspec, splitbrain):
         (tmp_path / package.__name__).symlink_to(package.__path__[0])

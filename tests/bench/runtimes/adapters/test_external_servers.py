@@ -105,7 +105,7 @@ def of(schedule: Sequence[Fault]) -> Test:
     return changed(TEST, faults="by.json", schedule=tuple(schedule), time=2 * SECOND, operations=400, rate=200)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_is_killed_and_paused_and_serves_again(root: Path) -> None:
     short = 200_000_000
     back = Trigger(moment="stop", follows=0, wait=short)
@@ -127,7 +127,7 @@ def test_a_server_is_killed_and_paused_and_serves_again(root: Path) -> None:
     assert list(root.iterdir()) == []
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("by_hand", "hit"), [(False, ["n1", "n1", "", ""]), (True, ["n1", "n1", "n1", "n2"])])
 @pytest.mark.usefixtures("shared")
 def test_who_does_not_serve_yet_is_away_unless_faults_are_written_by_hand(
@@ -145,7 +145,7 @@ def test_who_does_not_serve_yet_is_away_unless_faults_are_written_by_hand(
     assert ["".join(report.unit.nodes) for report in reports if isinstance(report, Injected)] == hit
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_kill_is_over_when_the_server_serves() -> None:
     with world_of(TEST, example()) as opened:
         opened.perform(Inject(Fault(unit=0, family="kill", at=0, lasts=1, on="n1")))
@@ -159,7 +159,7 @@ def test_a_kill_is_over_when_the_server_serves() -> None:
 
 
 @pytest.mark.skipif(shutil.which("cc") is None and shutil.which("gcc") is None, reason="there is no C compiler")
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_clocks_and_files_of_a_program_go_wrong() -> None:
     result = run(
         changed(
@@ -177,7 +177,7 @@ def test_clocks_and_files_of_a_program_go_wrong() -> None:
     assert any(operation.outcome != "ok" for operation in result.history.operations)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("excused", [False, True])
 @pytest.mark.usefixtures("shared")
 def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.MonkeyPatch, excused: bool) -> None:
@@ -202,7 +202,7 @@ def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.M
     assert result.record.healed_at is not None
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("problem", [Unknown("half a greeting"), Refused("not now"), OSError("gone")])
 @pytest.mark.usefixtures("shared")
 def test_a_client_that_gets_no_connection_has_asked_nothing(
@@ -225,7 +225,7 @@ def test_a_client_that_gets_no_connection_has_asked_nothing(
     assert {operation.outcome for operation in result.history.operations} == {"ok", "fail"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_a_server_starts_does_not_outlive_the_run() -> None:
     class Forks(type(example().database)):  # type: ignore[misc]
         def commands(self, site: Site) -> Sequence[Sequence[str]]:
@@ -237,7 +237,7 @@ def test_what_a_server_starts_does_not_outlive_the_run() -> None:
     assert list(marked_pids(str(temporary.root()))) == []
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_that_does_not_start_is_an_error_that_shows_its_log() -> None:
     class Fails(type(example().database)):  # type: ignore[misc]
         def commands(self, site: Site) -> Sequence[Sequence[str]]:
@@ -247,7 +247,7 @@ def test_a_server_that_does_not_start_is_an_error_that_shows_its_log() -> None:
         pass
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_that_is_never_ready_is_told_where_it_listens(tmp_path: Path) -> None:
     class Elsewhere(type(example().database)):  # type: ignore[misc]
         starts_within = 2.0
@@ -269,7 +269,7 @@ def test_a_server_that_is_never_ready_is_told_where_it_listens(tmp_path: Path) -
     assert re.fullmatch(r"n1: Connection refused: 127[\d.]+:7000", said[-1])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_may_go_into_the_background_and_clients_connect_when_they_like() -> None:
     class Background(type(example().database)):  # type: ignore[misc]
         def commands(self, site: Site) -> Sequence[Sequence[str]]:
@@ -302,7 +302,7 @@ def test_a_server_may_go_into_the_background_and_clients_connect_when_they_like(
     assert {operation.outcome for operation in result.history} == {"ok"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_is_on_disk_is_kept_where_that_is_wanted(tmp_path: Path) -> None:
     result = run(changed(TEST, operations=20), tmp_path / "run", keep_data=True)
     assert result.directory is not None
@@ -313,7 +313,7 @@ def test_what_is_on_disk_is_kept_where_that_is_wanted(tmp_path: Path) -> None:
         run(Test(system="ping_pong", seed=1), keep_data=True)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_file_that_is_only_here_is_named_with_its_path(monkeypatch: pytest.MonkeyPatch) -> None:
     class Relative(type(example().database)):  # type: ignore[misc]
         def commands(self, site: Site) -> Sequence[Sequence[str]]:
@@ -347,7 +347,7 @@ def test_what_cannot_be_done_is_an_error_before_anything_starts(other: dict[str,
         run(changed(TEST, **other))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("strike", "code"),
     [(lambda bench: bench.send_signal(signal.SIGINT), 2), (lambda bench: bench.kill(), -9)],
@@ -372,7 +372,7 @@ def test_processes_do_not_outlive_the_bench(
     assert list(marked_pids(str(temporary.root()))) == []
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_report_names_settings_left_alone_and_what_is_not_promised() -> None:
     model = replace(example().fault_model, note="reads may be stale; writes may be lost")
     options = {"reads": ("plain", "sync"), "flush": ("on", "off")}

@@ -36,7 +36,7 @@ def simulated(variant: str, **options: Any) -> RunResult:
     return run(f"variants:{variant}", **SHORT | options)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_seed_gives_one_run_under_all_kinds_of_faults() -> None:
     short = 300 * MILLISECOND
     kinds: list[dict[str, Any]] = [
@@ -56,7 +56,7 @@ def test_a_seed_gives_one_run_under_all_kinds_of_faults() -> None:
     assert first.record.event_log == again.record.event_log != other.record.event_log
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_from_python_replays_on_the_command_line(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -72,7 +72,7 @@ def test_a_failure_from_python_replays_on_the_command_line(
     assert "Reproduce:" in printed
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_that_stops_at_a_violation_counts_the_packets_of_its_faults() -> None:
     ended = Fault(unit=0, family="packets.delay", at=0, lasts=SECOND // 2, on="n1", delay=MILLISECOND)
     kill = Fault(unit=1, family="kill", at=SECOND, lasts=SECOND // 2, on="n1")
@@ -89,7 +89,7 @@ def in_series(test: Test) -> Test:
     return CampaignPlan(tests=(Job(test=test),)).job(0).test
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_of_a_series_is_healed_at_its_first_violation(tmp_path: Path) -> None:
     kill = Fault(unit=0, family="kill", at=SECOND, lasts=SECOND, on="n1")
     test = Test("variants:forgetful", **SHORT | {"schedule": [kill], "time": "8s"})
@@ -99,7 +99,7 @@ def test_a_run_of_a_series_is_healed_at_its_first_violation(tmp_path: Path) -> N
     assert early.record.again == EXACT_REPLAY
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_of_a_series_that_passes_is_the_whole_run() -> None:
     test = Test("variants:plain", **SHORT)
     whole, watched = run(test), run(in_series(test))
@@ -118,7 +118,7 @@ def test_a_series_changes_no_test_that_is_cheap_or_in_real_time_or_judged_only_a
     assert in_series(test) == test
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_may_go_into_the_background_and_use_its_directory_environment_and_host_name(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -128,13 +128,13 @@ def test_a_server_may_go_into_the_background_and_use_its_directory_environment_a
     assert result, result.record.sentence
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_messages_between_bench_and_worker_may_be_larger_than_a_socket_holds() -> None:
     result = simulated("wordy", options={"padding": "x" * 1_000_000})
     assert [finding.sentence for finding in result.record.findings] == ["X" * 1_000_000]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_that_ends_is_a_crash() -> None:
     result = simulated("mortal", time="5s")
     assert result.grade == "crashed"
@@ -143,13 +143,13 @@ def test_a_server_that_ends_is_a_crash() -> None:
     assert "panic: no index | … | 11" in result.record.sentence  # the error, although a long trace follows it
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_adapter_prepares_a_server_in_that_server_s_own_temporary_folder() -> None:
     assert simulated("temporary")
     assert not Path("/tmp/registerd.prepared").exists()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_that_stops_at_a_limit_is_told_the_limit() -> None:
     with pytest.raises(ContractError) as raised:
         simulated("with_message_queue")
@@ -157,20 +157,20 @@ def test_a_server_that_stops_at_a_limit_is_told_the_limit() -> None:
     assert raised.value.__notes__[0].startswith("this simulator limitation may be the cause")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_at_the_wrong_address_is_told_where_it_listens() -> None:
     with pytest.raises(ContractError, match=r"127\.0\.0\.1:7000"):
         simulated("misplaced")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("world", ["local", "simulated"])
 def test_an_error_in_prepare_is_the_adapter_s(world: str) -> None:
     with pytest.raises(ContractError, match="prepare for n1: ValueError: no settings"):
         simulated("unprepared", world=world, network="loopback")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 def test_a_storm_ends_its_run_at_a_counted_moment_without_a_verdict_on_liveness() -> None:
     first, repeat = (simulated("storming", time="60s", rate=10) for _ in range(2))
@@ -180,14 +180,14 @@ def test_a_storm_ends_its_run_at_a_counted_moment_without_a_verdict_on_liveness(
     assert repeat.record.ended_at == first.record.ended_at
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_with_a_program_that_spins_says_that_it_is_not_exact() -> None:
     record = simulated("spinning").record
     assert "not exactly, because a program had to be preempted" in record.again
     assert any(warning.startswith("n1 ") for warning in record.warnings)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("faults", "is_suggested"), [("kill", True), ("kill,cpu.slow", False)])
 def test_a_failure_in_real_time_suggests_the_simulator_if_that_has_its_faults(faults: str, is_suggested: bool) -> None:
     record = changed(simulated("plain", time="100ms").record, grade="invalid")
@@ -208,7 +208,7 @@ def test_a_simulated_database_has_a_lower_default_rate(system: str, given: dict[
     assert eval(repr(test)) == test
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_plan_with_a_fault_that_the_system_does_not_tolerate_says_what_to_change() -> None:
     result = simulated("plain", schedule=[Fault(family="power", on="n1", at="100ms", delay="10ms", lasts="100ms")])
     assert result.grade == "inert"
@@ -229,7 +229,7 @@ def test_what_is_not_simulated_is_refused(variant: str, options: dict[str, Any],
         simulated(variant, **options)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_crash_quotes_only_the_lines_of_the_last_start() -> None:
     """Older lines would give one crash as many causes as there can be restarts before it."""
     kill = Fault(family="kill", at=500 * MILLISECOND, lasts=100 * MILLISECOND, on="n1")
@@ -237,7 +237,7 @@ def test_a_crash_quotes_only_the_lines_of_the_last_start() -> None:
     assert {crash.sentence.partition(", with ")[2] for crash in crashes} == {"code 3: no index"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("driver", "serves_again"),
     [("plain", True), ("deaf", True), ("pool", False), ("thread", False), ("child", False), ("reconnects", False)],
@@ -252,7 +252,7 @@ def test_a_worker_serves_again_only_if_no_late_answer_can_reach_it(driver: str, 
     assert len(workers) == (1 if serves_again else len(processes))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["plain", "thread"])
 def test_an_operation_may_time_out_while_its_worker_is_recalled(driver: str) -> None:
     given = {"options": {"driver": driver}, "clients": 1, "timeout": "8ms", "rate": 1000}

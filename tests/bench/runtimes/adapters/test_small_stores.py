@@ -34,7 +34,7 @@ def simulated(name, **options):
     )
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "tried", "advice"),
     [
@@ -48,13 +48,13 @@ def test_servers_that_never_reach_each_other_are_named(name, tried, advice):
     assert advice in warning
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_servers_without_reads_are_named():
     [warning] = simulated("correct", rate=30).record.warnings
     assert "reads went to n2, n3," in warning
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["correct", "localhost", "localhost_ipv6"])
 def test_a_backup_that_catches_up_passes_stale_reads(name):
     result = simulated(name, workload="stale_reads", schedule=CUT)
@@ -62,7 +62,7 @@ def test_a_backup_that_catches_up_passes_stale_reads(name):
     assert result.record.effects[0].count
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["drops", "localhost_drops"])
 def test_a_backup_that_misses_writes_fails_although_clients_follow_the_primary(name):
     result = simulated(name, workload="stale_reads", schedule=CUT)
@@ -73,7 +73,7 @@ def test_a_backup_that_misses_writes_fails_although_clients_follow_the_primary(n
     assert run(with_final_reads).found_by == result.found_by
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_that_is_paused_as_it_starts_does_not_hold_the_port_of_another():
     schedule = [
         Fault(family="kill", on="n2", at="200ms", lasts="100ms"),
@@ -85,7 +85,7 @@ def test_a_server_that_is_paused_as_it_starts_does_not_hold_the_port_of_another(
     assert not record.crashes
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failed_warm_up_quotes_the_exception(tmp_path):
     with pytest.raises(UsageError) as raised:
         simulated("raises", clients=1, directory=tmp_path / "run")
@@ -110,7 +110,7 @@ def test_localhost_ports_need_the_simulator():
         simulated("localhost", world="local")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "servers"), [("blocks", ("n1", "n2")), ("correct", ())])
 def test_a_majority_that_serves_nobody_is_named(name, servers):
     cut = Fault(family="partition", shape="isolate", on="n3", at="500ms", lasts="6s")
@@ -125,7 +125,7 @@ def test_a_store_with_a_lone_primary_begins_with_crash_points_and_has_walks():
     assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.aim is not None
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_walk_stays_within_its_group():
     test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
     result = run(with_churn_plan(test, 4))
@@ -145,7 +145,7 @@ def test_a_stale_read_suggests_the_tolerant_workload():
     assert not hint("raft", "stale read")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
     project = tmp_path / "project"
     project.mkdir()
@@ -162,14 +162,14 @@ def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
     assert addresses(tmp_path / "b") == before
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_without_roles_a_write_on_the_other_side_ends_the_first_cut():
     plan = Plan((), Outline(30 * SECOND), aim=Aim(("depose",), None, None, 0))
     [cut] = run(Test(system="lagging_store:everyone_writes", seed=1, clients=3, plan=plan)).record.effects
     assert cut.stopped - cut.started < 5 * SECOND
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_roles_are_polled_less_often_while_nothing_happens(monkeypatch):
     looks, seen = [], Server._poll
     monkeypatch.setattr(Server, "_poll", lambda server, call: looks.append(server.name) or seen(server, call))
@@ -177,7 +177,7 @@ def test_roles_are_polled_less_often_while_nothing_happens(monkeypatch):
     assert 10 < looks.count("n1") < 30  # At a steady 0.4 s there would be 75.
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("splitbrain.bench.cli.explain.rerun_saved", None)
@@ -189,7 +189,7 @@ def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatc
     assert grades == ["invalid"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_traffic_without_sql_does_not_load_sqlglot():
     code = "import sys, splitbrain.reports.traffic.accesses; assert 'sqlglot' not in sys.modules"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

@@ -151,7 +151,7 @@ def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch
     assert not met(restarted("correct", schedule=(), faults="none"))["a journal is recovered"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_replay_in_a_new_process_reports_the_same() -> None:
     restarted("forgetful", seed=2)
     recorded = restarted("forgetful", "recorded").record
@@ -185,7 +185,7 @@ def test_a_run_can_stop_at_the_assertion() -> None:
     assert record.findings[0].time <= record.ended_at < record.findings[0].time + 50 * MILLISECOND
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--faults=kill", "--time=2s", "--clients=1", "--rate=20"]
     command(["run", "journals:correct", "--seed=1", "--seeds=2", *options])
@@ -234,14 +234,14 @@ def test_an_installed_library_with_assertions_must_be_named(tmp_path: Path, monk
     assert "the assertions in picky are not checked" in " ".join(record.warnings)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[str]) -> None:
     restarted("forgetful", "recorded")
     assert_shrinks_and_replays(capsys, "forgetful")
 
 
 @pytest.mark.servers
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.usefixtures("in_go")
 @needs_tracer
@@ -263,13 +263,13 @@ def test_a_server_in_go_in_real_time(variant: str) -> None:
     assert result.found_by == (("numbers rise",) if variant == "forgetful_go" else ())
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_service_in_real_time() -> None:
     result = run("journals:forgetful", world="local", **around_a_restart("s1", *WRITES))
     assert_only_the_assertion_shows_it(result, "numbers rise", "journal.py")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("world", ["local", pytest.param("simulated", marks=needs_tracer)])
 @pytest.mark.parametrize("variant", ["correct", "forgetful"])
 def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:

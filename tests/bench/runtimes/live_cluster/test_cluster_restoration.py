@@ -44,7 +44,7 @@ from splitbrain.systems.running.description import cluster_of
 from splitbrain.systems.running.engine import Engine
 from splitbrain.systems.running.kill_risks import risks_of
 
-pytestmark = [pytest.mark.containers, pytest.mark.throttle]
+pytestmark = [pytest.mark.containers, pytest.mark.slow]
 COMPOSE = Path(__file__).with_name("compose") / "redis.yaml"
 INTERRUPTER = Path(docker_engine.__file__).with_name("interrupter.sh")
 INTERRUPTIONS = ("press Ctrl-C", "kill the bench", "kill both", "fail after the effect", "lose the connection")

@@ -34,7 +34,7 @@ from splitbrain import UsageError
 from splitbrain.bench.runtimes.live_cluster.undo_log import abandoned
 from splitbrain.systems.running.description import cluster_of
 
-pytestmark = [pytest.mark.containers, pytest.mark.throttle]
+pytestmark = [pytest.mark.containers, pytest.mark.slow]
 FILES = Path(__file__).with_name("compose")
 SERVED = ("valid", "vacuous")
 """Clients were served rightly after the fault. How many operations succeed during an outage depends on the machine."""

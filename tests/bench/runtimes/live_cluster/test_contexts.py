@@ -15,7 +15,7 @@ def output(line: str, environment: dict[str, str]) -> str:
     return subprocess.check_output(line.split(), env=environment, text=True, stderr=subprocess.DEVNULL).strip()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("kubectl"), reason="there is no kubectl")
 def test_kubectl_keeps_its_context(tmp_path: Path) -> None:
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(tmp_path / "config")}

@@ -25,7 +25,7 @@ from splitbrain.systems.external.etcd.server import Etcd
 from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.description import cluster_of
 
-pytestmark = pytest.mark.throttle
+pytestmark = pytest.mark.slow
 LATEST = Path("runs/latest")
 
 

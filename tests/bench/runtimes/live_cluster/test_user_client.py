@@ -48,7 +48,7 @@ class Store:
 """
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_errors_have_no_password_and_the_keys_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (tmp_path / "refusing_store.py").write_text(CLIENT)
@@ -61,7 +61,7 @@ def test_errors_have_no_password_and_the_keys_are_removed(tmp_path: Path, monkey
     assert (tmp_path / "removed").read_text().startswith("splitbrain_")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_comparison_of_the_servers_that_did_not_finish_is_no_pass(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

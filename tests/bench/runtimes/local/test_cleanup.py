@@ -99,7 +99,7 @@ def test_a_bench_that_cannot_be_seen_is_known_by_its_lock(root: Path) -> None:
     workspace.close()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_clean_in_another_pid_namespace_leaves_live_runs_alone(root: Path) -> None:
     elsewhere = ["unshare", "--user", "--map-current-user", "--pid", "--fork", "--mount-proc"]
     if subprocess.run([*elsewhere, "true"], capture_output=True).returncode:

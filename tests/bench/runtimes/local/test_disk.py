@@ -24,7 +24,7 @@ def carry_out(steps: list[tuple[str, ...] | None], disk: Disk) -> None:
             getattr(disk, step[0])(*step[1:])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @given(STEPS)
 def test_what_is_read_back_is_what_was_written(steps: list[tuple[str, ...] | None]) -> None:
     in_memory = Disk()

@@ -71,7 +71,7 @@ def arrives(end: socket.socket, seconds: float = PATIENCE) -> bool:
     return bool(select.select([end], [], [], seconds)[0])
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_cut_connection_stalls_and_goes_on_when_it_is_mended(
     pair: tuple[Network, socket.socket, socket.socket],
 ) -> None:
@@ -122,7 +122,7 @@ def test_a_cut_in_one_direction_lets_the_other_through(pair: tuple[Network, sock
     assert not arrives(other, 0.1)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_what_two_units_cut_is_cut_until_both_have_ended(pair: tuple[Network, socket.socket, socket.socket]) -> None:
     made, one, other = pair
     made.cut("a", "b", 0)
@@ -134,7 +134,7 @@ def test_what_two_units_cut_is_cut_until_both_have_ended(pair: tuple[Network, so
     assert arrives(other)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_share_of_the_packets_is_lost_and_the_rest_arrives(
     pair: tuple[Network, socket.socket, socket.socket],
 ) -> None:
@@ -148,7 +148,7 @@ def test_a_share_of_the_packets_is_lost_and_the_rest_arrives(
     made.restore("a", "b", 2)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_little_bandwidth_slows_a_connection_down(pair: tuple[Network, socket.socket, socket.socket]) -> None:
     made, one, other = pair
     made.disturb("a", "b", Fault(unit=2, family="packets.bandwidth", at=0, lasts=1, bandwidth=50_000))
@@ -188,7 +188,7 @@ def test_the_best_network_is_found_by_trying(monkeypatch: pytest.MonkeyPatch) ->
 
 
 @needs_namespaces
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_packets_are_lost_late_and_captured(tmp_path: Path) -> None:
     made = Namespaces(["a", "b"], lambda _: None, capture=tmp_path / "network.pcap")
     with made.new_socket("a") as one, made.new_socket("b") as listening:
@@ -212,7 +212,7 @@ def test_packets_are_lost_late_and_captured(tmp_path: Path) -> None:
     assert b"late but whole" in (tmp_path / "network.pcap").read_bytes()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_namespaces
 def test_a_packet_resets_its_connection() -> None:
     made = Namespaces(["a", "b"], lambda _: None)
@@ -242,7 +242,7 @@ def test_a_capture_that_cannot_be_written_is_an_error(tmp_path: Path) -> None:
         Namespaces(["a", "b"], lambda _: None, capture=tmp_path / "nowhere" / "network.pcap")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_namespaces
 @pytest.mark.parametrize(
     ("name", "way"),
@@ -353,7 +353,7 @@ def test_a_capture_needs_packets() -> None:
         run(Test(system="ping_pong", workload="ping", seed=1), pcap=True)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_namespaces
 def test_a_run_keeps_its_packets_where_that_is_asked_for(tmp_path: Path) -> None:
     test = Test(

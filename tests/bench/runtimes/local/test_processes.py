@@ -40,7 +40,7 @@ def world() -> LocalRuntime:
     return LocalRuntime(example(), deploy(2, None), system.fault_model)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None:
     with world():
         pass  # so that whatever is opened once has been
@@ -55,7 +55,7 @@ def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None
     assert list(root.iterdir()) == []
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
 def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.local.machines.ThisMachine.log", lambda *_: Path("/dev/full"))
@@ -64,7 +64,7 @@ def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytes
         assert [driver.told("look", "s2") for _ in range(3)] == ["0:", "0:", "0:"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failed_sync_ends_the_run_without_a_response(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     disk = tmp_path / "disk"
     disk.symlink_to(os.devnull)  # It accepts writes, but fdatasync fails with EINVAL.
@@ -76,7 +76,7 @@ def test_a_failed_sync_ends_the_run_without_a_response(tmp_path: Path, monkeypat
             driver.told("note-synced", "s1", "b")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_that_ends_by_itself_ends_the_run() -> None:
     with world() as opened:
         driver = Driver(opened)
@@ -85,7 +85,7 @@ def test_a_server_that_ends_by_itself_ends_the_run() -> None:
             driver.silence(20 * SECOND)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
     test = example(system="no_such_module:system")
     with (
@@ -95,7 +95,7 @@ def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
         pass
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.local.node.MESSAGE_LIMIT_BYTES", 1000)
     with world() as opened:
@@ -111,7 +111,7 @@ def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monk
     ids=["Ctrl-C", "kill -9"],
 )
 @pytest.mark.parametrize(("network", "processes"), [("loopback", 3), ("namespaces", 4)])
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_processes_do_not_outlive_the_bench(
     tmp_path: Path,
     root: Path,
@@ -146,7 +146,7 @@ def recorded(root: Path) -> list[str]:
     return [line for record in root.glob(f"*/{owned.PROCESS_LIST_FILE}") for line in record.read_text().splitlines()]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> None:
     test = Test(
         system="primary_backup", workload="kv", seed=1, faults="partition,kill", world="local", operations=60, rate=100

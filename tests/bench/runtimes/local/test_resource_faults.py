@@ -45,7 +45,7 @@ def may_open(world: LocalRuntime, server: str) -> int:
     return resource.prlimit(world.pids()[server], resource.RLIMIT_NOFILE)[0]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalRuntime, driver: Driver) -> None:
     unit = driver.begin("cpu.slow", "s1", rate=0.6)
     assert unit.nodes == ("s1",)
@@ -61,7 +61,7 @@ def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalRunt
     assert effect.detail == "s1 for 60% of the time"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_slow_server_may_be_paused_and_killed_and_is_slow_again_when_it_is_back(
     world: LocalRuntime, driver: Driver
 ) -> None:
@@ -94,7 +94,7 @@ def test_open_files_are_limited_and_the_limit_is_lifted(world: LocalRuntime, dri
     assert may_open(world, "s1") == before
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: LocalRuntime, driver: Driver) -> None:
     driver.begin("files.limit", "s1")
     driver.notes("s2")

@@ -56,7 +56,7 @@ def op(f: str, value: Value = None, key: Value = None) -> Invocation:
     return Invocation(operation=7, process=0, f=f, key=key, input=value, time=0, node="c0")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))  # where no other run leaves anything
@@ -66,7 +66,7 @@ def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.Monkey
     assert ("messages", "130, 0 of them between nodes: 0.00 per operation") in result.record.facts
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 def test_ids_that_are_given_out_twice_are_found() -> None:
     assert ran("echo.py", "unique_ids").record.grade == "valid"
@@ -74,7 +74,7 @@ def test_ids_that_are_given_out_twice_are_found() -> None:
 
 
 @linux
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_proxy_is_no_more_consistent_than_its_service() -> None:
     assert ran("proxy.py lww-kv", "lin_kv", operations=150).record.grade == "invalid"
     stale = ran("proxy.py seq-kv", "lin_kv", operations=150)
@@ -83,7 +83,7 @@ def test_a_proxy_is_no_more_consistent_than_its_service() -> None:
 
 
 @linux
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_broadcast_that_is_told_once_does_not_survive_a_partition() -> None:
     faults = {"faults": "partition", "operations": 120, "rate": 100, "options": (("settle", "3s"),)}
     assert ran("broadcast.py", "broadcast", **faults).record.grade == "valid"
@@ -91,7 +91,7 @@ def test_a_broadcast_that_is_told_once_does_not_survive_a_partition() -> None:
 
 
 @linux
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
     result = ran(
         "proxy.py lin-kv", "lin_kv", system="maelstrom_restarts", faults="kill,pause,partition,messages", operations=150
@@ -102,7 +102,7 @@ def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
         ran("proxy.py lin-kv", "lin_kv", faults="kill")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 @pytest.mark.parametrize(
     ("program", "problem"),
@@ -131,7 +131,7 @@ def test_a_program_that_is_not_there_is_an_error_of_one_line() -> None:
 
 
 @linux
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_bundled_system_as_a_node() -> None:
     result = ran(f"{sys.executable} -m splitbrain maelstrom-node raft", "lin_kv", rate=100, faults="partition")
     assert result.record.grade == "valid"

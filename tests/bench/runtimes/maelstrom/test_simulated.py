@@ -81,7 +81,7 @@ def under(family: str, **amounts: Any) -> RunResult:
 
 
 @pytest.mark.servers
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("language", languages.TOOLS)
 def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str, toolchain: Callable[[str], None]) -> None:
     toolchain(languages.TOOLS[language])
@@ -92,7 +92,7 @@ def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str, toolchain: C
     assert simulated(program, faults="partition", seed=2).record.event_log != results[0].record.event_log
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.CaptureFixture[str]) -> None:
     program = echoing("os.urandom(4).hex()")
     given = ("--world", "simulated", "--servers", "1", "--time", "1s", "--faults", "none", "--no-shrink")
@@ -105,7 +105,7 @@ def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.Captu
     assert re.search(r"echo.py \(\w{12}\), now ", capsys.readouterr().err)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path: Path) -> None:
     counter = f"open({str(tmp_path / 'outside')!r}, 'a+b', 0)"
     result = simulated(echoing(f"-(file := {counter}).write(b'x') - file.tell()"), "run", servers=1)
@@ -117,21 +117,21 @@ def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path:
     assert f"the contents of {tmp_path / 'outside'}, which" in cause
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_forced_interruption_is_named_and_no_replay_is_promised() -> None:
     result = simulated(echoing("any(iter(int, 1))"), "run", servers=1, time="200ms", timeout="100ms")
     assert any(warning.startswith("n0 computed for 2 s without a system call") for warning in result.record.warnings)
     assert "not exactly" in result.record.again
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_call_that_is_not_simulated_is_named_when_a_program_does_not_start() -> None:
     program = shlex.join([sys.executable, "-c", "import ctypes; exit(-ctypes.CDLL(None).syscall(240, 0, 0, 0, 0))"])
     with pytest.raises(ContractError, match=r"exited unexpectedly with code 1 .*; n\d.* called mq_open"):
         simulated(program)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_program_that_ends_has_crashed() -> None:
     result = simulated(echoing("os._exit(3)"), servers=1)
     assert result.grade == "crashed"
@@ -139,7 +139,7 @@ def test_a_program_that_ends_has_crashed() -> None:
     assert (crash.node, crash.origin.error) == ("n0", "exit code 3")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("world", ["simulated", "local"])
 def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -> None:
     program = echoing("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
@@ -149,7 +149,7 @@ def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -
     assert (crash.node, crash.origin.error) == ("n0", "exit code 3")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_flood_ends_the_run_and_is_named() -> None:
     program = shlex.join([sys.executable, "-S", str(PROGRAMS / "flood.py")])
     result = simulated(program, workload="broadcast", servers=3, options={"flood": "300", "topology": "total"})
@@ -157,12 +157,12 @@ def test_a_flood_ends_the_run_and_is_named() -> None:
     assert re.search(r"n\d floods the network: .* of type again\. .* -o flood=3000", result.record.sentence)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_answers_to_many_requests_are_no_flood() -> None:
     assert simulated(echoing("body['echo']"), servers=1, rate=200, options={"flood": "10"}).grade == "valid"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_event_loop_may_turn_hundreds_of_times_for_a_request() -> None:
     program = echoing("[__import__('select').select([], [], [], 0) for _ in range(600)] and body['echo']")
     result = simulated(program, servers=1, timeout="100ms", options={"availability": "total"})
@@ -196,7 +196,7 @@ def test_a_program_that_is_built_in_the_run_gets_a_warning() -> None:
     assert "a replay may differ: build it first" in warning
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_emitted_test_finds_its_program_from_another_folder(monkeypatch: pytest.MonkeyPatch) -> None:
     result, file = simulated(echoing("-1"), servers=1), Path("tests/test_echo.py").absolute()
     file.parent.mkdir()
@@ -207,7 +207,7 @@ def test_an_emitted_test_finds_its_program_from_another_folder(monkeypatch: pyte
         test()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_paused_node_is_silent_and_other_nodes_draw_the_same_numbers() -> None:
     paused, plain = under("pause"), simulated(HEARTBEAT, "plain", time="3s")
     times = [time for time, _ in beats(paused, "n0")]
@@ -217,14 +217,14 @@ def test_a_paused_node_is_silent_and_other_nodes_draw_the_same_numbers() -> None
         assert [note[1] for _, note in beats(paused, node)][:15] == [note[1] for _, note in beats(plain, node)][:15]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_killed_node_starts_as_a_new_process() -> None:
     notes = beats(under("kill"), "n0")
     assert len({note[2] for _, note in notes}) == 2
     assert len({note[1] for _, note in notes}) == len(notes)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_jump_moves_the_wall_clock_and_no_timer() -> None:
     notes = beats(under("clock.jump", delay=100 * SECOND), "n0")
     offsets = [int(note[0]) - time for time, note in notes]
@@ -233,7 +233,7 @@ def test_a_jump_moves_the_wall_clock_and_no_timer() -> None:
     assert [round((time - notes[0][0]) / SECOND, 1) for time, _ in notes[:25]] == [beat / 10 for beat in range(25)]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_drift_changes_the_pace_of_timers() -> None:
     times = [time for time, _ in beats(under("clock.drift", rate=0.5), "n0")]
     gaps = [round((later - time) / MILLISECOND) for time, later in pairwise(times)]
@@ -241,13 +241,13 @@ def test_a_drift_changes_the_pace_of_timers() -> None:
     assert gaps[12] != 100
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_services_answer_in_virtual_time() -> None:
     result = simulated(shlex.join([sys.executable, str(NODES / "proxy.py"), "lin-kv"]), workload="lin_kv", time="3s")
     assert result.grade == "valid"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_story_follows_a_client_that_asks_again_in_the_nanosecond_of_its_answer() -> None:
     program = shlex.join([sys.executable, str(NODES / "broadcast.py"), "once"])
     cut = Fault(unit=0, family="partition", at=0, lasts=SECOND, on="n1", shape="isolate")
@@ -270,7 +270,7 @@ def test_a_machine_without_the_tracer_is_told_why(
     assert said.endswith("; or use --mode real\n")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFixture[str]) -> None:
     given = ("--servers", "1", "--operations", "3", "--timeout", "60s", "--faults", "none")
     assert command(["run", "maelstrom", "--bin", echoing("-1"), *given]) == 1
@@ -278,7 +278,7 @@ def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFix
 
 
 @pytest.mark.servers
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.long
 def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: Callable[[str], None]) -> None:
     toolchain("go")
@@ -303,7 +303,7 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
 
 
 @pytest.mark.servers
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(
     toolchain: Callable[[str], None], tmp_path: Path
 ) -> None:
@@ -314,7 +314,7 @@ def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(
 
 
 @pytest.mark.servers
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure(toolchain: Callable[[str], None]) -> None:
     toolchain("go")
     guide = (Path(__file__).parents[4] / "docs" / "how-to" / "maelstrom.md").read_text()

@@ -58,7 +58,7 @@ TRANSACTION = op("txn", (("r", 1, None), ("w", 1, 3)))
 # Programs
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 def test_requests_are_passed_on_under_the_clients_name_and_nodes_talk_as_they_like() -> None:
     result = ran("passes_on.py", "lin-kv", faults="swarm", timeout=60 * SECOND)
@@ -68,7 +68,7 @@ def test_requests_are_passed_on_under_the_clients_name_and_nodes_talk_as_they_li
 
 @linux
 @pytest.mark.parametrize(("how", "validity"), [(" late", Validity.INVALID), ("", Validity.VALID)])
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validity: Validity, tmp_path: Path) -> None:
     cut = Fault(unit=0, family="partition", at=0, lasts=60 * SECOND, on="n0,n1", shape="isolate")
     result = ran(
@@ -90,7 +90,7 @@ def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validit
         assert {event.sender for event in selected(trace_of(result), type="merge_ok")} & {"n0", "n1"}
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 def test_the_node_that_asks_the_others_most_is_taken_for_the_leader() -> None:
     when = Trigger(moment="role", n=1)
@@ -100,7 +100,7 @@ def test_the_node_that_asks_the_others_most_is_taken_for_the_leader() -> None:
     assert effect.detail == "n0 n2 n3 n4 | n1 (isolate)"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 @pytest.mark.parametrize("workload", ["txn-list-append", "txn-rw-register"])
 @pytest.mark.parametrize(("how", "grade"), [(" torn", "invalid"), ("", "valid")])
@@ -109,7 +109,7 @@ def test_transactions_take_effect_at_once(workload: str, how: str, grade: str) -
     assert result.record.grade == grade
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 def test_answers_of_the_wrong_type_are_a_finding() -> None:
     result = ran("echo.py same", "echo", operations=5, timeout=100 * MILLISECOND)
@@ -118,7 +118,7 @@ def test_answers_of_the_wrong_type_are_a_finding() -> None:
 
 
 @linux
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_how_much_must_be_answered_can_be_said() -> None:
     total = (("availability", "total"),)
     assert ran("echo.py", "echo", options=total).record.grade == "valid"
@@ -365,7 +365,7 @@ def test_messages_that_nobody_was_shown_are_asked_for_again_for_a_while() -> Non
 # The command, and what is said of its end
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @linux
 def test_a_node_that_answers_nobody_any_more_is_named_with_the_error_in_its_log() -> None:
     result = ran("deaf.py", "echo", servers=1, operations=10, timeout=50 * MILLISECOND)

@@ -115,7 +115,7 @@ def put_ahead(clock: ClockShim, gained: int) -> None:
 # Clocks
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @compiled
 def test_dates_step_and_monotonic_clocks_do_not(clock: ClockShim) -> None:
     look = "import time; print(time.time_ns(), time.monotonic_ns(), int(time.clock_gettime(time.CLOCK_BOOTTIME)))"
@@ -161,7 +161,7 @@ def test_drift_and_jumps_are_independent_of_each_other(clock: ClockShim) -> None
     assert clock.offset == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @compiled
 def test_no_change_of_the_rate_puts_a_monotonic_clock_back(clock: ClockShim) -> None:
     watch = """
@@ -187,7 +187,7 @@ while last[0] < int(sys.argv[1]):
 
 
 @compiled
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_one_who_dies_in_the_middle_of_a_change_is_not_waited_for(clock: ClockShim) -> None:
     clock.set(HOUR)
     clock._page.words[0] += 1
@@ -229,7 +229,7 @@ def test_a_clock_cannot_stand_still(clock: ClockShim) -> None:
         clock.set(0, rate=0)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @compiled
 @needs("java")
 def test_java_is_told_a_wrong_time_and_does_not_hang(clock: ClockShim, tmp_path: Path) -> None:
@@ -242,7 +242,7 @@ def test_java_is_told_a_wrong_time_and_does_not_hang(clock: ClockShim, tmp_path:
     assert 0 < waited < HOUR
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @compiled
 @needs("erl")
 def test_erlang_is_told_a_wrong_time(clock: ClockShim) -> None:
@@ -340,7 +340,7 @@ def test_what_was_acknowledged_is_gone_after_a_power_failure(tmp_path: Path, dat
 # PostgreSQL
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @compiled
 @pytest.mark.skipif(not (POSTGRES / "postgres").exists(), reason="there is no PostgreSQL 15")
 def test_postgres_panics_when_a_sync_fails() -> None:

@@ -40,7 +40,7 @@ def c_driver():
         yield library
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("user", ["root", "ordinary"])
 @pytest.mark.parametrize("network", [name for name, families in FAULTS_BY_NETWORK.items() if "partition" in families])
 def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver, network, user):
@@ -81,20 +81,20 @@ def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver
     assert any(each.outcome == "ok" and each.invoked > stop for each in history.operations)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_exception_of_a_client_before_any_fault_is_an_error_that_names_its_line():
     with pytest.raises(ContractError, match=r"before any fault, client c0: KeyError: 'x' \(adapters.py:"):
         run(of("Broken", clients=1))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_later_exception_of_a_client_is_a_crash_that_names_its_line():
     result = run(of("BreaksLater", clients=1))
     assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
     assert result.record.sentence.startswith("client c0: KeyError: 'x' (adapters.py:")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation():
     result = run(of("Crashing", clients=1))
     assert result, result.record.sentence
@@ -102,7 +102,7 @@ def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation(
     assert "the process of client c0 exited (1 time): its driver may have crashed" in result.record.warnings[0]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["loopback", "proxies", "namespaces"])
 def test_a_worker_spends_none_of_its_first_timeout_on_imports(network):
     if reason := missing(network):
@@ -110,12 +110,12 @@ def test_a_worker_spends_none_of_its_first_timeout_on_imports(network):
     assert run(of("ForbidsImports", network=network))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_an_adapter_that_cannot_be_pickled_is_loaded_by_its_name():
     assert run(of("Locked"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_clients_of_an_adapter_that_shares_memory_are_threads():
     assert Test(system="adapters:of_Shared", seed=1).network == "proxies"
     assert run(of("Shared", network="proxies"))
@@ -124,7 +124,7 @@ def test_clients_of_an_adapter_that_shares_memory_are_threads():
         run(of("Shared", network="namespaces"))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_run_begins_when_the_cluster_takes_a_write():
     """Declared errors of `set_up` mean "not yet", and the first writes do not count as operations of the test."""
     result = run(of("Late"))
@@ -135,12 +135,12 @@ def test_the_run_begins_when_the_cluster_takes_a_write():
     assert len(outcomes) - outcomes.count("fail") == 3 + 20 + 2 * 2 + 2 + 5
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_first_writes_do_not_make_a_run_without_writes_valid():
     assert run(of("Tiring")).record.grade == "vacuous"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_groups_start_in_order_and_only_a_server_that_a_client_names_is_recorded(tmp_path):
     result = run(of("Tiers", servers=2), tmp_path / "run", keep_data=True)
     assert result, result.record.sentence
@@ -172,7 +172,7 @@ def test_members_change_only_where_the_adapter_has_the_methods():
             run(of("Plain", faults="members", **more))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @needs_tracer
 def test_a_server_at_another_port_is_refused_and_one_that_opens_its_port_late_is_not():
     options = {"seed": 1, "faults": "none", "operations": 20, "clients": 2, "world": "simulated"}

@@ -14,7 +14,7 @@ def system(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_the_same_seed_gives_the_same_events_in_every_process(system: str) -> None:
     def hashes(hash_seed: str) -> list[str]:
         command = [sys.executable, str(Path(seeded.__file__)), system, "3"]

@@ -14,7 +14,7 @@ MAX_UNCOMPRESSED_EVENTS = "splitbrain.bench.runtimes.simulated.runtime.MAX_UNCOM
 RAFT = Test(system="raft", seed=3, operations=200)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_long_run_keeps_the_same_events_compressed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     plain = run(RAFT, tmp_path / "plain")
     monkeypatch.setattr(MAX_UNCOMPRESSED_EVENTS, 2_000)

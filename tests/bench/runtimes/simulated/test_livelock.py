@@ -37,7 +37,7 @@ def beating(delay: int, heard: bool) -> type[Node]:
     return Beats
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("delay", "heard"), [(0, False), (100, False), (100, True), (5_000, True), (10_000, False)])
 def test_a_timer_in_the_wrong_unit_is_named(delay: int, heard: bool) -> None:
     with pytest.raises(ContractError, match=r"Beats\.on_timer_beat at \d+ ns keeps the run busy.*'beat'.*nanoseconds"):
@@ -59,7 +59,7 @@ class Answers(Node):
         ctx.send("s3", msg)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_nodes_that_answer_each_other_without_end_are_named() -> None:
     with pytest.raises(ContractError, match=r"Answers\.on_Beat at .*: Beat comes [\d,]+ times .* from s\d: do nodes"):
         simulate(Answers, 20_000 * MS)
@@ -79,6 +79,6 @@ class Bursts(Node):
     def on_Beat(self, ctx: Context, src: str, msg: Beat) -> None: ...
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_bursts_are_no_standstill() -> None:
     simulate(Bursts, 100 * MS)

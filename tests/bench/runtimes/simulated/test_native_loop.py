@@ -13,7 +13,7 @@ from splitbrain.bench.runtimes.simulated.loop import NATIVE, Loop
 from splitbrain.nemesis.fault import Effect
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not NATIVE, reason="native code was not built, or is turned off")
 @pytest.mark.parametrize("system", catalogue.SYSTEMS)
 def test_both_loops_do_the_same(system: str, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -26,7 +26,7 @@ def test_both_loops_do_the_same(system: str, monkeypatch: pytest.MonkeyPatch) ->
     assert runs() == natively
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not NATIVE, reason="native code was not built, or is turned off")
 @pytest.mark.parametrize("system", ["raft", "snapshot"])  # the links of the second keep their order
 @pytest.mark.parametrize("faults", ["messages.hold,links.hold", "messages.loss,messages.delay,messages.duplicate"])

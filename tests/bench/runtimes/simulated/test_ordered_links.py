@@ -73,7 +73,7 @@ def overlapping_faults(random: Random) -> list[Fault]:
     return faults
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["lossy", "reliable"])
 def test_no_message_overtakes_another(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "ordered_links", sys.modules[__name__])

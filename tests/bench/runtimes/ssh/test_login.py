@@ -18,7 +18,7 @@ from splitbrain.bench.definition.hosts import Remote, parse_host
 from splitbrain.bench.runtimes.ssh.ssh import connect
 
 pytestmark = [
-    pytest.mark.throttle,
+    pytest.mark.slow,
     pytest.mark.skipif(os.geteuid() != 0 or not shutil.which(SSHD), reason="only root can start sshd"),
 ]
 AGENT, KEY = "IdentityAgent {0}/agent\n", "IdentityFile {0}/id\n"

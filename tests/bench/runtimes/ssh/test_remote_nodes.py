@@ -60,7 +60,7 @@ def until(done: Callable[[], bool]) -> None:
         os.sched_yield()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(made: sshd.Hosts, tmp_path: Path) -> None:
     test = Test(
         system="raft",
@@ -83,7 +83,7 @@ def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(ma
     assert {f"s{number}.log" for number in range(1, 6)} <= logs
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_of_servers_on_hosts_a_fault_model_learns_whom_it_can_spare(made: sshd.Hosts) -> None:
     test = Test(
         system="primary_backup",
@@ -101,7 +101,7 @@ def test_of_servers_on_hosts_a_fault_model_learns_whom_it_can_spare(made: sshd.H
     assert not any("memory" in warning for warning in record.warnings)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) -> None:
     test = Test(
         system="cristian",
@@ -116,7 +116,7 @@ def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) 
     assert run(test).record.grade == "valid", f"although the hosts' clocks are {sshd.AHEAD} s apart"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 2))
     directories, threads = left(), threading.active_count()
@@ -135,7 +135,7 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: s
             assert host.rules() == ""
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", remote=sshd.reached(made, 2))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
@@ -150,7 +150,7 @@ def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: P
     assert (tmp_path / "s2.log").exists()
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
     test = example(world="remote", remote=sshd.reached(made, 1))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
@@ -159,7 +159,7 @@ def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
         assert driver.told("pass", "s1", "s2") == "passed by s1"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
@@ -179,7 +179,7 @@ def test_a_host_that_cannot_be_used_is_an_error_of_one_line(
     assert "\n" not in str(raised.value)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Hosts, tmp_path: Path) -> None:
     one, other = (host.address for host in made.hosts[:2])
     keys = dict(line.split(" ", 1) for line in made.known_hosts.read_text().splitlines())
@@ -193,7 +193,7 @@ def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Ho
         assert Driver(world).told("look", "s2") == "0:"
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Hosts, tmp_path: Path) -> None:
     bare = tmp_path / "python"
     bare.write_text(f'#!/bin/sh\nexec {sys.executable} -S "$@"\n')
@@ -203,7 +203,7 @@ def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Host
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: sshd.Hosts, tmp_path: Path) -> None:
     chatty = tmp_path / "python"
     chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec {sys.executable} "$@"\n')
@@ -215,7 +215,7 @@ def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: ssh
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_host_that_stops_responding_during_setup_times_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     invoke_subsystem = paramiko.Channel.invoke_subsystem
     with sshd.hosts(tmp_path, 1) as single:
@@ -231,7 +231,7 @@ def test_a_host_that_stops_responding_during_setup_times_out(tmp_path: Path, mon
             KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_alone(made: sshd.Hosts) -> None:
     remote = sshd.reached(made, 2)
     dead = f"{made.hosts[0].host}:2"
@@ -240,7 +240,7 @@ def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_al
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(made: sshd.Hosts) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 1))
     with pytest.raises(UsageError, match="it has several servers: remove --network nftables"):
@@ -258,7 +258,7 @@ def dying(tmp_path: Path) -> Iterator[sshd.Hosts]:
 
 
 @pytest.mark.parametrize("silently", [False, True], ids=["with its connections", "without a word"])
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
     dying: sshd.Hosts, monkeypatch: pytest.MonkeyPatch, silently: bool
 ) -> None:
@@ -286,7 +286,7 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
         assert driver.notes("s1")[0] == 0
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(dying: sshd.Hosts) -> None:
     def strike(progress: Progress) -> None:
         if progress.operations == 10 and dying.hosts[1].process.poll() is None:
@@ -311,7 +311,7 @@ def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(dying: ssh
     assert result.record.grade != "invalid", result.record.sentence
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_nothing_outlives_a_bench_that_is_killed(made: sshd.Hosts, tmp_path: Path) -> None:
     remote = sshd.reached(made, 2)
     command = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--world", "remote", "--seed", "1"]

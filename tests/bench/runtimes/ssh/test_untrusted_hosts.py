@@ -117,7 +117,7 @@ def any_can_be_spared(nodes: Mapping[str, Node], name: str) -> bool:
     return name in nodes
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_whole_node_is_asked_for_on_this_machine_only() -> None:
     model = replace(system.fault_model, spare=any_can_be_spared)
     with world(model, ThisMachine) as here:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from traced import PROGRAMS, Host, needs_tracer
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 RUNNER = (sys.executable, "-ISB", str(PROGRAMS / "cpython_tests.py"))
 KNOWN = {

@@ -75,7 +75,7 @@ def test_the_files_of_proc_are_equal_in_each_run(tmp_path: Path) -> None:
     assert "diskstats" not in first
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize(("flags", "arguments"), [((), ()), ((), ("untrapped",)), (("-static-libstdc++",), ())])
 def test_the_seed_decides_the_random_device_of_cpp(tmp_path: Path, flags: tuple[str], arguments: tuple[str]) -> None:
     if shutil.which("c++") is None or (flags and "cpuid_fault" not in Path("/proc/cpuinfo").read_text()):
@@ -150,7 +150,7 @@ def run_node(command: str, **how: object) -> str:
     return splitbrain("run", "maelstrom", "--bin", command, *options.split(), **how)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
     def confine() -> None:
         os.sched_setaffinity(0, [max(os.sched_getaffinity(0))])
@@ -173,7 +173,7 @@ def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
     assert hashes[0] == hashes[1]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path: Path) -> None:
     outside = script(tmp_path / "outside", "before")
     script(tmp_path / "node.py", ECHO % str(outside))

@@ -21,7 +21,7 @@ from splitbrain.bench.storage.run_directory import read_plan
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND, SECOND
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 STORE = PROGRAMS / "durable_store.py"
 SERVER = Path(__file__).resolve().parents[3] / "helpers" / "single_server"

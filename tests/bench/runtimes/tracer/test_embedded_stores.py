@@ -11,7 +11,7 @@ from traced import needs_tracer
 from splitbrain import Fault, RunResult, Trigger, run
 from splitbrain.support.units import MILLISECOND
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 FAILURES = int(os.environ.get("SPLITBRAIN_TEST_POWER_FAILURES", "6"))
 APART = 200 * MILLISECOND

@@ -280,7 +280,7 @@ def test_data_for_a_killed_server_does_not_count_as_arrived(pair: Pair) -> None:
     assert [each.data for each in pair.relay.undelivered] == [b"too late"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("tshark"), reason="needs tshark")
 def test_tshark_reads_large_writes_datagrams_and_refusals(tmp_path: Path) -> None:
     with closing(Simulation(tmp_path, seed=1)) as simulation:
@@ -407,7 +407,7 @@ for second in (1, 3):
     assert pair.run(5) == [["TimeoutError", 2], ["echoed", 3]]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_stream_larger_than_the_window_arrives_whole_and_in_order_despite_losses(pair: Pair) -> None:
     program = """
 at(1); end, data, got = dial(), bytes(range(251)) * 40_000, bytearray()

@@ -21,7 +21,7 @@ from splitbrain.reports.events.schema import Event, Trace
 from splitbrain.reports.html.viewer.redaction import redacted
 from splitbrain.reports.model.checked_run import CheckedRun
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 
 MODULE = "splitbrain.bench.diagnosis.source_lines"
 C = BUILDS["C"][0]

@@ -17,7 +17,7 @@ from traced import PROGRAMS, Host, needs_tracer, require
 from splitbrain.nemesis.injection.suspension_points import SuspensionDecision, SuspensionPoint
 from splitbrain.support.units import MILLISECOND
 
-pytestmark = [needs_tracer, pytest.mark.throttle]
+pytestmark = [needs_tracer, pytest.mark.slow]
 names = pytest.importorskip("splitbrain.bench.runtimes.tracer.suspension.names")
 
 

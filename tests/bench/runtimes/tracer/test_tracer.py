@@ -120,7 +120,7 @@ def test_programs_see_what_they_see_on_linux(case: str, probe: str, tmp_path: Pa
     assert traced(tmp_path, probe, case) == (AS_ON_LINUX[case], 0, [], False)
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("case", LOOPS)
 def test_a_loop_that_never_waits_is_paused_and_named(case: str, probe: str, tmp_path: Path) -> None:
     ended, (output, remark) = traced(tmp_path, probe, case), LOOPS[case]
@@ -168,7 +168,7 @@ def test_a_call_that_is_not_simulated_is_named(probe: str, tmp_path: Path) -> No
     assert ended.remarks == ["called mq_open, which is not simulated, and got the error ENOSYS"]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 @pytest.mark.parametrize("case", ["spins on memory", "spins under a mutex"])
 def test_a_thread_that_spins_gives_way_and_repeats(case: str, probe: str, tmp_path: Path) -> None:
     ended = traced(tmp_path, probe, case)
@@ -176,14 +176,14 @@ def test_a_thread_that_spins_gives_way_and_repeats(case: str, probe: str, tmp_pa
     assert traced(tmp_path, probe, case) == ended
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_thread_that_counts_its_spins_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
     ended = traced(tmp_path, probe, "counts its spins")
     assert (ended.output, ended.forced) == ("done\n", True)
     assert "without a system call, and was interrupted by force" in ended.remarks[0]
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_a_thread_that_blocks_in_the_kernel_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
     ended = traced(tmp_path, probe, "message queue")
     assert (ended.output, ended.forced) == ("received\n", True)

@@ -15,7 +15,7 @@ from splitbrain.bench.runtimes.tracer.capture import CAPTURE_EPOCH_NS
 from splitbrain.support.units import SECOND
 
 MISSING = [name for name in ("redis-server", "tshark", "gdb") if not shutil.which(name)]
-pytestmark = [needs_tracer, pytest.mark.throttle, pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}")]
+pytestmark = [needs_tracer, pytest.mark.slow, pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}")]
 
 
 @pytest.fixture(scope="module")

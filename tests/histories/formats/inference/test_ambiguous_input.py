@@ -275,7 +275,7 @@ def test_a_rare_word_late_in_a_long_file_is_noticed(tmp_path: Path) -> None:
     assert verdict.reason.startswith("It depends on what `zork` is")
 
 
-@pytest.mark.throttle
+@pytest.mark.slow
 def test_too_many_readings_are_no_pass(tmp_path: Path) -> None:
     rows = " ".join(f"write,{value},{word}" for value, word in enumerate(("aa", "bb", "cc", "dd", "ee", "ok")))
     assert "too many interpretations" in splitbrain.check(table(tmp_path, f"op,value,status {rows}")).reason
