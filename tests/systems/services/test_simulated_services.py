@@ -218,6 +218,11 @@ def test_finalizers_of_a_dead_server_have_no_effect(tmp_path: Path, capfd: pytes
     assert ([*tmp_path.iterdir()], capfd.readouterr()) == ([], ("", ""))
 
 
+def test_a_socket_subclass_has_its_own_private_attributes(asked: Asked) -> None:
+    sock = "type('Proxied', (socket.socket,), dict(_fd='own', _endpoint='own', _timeout='own'))()"
+    assert asked.ask("evaluate", "s1", f"(lambda sock: sock._fd == sock._endpoint == sock._timeout == 'own')({sock})")
+
+
 def test_a_server_may_be_killed_while_it_waits_to_write(asked: Asked) -> None:
     kept = "sys.modules['called_service'].OPEN"
     asked.ask("evaluate", "s1", f"{kept}.update(ends=socket.socketpair())")

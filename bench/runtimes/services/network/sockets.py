@@ -23,7 +23,8 @@ PKTINFO_TYPES: Final = {(IPPROTO_IP, IP_PKTINFO), (IPPROTO_IPV6, IPV6_PKTINFO)}
 class Socket(socket.socket):
     """A socket backed by a simulated endpoint instead of a real descriptor."""
 
-    __slots__ = ("_endpoint", "_fd", "_kind", "_network", "_timeout")
+    # This class is mixed into the subclasses of a program, so common names are mangled to avoid collisions.
+    __slots__ = ("__endpoint", "__fd", "__timeout", "_kind", "_network")
 
     def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
         # Skip the base constructor, which would open a real socket.
@@ -40,10 +41,10 @@ class Socket(socket.socket):
                 (DatagramEndpoint if kind == SOCK_DGRAM else Stream)(self._network, family)
             )
         end = self._network.endpoint_of(fileno)
-        self._fd = fileno
-        self._endpoint: Any = end
+        self.__fd = fileno
+        self.__endpoint: Any = end
         self._kind = socket.AddressFamily(end.family), socket.SocketKind(end.kind), max(proto, 0)
-        self._timeout: float | None = None
+        self.__timeout: float | None = None
         timeout = 0.0 if type > 0 and type & socket.SOCK_NONBLOCK else self._network.default_timeout
         if timeout is not None:
             self.settimeout(timeout)
@@ -66,24 +67,24 @@ class Socket(socket.socket):
 
     @property
     def timeout(self) -> float | None:
-        return self._timeout
+        return self.__timeout
 
     def fileno(self) -> int:
-        return self._fd
+        return self.__fd
 
     def getsockname(self) -> Any:
-        return family_address(self.family, self._endpoint.address)
+        return family_address(self.family, self.__endpoint.address)
 
     def getpeername(self) -> Any:
-        if not self._endpoint.is_connected:
+        if not self.__endpoint.is_connected:
             raise os_error(ENOTCONN)
-        return family_address(self.family, self._endpoint.remote)
+        return family_address(self.family, self.__endpoint.remote)
 
     def setsockopt(self, level: int, option: int, value: Any = None, length: int = 0) -> None:
-        set_option(self._endpoint, level, option, value)
+        set_option(self.__endpoint, level, option, value)
 
     def getsockopt(self, level: int, option: int, length: int = 0) -> Any:
-        return get_option(self._endpoint, level, option, length)
+        return get_option(self.__endpoint, level, option, length)
 
     def setblocking(self, flag: bool) -> None:
         self.settimeout(None if flag else 0.0)
@@ -91,34 +92,34 @@ class Socket(socket.socket):
     def settimeout(self, value: float | None) -> None:
         if value is not None and value < 0:
             raise ValueError("Timeout value out of range")
-        self._endpoint.blocking = value is None
-        self._timeout = None if value is None else float(value)
+        self.__endpoint.blocking = value is None
+        self.__timeout = None if value is None else float(value)
 
     def gettimeout(self) -> float | None:
-        return self._timeout
+        return self.__timeout
 
     def getblocking(self) -> bool:
-        return self._timeout != 0.0
+        return self.__timeout != 0.0
 
     # Connections
 
     def bind(self, address: Any) -> None:
-        self._network.bind(self._endpoint, address)
+        self._network.bind(self.__endpoint, address)
 
     def listen(self, backlog: int = 0) -> None:
-        self._network.listen(self._endpoint)
+        self._network.listen(self.__endpoint)
 
     def _accept(self) -> tuple[int, Any]:
         """Return the descriptor and peer address from which the inherited `accept` builds a socket."""
-        stream = self._endpoint.retry(READ, self._endpoint.accept, self._timeout)
+        stream = self.__endpoint.retry(READ, self.__endpoint.accept, self.__timeout)
         return self._network.new_descriptor(stream), family_address(self.family, stream.remote)
 
     def connect(self, address: Any) -> None:
-        end = self._endpoint
+        end = self.__endpoint
         if end.kind == SOCK_DGRAM:
             self._network.connect_datagram(end, address)
         else:
-            end.retry(WRITE, lambda: self._network.connect(end, address), self._timeout)
+            end.retry(WRITE, lambda: self._network.connect(end, address), self.__timeout)
 
     def connect_ex(self, address: Any) -> int:
         try:
@@ -128,34 +129,34 @@ class Socket(socket.socket):
         return 0
 
     def shutdown(self, how: int) -> None:
-        self._endpoint.shutdown(how)
+        self.__endpoint.shutdown(how)
 
     def _real_close(self, *_: Any) -> None:
         """Close the descriptor. The base class calls this once no `makefile` object uses the socket."""
-        if self._fd >= 0:
-            number = self._fd
-            self._fd = -1
-            self._endpoint = CLOSED
+        if self.__fd >= 0:
+            number = self.__fd
+            self.__fd = -1
+            self.__endpoint = CLOSED
             self._network.close(number)
 
     def detach(self) -> int:
-        number = self._fd
-        self._fd = -1
-        self._endpoint = CLOSED
+        number = self.__fd
+        self.__fd = -1
+        self.__endpoint = CLOSED
         self._closed = True
         return number
 
     def __del__(self) -> None:
-        if getattr(self, "_fd", -1) >= 0:
+        if getattr(self, "_Socket__fd", -1) >= 0:
             self._real_close()
 
     # Data
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        end = self._endpoint
-        if end.ready & READ and size > 0 and not flags and self._timeout == 0.0:
+        end = self.__endpoint
+        if end.ready & READ and size > 0 and not flags and self.__timeout == 0.0:
             return end.recv(size)  # type: ignore[no-any-return]
-        data: bytes = end.read(size, self._timeout, flags)
+        data: bytes = end.read(size, self.__timeout, flags)
         if flags & socket.MSG_WAITALL and not flags & socket.MSG_PEEK and end.blocking and end.kind == SOCK_STREAM:
             while more := end.read(size - len(data)):
                 data += more
@@ -173,12 +174,12 @@ class Socket(socket.socket):
         return scatter(data, [buffer]), source
 
     def recvmsg(self, size: int, ancbufsize: int = 0, flags: int = 0) -> tuple[bytes, list[Any], int, Any]:
-        end = self._endpoint
+        end = self.__endpoint
         if flags & socket.MSG_ERRQUEUE:
             raise os_error(EAGAIN)  # errors are reported by the next call, and are never queued
         if end.kind != SOCK_DGRAM:
             return self.recv(size, flags), [], 0, None
-        data, source = end.retry(READ, lambda: end.recvfrom(flags & socket.MSG_PEEK), self._timeout, flags)
+        data, source = end.retry(READ, lambda: end.recvfrom(flags & socket.MSG_PEEK), self.__timeout, flags)
         ancillary = self._destination(source) if ancbufsize and self.family != AF_UNIX else []
         cut = int(socket.MSG_TRUNC) if len(data) > size else 0
         return data[:size], ancillary, cut, source and family_address(self.family, source)
@@ -190,21 +191,21 @@ class Socket(socket.socket):
 
     def _destination(self, source: Any) -> list[tuple[int, int, bytes]]:
         """Return a datagram's destination address as ancillary data, if a PKTINFO option is enabled."""
-        host = self._endpoint.address[0]
+        host = self.__endpoint.address[0]
         if host == ANY_ADDRESS:
             host = LOOPBACK if source[0].startswith("127.") else self._network.machine.address
-        if self._endpoint.has_option(socket.IPV6_RECVPKTINFO, IPPROTO_IPV6):
+        if self.__endpoint.has_option(socket.IPV6_RECVPKTINFO, IPPROTO_IPV6):
             address = socket.inet_pton(socket.AF_INET6, family_address(socket.AF_INET6, (host, 0))[0])
             return [(IPPROTO_IPV6, IPV6_PKTINFO, struct.pack("16sI", address, 1))]
-        if self._endpoint.has_option(IP_PKTINFO, IPPROTO_IP):
+        if self.__endpoint.has_option(IP_PKTINFO, IPPROTO_IP):
             return [(IPPROTO_IP, IP_PKTINFO, struct.pack("i", 1) + 2 * socket.inet_aton(host))]
         return []
 
     def send(self, data: Any, flags: int = 0) -> int:
-        end = self._endpoint
-        if end.ready & WRITE and self._timeout == 0.0:
+        end = self.__endpoint
+        if end.ready & WRITE and self.__timeout == 0.0:
             return end.send(data)  # type: ignore[no-any-return]
-        return end.write(data, self._timeout, flags)  # type: ignore[no-any-return]
+        return end.write(data, self.__timeout, flags)  # type: ignore[no-any-return]
 
     def sendall(self, data: Any, flags: int = 0) -> None:
         remaining = memoryview(data).cast("B")
@@ -214,7 +215,7 @@ class Socket(socket.socket):
     def sendto(self, data: Any, *where: Any) -> int:
         if self.type != SOCK_DGRAM:
             return self.send(data)
-        return self._endpoint.sendto(data, where[-1])  # type: ignore[no-any-return]
+        return self.__endpoint.sendto(data, where[-1])  # type: ignore[no-any-return]
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
         if any((level, kind) not in PKTINFO_TYPES for level, kind, _ in ancdata):
