@@ -73,9 +73,8 @@ def read(path: Path, options: Mapping[str, str]) -> Project:
 
     declared = _settings_of(data).options
     variables = _variables(folder, {name: options.get(name, values[0]) for name, values in declared.items() if values})
-    default_name = interpolate(data.get("name"), variables) or re.sub(r"[^a-z0-9_-]", "", folder.name.lower()).lstrip(
-        "_-"
-    )
+    folder_name = re.sub(r"[^a-z0-9_-]", "", folder.name.lower()).lstrip("_-")
+    default_name = interpolate(data.get("name"), variables) or folder_name
     name = str(variables.get(PROJECT_NAME) or default_name)
 
     if compose := _find_compose_command(os.environ.get("PATH")):

@@ -81,9 +81,8 @@ def _path_of(name: str) -> PurePosixPath:
 
 def _white_out(root: Path, path: PurePosixPath) -> None:
     folder = root / path.parent
-    if (
-        resolve_in_root(root, path.parent) == folder and folder.is_dir()
-    ):  # else this layer replaces a link by the folder
+    # If the path has a symbolic link, this layer replaces that link with the folder.
+    if resolve_in_root(root, path.parent) == folder and folder.is_dir():
         targets = list(folder.iterdir()) if path.name == OPAQUE else [folder / path.name.removeprefix(WHITEOUT)]
         for hidden in targets:
             _remove(hidden)

@@ -183,10 +183,8 @@ def _can_be_copied(folder: str, systems: Mapping[str, str]) -> bool:
     """Return whether the folder supports an overlay. Without root, it must not contain mount points."""
     if any(mount_point.startswith(f"{folder}/") for mount_point in systems) or not os.access(folder, os.R_OK | os.X_OK):
         return False
-    return (
-        systems.get(max((point for point in systems if _is_below(folder, point)), key=len, default=""))
-        in OVERLAY_FILE_SYSTEMS
-    )
+    nearest = max((point for point in systems if _is_below(folder, point)), key=len, default="")
+    return systems.get(nearest) in OVERLAY_FILE_SYSTEMS
 
 
 def _has_mount_point(mount: Mount) -> bool:

@@ -114,8 +114,8 @@ class Execution:
         envelope = simulator.envelope_of(replace(move, sent=sent))
         if envelope is None or (envelope.delivered and not self.problem.allows_duplicates):
             link = self.hosts[move.src].links[move.node]
-            waiting = (sent for sent in simulator.sent[:-60:-1] if sent.link is link and not sent.delivered)
-            same_class = (sent for sent in waiting if type(sent.message).__name__ == move.subject)
+            waiting = (other for other in simulator.sent[:-60:-1] if other.link is link and not other.delivered)
+            same_class = (other for other in waiting if type(other.message).__name__ == move.subject)
             envelope = next(filter(simulator.may_arrive, same_class), None)
         return None if envelope is None else Step(replace(move, sent=envelope.step, nth=envelope.nth), None, envelope)
 

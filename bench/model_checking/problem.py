@@ -85,9 +85,8 @@ class Problem:
         """Whether the fault model lets a message arrive twice."""
 
         self._calls, sample_calls = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
-        self._unprobed = {request.f for request in self._sample(sample_calls)} - {
-            probe().f for probe in sample_calls.probes
-        }
+        sampled_types = {request.f for request in self._sample(sample_calls)}
+        self._unprobed = sampled_types - {probe().f for probe in sample_calls.probes}
         """The operation types that the workload's probes do not cover, which must be sampled from its generator."""
         self._choices: list[tuple[Request, ...]] = []
         self.choices(0)

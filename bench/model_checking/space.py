@@ -127,9 +127,8 @@ class Space:
     def reached(self, succeeded: int, *nodes: int) -> bool:
         """Whether the staged goal holds."""
         assert self.milestone is not None
-        return bool(
-            self.milestone(dict(zip(self.problem.names, map(self._states.node, nodes), strict=True)), succeeded)
-        )
+        nodes_by_name = dict(zip(self.problem.names, map(self._states.node, nodes), strict=True))
+        return bool(self.milestone(nodes_by_name, succeeded))
 
     def _step_automaton(self, automaton: int, state: int, input_id: int) -> int:
         return self._automata[automaton].step(state, self._inputs[input_id])

@@ -153,10 +153,8 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
         """The result of the node's `probe`."""
         self._latest_probe_bytes = self._latest_probe_bytes or self._query("probe")
         if self._latest_probe_bytes != self._decoded_probe_bytes:
-            self._decoded_probe_bytes, self._decoded_probe = (
-                self._latest_probe_bytes,
-                self._decode(self._latest_probe_bytes, "probe"),
-            )
+            self._decoded_probe = self._decode(self._latest_probe_bytes, "probe")
+            self._decoded_probe_bytes = self._latest_probe_bytes
         return self._decoded_probe
 
     def memory(self) -> object:

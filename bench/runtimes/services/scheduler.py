@@ -183,9 +183,8 @@ class Scheduler:
         self._busy += TURN_MICROSECONDS
         if not self._turns and self._stall_random is not None:
             self._turns = 1 + int(self._stall_random.expovariate(1 / MEAN_TURNS_BETWEEN_STALLS))
-            seconds = (
-                MIN_STALL_SECONDS * (MAX_STALL_SECONDS / MIN_STALL_SECONDS) ** self._stall_random.random()
-            )  # log-uniform
+            # The duration is log-uniform.
+            seconds = MIN_STALL_SECONDS * (MAX_STALL_SECONDS / MIN_STALL_SECONDS) ** self._stall_random.random()
             self._block(self.deadline(seconds))
         elif self._busy >= MAX_BUSY_MICROSECONDS:
             self.poll()

@@ -43,9 +43,8 @@ class SharedState:
 
     def __init__(self, makers: Iterable[Callable[[], Node]], nodes: Iterable[Node], trusted: Iterable[str]) -> None:
         roots = (*makers, *map(type, nodes))
-        self._is_user_package = dict.fromkeys(
-            (str(getattr(root, "__module__", "")).partition(".")[0] for root in roots), True
-        )
+        root_packages = (str(getattr(root, "__module__", "")).partition(".")[0] for root in roots)
+        self._is_user_package = dict.fromkeys(root_packages, True)
         self._is_user_package |= dict.fromkeys(trusted, False)
         self._snapshots: list[tuple[str, Callable[[], Contents], Contents]] = []
         """For each piece of state: its description, a function that reads it, and its initial contents."""

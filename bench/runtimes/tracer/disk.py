@@ -78,8 +78,8 @@ class TracedDisk:
         if family != "disk.loss":
             self._simulation.mapped.update(self._mapped_files())
         now = self._simulation.loop.time_of(self._number)
-        is_former = self._simulation.is_legacy
-        written_back_until = 0 if is_former else (self._stalled_at or now) - WRITE_BACK_NS
+        is_legacy = self._simulation.is_legacy
+        written_back_until = 0 if is_legacy else (self._stalled_at or now) - WRITE_BACK_NS
         changes = self._tracer.unsynced(self._number, since=written_back_until)
         removed = self._simulation.workspace / REMOVED_FOLDER
         turn = ONLY_NAMES_TURN if self._name in self._simulation.losing_all else self._turn
@@ -89,7 +89,7 @@ class TracedDisk:
         def choose(unsynced: Unsynced) -> Survivors:
             if family == "power":
                 return unsynced.after_power_failure(
-                    Random(self._random_fraction()), turn, leaves_zeros=self.leaves_zeros, is_legacy=is_former
+                    Random(self._random_fraction()), turn, leaves_zeros=self.leaves_zeros, is_legacy=is_legacy
                 )
             return unsynced.after_kill(family, self._random_fraction)
 

@@ -41,9 +41,8 @@ class NameServer:
         if not known and question.endswith(_A_RECORD):
             self.unknown[node] = name
         header = query[:2] + struct.pack("!HHH4x", _FOUND if known else _NO_SUCH_NAME, 1, len(addresses))
-        record = struct.pack(
-            "!BB4sIH", 0xC0, _NAME_OFFSET, _A_RECORD, _TTL_SECONDS, 4
-        )  # 0xC0 points to the name in the question
+        # 0xC0 points to the name in the question.
+        record = struct.pack("!BB4sIH", 0xC0, _NAME_OFFSET, _A_RECORD, _TTL_SECONDS, 4)
         return header + question + b"".join(record + address for address in addresses)
 
 

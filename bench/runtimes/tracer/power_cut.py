@@ -63,9 +63,8 @@ def cut_power(
 
     # 3. Reapply.
     unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(files, page.file)]
-    failed = dict.fromkeys(
-        _revert_unwritten_pages(unwritten, survivors.writes, files), LostData("a sync of it had failed", ())
-    )
+    reverted = _revert_unwritten_pages(unwritten, survivors.writes, files)
+    failed = dict.fromkeys(reverted, LostData("a sync of it had failed", ()))
     for file, writes in groupby(survivors.writes, lambda write: write.file):
         _redo(writes, files[file])
     _rearrange_entries(directory, current, survivors.tree, files)

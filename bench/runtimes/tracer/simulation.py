@@ -154,9 +154,9 @@ class Simulation:
         messages = [*self.remarks, *with_subjects(self.advice)]
         if not self.mapped:
             return messages
-        files = ", ".join(sorted(self.mapped)[:MAX_LISTED_FILES]) + (
-            ", …" if len(self.mapped) > MAX_LISTED_FILES else ""
-        )
+        files = ", ".join(sorted(self.mapped)[:MAX_LISTED_FILES])
+        if len(self.mapped) > MAX_LISTED_FILES:
+            files += ", …"
         untested = "memory-mapped files that are too large or too numerous to track never lose data"
         return [*messages, f"{untested}, so a missing sync goes undetected in: {files}"]
 
@@ -239,6 +239,5 @@ class Simulation:
 def _first_second(seed: int, date: str) -> int:
     if date == SEEDED:
         return MIN_EPOCH_SECONDS + derive(seed, "epoch") % YEAR_SECONDS
-    return (
-        int(datetime.fromisoformat(date).replace(tzinfo=UTC).timestamp()) + derive(seed, "epoch") % START_SPREAD_SECONDS
-    )
+    midnight = datetime.fromisoformat(date).replace(tzinfo=UTC)
+    return int(midnight.timestamp()) + derive(seed, "epoch") % START_SPREAD_SECONDS

@@ -50,9 +50,8 @@ class TracedLauncher:
         modules: Sequence[str] = (),
     ) -> None:
         self.machine = Machine(simulation, ADAPTER, address=address)
-        self.machine.clock_read_ns = (
-            0  # Imports read the clock at each lock, and how often depends on Python's search path.
-        )
+        # Imports read the clock at each lock, and how often depends on Python's search path.
+        self.machine.clock_read_ns = 0
         self._clock = clock
         self._pipes: dict[int, TracedPipe] = {}
         self._poll = select.epoll()

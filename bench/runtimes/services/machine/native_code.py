@@ -60,9 +60,8 @@ def _inspect(package: str, loaded: int) -> tuple[bool, set[str]]:
             used.add(value.__name__)
         elif issubclass(type(value), type | FunctionType | BuiltinFunctionType):
             used.add(str(getattr(value, "__module__", "")))
-    return any(_uses_randomness(str(namespace.get("__file__"))) for namespace in namespaces), {
-        name.partition(".")[0] for name in used
-    }
+    is_random = any(_uses_randomness(str(namespace.get("__file__"))) for namespace in namespaces)
+    return is_random, {name.partition(".")[0] for name in used}
 
 
 @cache

@@ -77,9 +77,8 @@ class OpenFile:
     def stamp(self) -> tuple[int, int] | None:
         """The file's size and mtime if it has unlogged changes, else None."""
         status = fstat(self._fd)
-        return (
-            None if (status.st_size, status.st_mtime_ns) == self._logged_stamp else (status.st_size, status.st_mtime_ns)
-        )
+        stamp = status.st_size, status.st_mtime_ns
+        return None if stamp == self._logged_stamp else stamp
 
     @property
     def is_open(self) -> bool:

@@ -37,9 +37,8 @@ class Socket(socket.socket):
             kind = socket.SocketKind(SOCK_STREAM if type < 0 else type & 0xF)
             if kind not in (SOCK_STREAM, SOCK_DGRAM) or family not in FAMILIES:
                 raise unsupported_error(f"a socket of {family.name} and {kind.name}", "use TCP, UDP or unix sockets")
-            fileno = self._network.new_descriptor(
-                (DatagramEndpoint if kind == SOCK_DGRAM else Stream)(self._network, family)
-            )
+            endpoint_class = DatagramEndpoint if kind == SOCK_DGRAM else Stream
+            fileno = self._network.new_descriptor(endpoint_class(self._network, family))
         end = self._network.endpoint_of(fileno)
         self.__fd = fileno
         self.__endpoint: Any = end

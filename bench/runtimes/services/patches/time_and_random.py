@@ -51,10 +51,8 @@ def _clock_ns(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
     machine.scheduler.poll()
     if clock not in (time.CLOCK_REALTIME, CLOCK_REALTIME_COARSE, PERF_COUNTER):
         return machine.clock
-    machine.last_clock_value = max(machine.last_clock_value + 1000, machine.clock)
-    return (
-        machine.last_clock_value if clock == PERF_COUNTER else machine.date + machine.last_clock_value - machine.clock
-    )
+    value = machine.last_clock_value = max(machine.last_clock_value + 1000, machine.clock)
+    return value if clock == PERF_COUNTER else machine.date + value - machine.clock
 
 
 def _seconds(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> float:
