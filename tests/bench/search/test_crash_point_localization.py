@@ -18,17 +18,17 @@ def row_of(monkeypatch, server, large=False):
 
 @pytest.mark.parametrize("site", SITES)
 def test_the_flawed_site_is_the_place(site, monkeypatch):
-    assert row_of(monkeypatch, lambda had: "lost write" if site in had else "valid").place == site
+    assert row_of(monkeypatch, lambda had: "lost write" if site in had else "valid").crash_points == site
 
 
 def test_a_failure_that_needs_two_sites_has_no_single_place(monkeypatch):
     row = row_of(monkeypatch, lambda had: "lost write" if {SITES[0], SITES[2]} <= had else "valid")
-    assert (row.grade, row.place, row.sites.blamed) == ("invalid", "", (SITES[2],))
+    assert (row.grade, row.crash_points, row.sites.blamed) == ("invalid", "", (SITES[2],))
 
 
 def test_a_common_failure_does_not_replace_a_rare_one(monkeypatch):
     row = row_of(monkeypatch, lambda had: "lost write" if SITES[1] in had else "value nobody wrote")
-    assert (row.name, row.place) == ("stale read or lost write", SITES[1])
+    assert (row.name, row.crash_points) == ("stale read or lost write", SITES[1])
     assert [each.name for each in row.others] == ["value nobody wrote"]
 
 

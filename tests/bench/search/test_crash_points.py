@@ -63,14 +63,14 @@ def search(flaw, runs, most, **job):
 def test_a_flaw_is_found_and_placed(flaw, places, tmp_path):
     *_, last = search(flaw, tmp_path, 6)
     assert last.grade == "invalid"
-    assert any(word in last.place for word in places), last.sites.blamed
+    assert any(word in last.crash_points for word in places), last.sites.blamed
     assert run(replace(store(flaw, seed=last.seed), plan=last.plan)).grade == "invalid"
 
 
 @pytest.mark.long
 def test_a_failure_that_any_power_failure_causes_has_no_place(tmp_path):
     *_, last = search("never-syncs", tmp_path, 4)
-    assert (last.grade, last.place, last.sites.masked_by) == ("invalid", "", "power")
+    assert (last.grade, last.crash_points, last.sites.masked_by) == ("invalid", "", "power")
 
 
 def test_no_restart_makes_the_files_durable_before_a_first_blackout():
@@ -199,7 +199,7 @@ def test_an_interrupted_placing_is_told_and_is_tried_again(tmp_path, monkeypatch
 
     monkeypatch.setattr("splitbrain.bench.search.crash_points.run.localize_crash_point", interrupt)
     *_, last = search("removes-log-first", tmp_path, 3, directory=str(tmp_path / "run"))
-    assert (last.grade, last.place, last.sites.unplaced) == ("invalid", "", "")
+    assert (last.grade, last.crash_points, last.sites.unplaced) == ("invalid", "", "")
     assert "was interrupted" in last.warnings[0]
     assert command(["explain", last.directory]) == 1
 

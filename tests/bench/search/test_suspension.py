@@ -162,7 +162,7 @@ def test_the_steps_of_a_thread_that_goes_on_are_not_told_as_those_of_another():
     stall = Fault(unit=0, family="stall", on="trigger", at=Trigger(moment="point", type=inside.site), lasts=SECOND)
     effect = Mock(place=FaultLocation(server="n1", site="", operation="", words="", in_recovery=False))
     injector, levers = Mock(effects={0: effect}, points=Mock(due={})), Mock()
-    injector.at_point = lambda server, _: injector.points.due.setdefault(server, [Mock(fault=stall)])
+    injector.at_point = lambda server, _: injector.points.due.setdefault(server, (Mock(fault=stall), None))
     staller = ThreadSuspender(Plan((stall,), Outline(SECOND)), None, {"n1": "server"}, seed=1)
     staller.attach(injector, levers)
     for time, passed in ((0, inside), (SECOND // 2, other), (SECOND, own)):
@@ -176,7 +176,7 @@ def test_the_steps_of_a_thread_that_goes_on_are_not_told_as_those_of_another():
 def test_a_kill_follows_the_end_of_a_stall_during_which_a_checkpoint_was_made(syncs, kills):
     injector, levers, timers = Mock(effects={0: Mock(place=None)}, points=Mock(due={})), Mock(), []
     injector.at_point = lambda server, _: injector.points.due.setdefault(
-        server, [Mock(fault=injector.arm.call_args[0][0])]
+        server, (Mock(fault=injector.arm.call_args[0][0]), None)
     )
     levers.servers.states = {"n1": Mock(up=True, blocked=False, start_attempts=0)}
     levers.time = Mock(now=0, call=lambda _, function, *given: timers.append(lambda: function(*given)))
