@@ -1,19 +1,19 @@
-"""How fast the simulated world is, on one core: events, whole runs of 100 operations, and operations per second.
+"""Measures the node simulator on one core: events, whole runs of 100 operations, and operations per second.
 
     python benchmarks/speed/simulator.py [SYSTEM] [--servers 5] [--runs 20] [--rounds 5] [--peer CHECKOUT]
 
-The runs are without faults and have five clients. What the runner asks of the world in each run is recorded first and
-then repeated on fresh worlds, so that the world alone is timed: the nodes' handlers, the network, the event log. The
-next row is whole tests, with runner, journal and checkers. Times are processor time, the rounds of all rows alternate,
-and the median is shown.
+Runs have five clients and no faults. The runner's actions are recorded once and replayed on new simulations, so only
+the simulator is timed: handlers, network and event log. The row `whole tests` adds the runner, journal and checkers.
+Times are median CPU times, and the rounds of all rows alternate.
 
-Then come the operations per second of a service whose clients each ask again as soon as they are answered, and how many
-messages are delivered for each operation, heartbeats and answers to the clients among them.
+The second table has the throughput of closed-loop clients, and the messages delivered per operation, including
+heartbeats and responses.
 
-With `--peer` the events per second of another version stand beside ours instead: of a checkout with an environment in
-`.venv`, in which `pip install -e .` was run. Processes of both take turns, and each counts with its best round.
+`--peer` instead compares events per second with another checkout, in which `pip install -e .` has built the native
+code. The two versions alternate, and the best round of each counts.
 """
 
+import os
 import statistics
 import subprocess
 import sys
@@ -23,7 +23,6 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import count, cycle
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import click
 
@@ -41,13 +40,13 @@ from splitbrain.systems.random_streams import stream
 
 OPERATIONS = 100
 CLIENTS = 5
-ANSWERED = 3000
-"""How many operations the clients of the busy service are answered."""
+THROUGHPUT_OPERATIONS = 3000
+"""The number of operations in the throughput measurement."""
 
 
 @dataclass(frozen=True)
 class Recording:
-    """What a runner asked of the world: the actions of each step, and until when time was to pass."""
+    """A runner's actions in each step, with the time to which the simulation then advanced."""
 
     test: Test
     steps: tuple[tuple[tuple[Action, ...], int | None], ...]
@@ -56,7 +55,7 @@ class Recording:
 
 @dataclass(frozen=True)
 class Options:
-    """How a world is set up."""
+    """The simulator features that are enabled."""
 
     trace: bool = True
     codec: bool = False
@@ -64,8 +63,7 @@ class Options:
     monitors: bool = True
 
 
-def world(test: Test, options: Options) -> Simulation:
-    """A fresh world for the test."""
+def new_simulation(test: Test, options: Options) -> Simulation:
     system = catalogue.system(test.system)
     return Simulation(
         system.deploy(test.servers, test.bug),
@@ -94,8 +92,8 @@ def test_of(system: str, servers: int | None, seed: int) -> Test:
 
 
 def record(test: Test) -> Recording:
-    """Run a test once and note what is asked of the world."""
-    simulation = world(test, Options())
+    """Run a test once and record the runner's actions."""
+    simulation = new_simulation(test, Options())
     runner = Runner(test, *resolve(test), Plan((), Outline(test.time)), MemoryJournal())
     steps = []
     while not runner.done:
@@ -109,8 +107,8 @@ def record(test: Test) -> Recording:
 
 
 def repeat(recording: Recording, options: Options) -> None:
-    """Ask the same of a fresh world."""
-    with world(recording.test, options) as simulation:
+    """Replay the recorded actions on a new simulation."""
+    with new_simulation(recording.test, options) as simulation:
         for actions, wake in recording.steps:
             for action in actions:
                 simulation.perform(action)
@@ -120,18 +118,17 @@ def repeat(recording: Recording, options: Options) -> None:
 
 
 @dataclass(frozen=True)
-class Busy:
-    """A service that had enough to do: messages delivered for each operation, operations per second of processor time,
-    and how long an operation took in virtual time (milliseconds)."""
+class Throughput:
+    """Messages delivered per operation, operations per CPU second, and mean latency in virtual milliseconds."""
 
     messages: float
     rate: float
     latency: float
 
 
-def busy(test: Test, options: Options) -> Busy:
-    """Have every client ask again as soon as it is answered. The probes of the test's workload are what they ask."""
-    simulation = world(test, options)
+def throughput(test: Test, options: Options) -> Throughput:
+    """Run closed-loop clients that send the workload's probe requests."""
+    simulation = new_simulation(test, options)
     _, workload = resolve(test)
     probes = cycle(workload.calls(test, stream(test.seed, "benchmark")).probes)
     numbers = count()
@@ -149,19 +146,21 @@ def busy(test: Test, options: Options) -> Busy:
     start, begin = simulation.now, time.process_time()
     for thread in range(test.clients):
         invoke(thread)
-    answered = 0
-    while answered < ANSWERED:
+    completed = 0
+    while completed < THROUGHPUT_OPERATIONS:
         for report in simulation.advance(None):
             assert isinstance(report, Completed), report
-            answered += 1
+            completed += 1
             invoke(thread_of[report.operation])
     taken = time.process_time() - begin
-    delivered = sum(each["kind"] == "deliver" and each["time"] > start for each in simulation.trace)
-    return Busy(delivered / answered, answered / taken, (simulation.now - start) * test.clients / answered / 1e6)
+    delivered = sum(event["kind"] == "deliver" and event["time"] > start for event in simulation.trace)
+    return Throughput(
+        delivered / completed, completed / taken, (simulation.now - start) * test.clients / completed / 1e6
+    )
 
 
 def seconds(work: Callable[[Recording], object], recordings: Sequence[Recording]) -> float:
-    """The processor time that the work takes for all recordings."""
+    """The CPU time of `work` on all recordings."""
     begin = time.process_time()
     for recording in recordings:
         work(recording)
@@ -175,18 +174,18 @@ def seconds(work: Callable[[Recording], object], recordings: Sequence[Recording]
 @click.option("--rounds", default=5, show_default=True)
 @click.option("--peer", type=click.Path(exists=True, file_okay=False, path_type=Path), help="Another version.")
 def main(system: str, servers: int | None, runs: int, rounds: int, peer: Path | None) -> None:
-    """Time the simulated world with SYSTEM."""
+    """Measure the simulator with SYSTEM."""
     if peer is not None:
-        beside(peer.resolve(), system, rounds)
+        compare_with_peer(peer.resolve(), system, rounds)
         return
     recordings = [record(test_of(system, servers, seed)) for seed in range(runs)]
     events = sum(recording.events for recording in recordings)
 
     rows: dict[str, Callable[[Recording], object]] = {
-        "world: trace, hash, monitors": partial(repeat, options=Options()),
+        "simulator: trace, hash, monitors": partial(repeat, options=Options()),
         "  without the trace": partial(repeat, options=Options(trace=False)),
         "  without monitors": partial(repeat, options=Options(monitors=False)),
-        "  every message through its bytes": partial(repeat, options=Options(codec=True)),
+        "  every message serialized": partial(repeat, options=Options(codec=True)),
         "  every node pickled after each handler": partial(repeat, options=Options(pickle_nodes=True)),
         "whole tests": lambda recording: run(recording.test),
     }
@@ -200,7 +199,7 @@ def main(system: str, servers: int | None, runs: int, rounds: int, peer: Path | 
     for name, taken in times.items():
         median = statistics.median(taken)
         click.echo(f"{name:40}{events / median:10.0f}{runs / median:8.1f}{median / base:6.2f}x")
-    service(test_of(system, servers, 0), rounds)
+    print_throughput(test_of(system, servers, 0), rounds)
 
 
 PROBE = """
@@ -212,37 +211,44 @@ events = sum(recording.events for recording in recordings)
 for options in Options(), Options(monitors=False):
     print(events / min(seconds(lambda recording: repeat(recording, options), recordings) for _ in range(4)))
 """
-"""What each version does with its own benchmark: it prints events a second, with monitors and without."""
+"""Prints events per second with and without monitors. It imports each version's own copy of this script, so these names
+must not change.
+"""
 
 
-def beside(peer: Path, system: str, rounds: int) -> None:
-    """Print how many events a second two versions handle, and how many times as many this one does."""
-    here = Path(__file__).parent
-    there = next((peer / "benchmarks").rglob("simulator.py")).parent  # Its folder depends on the release.
-    of = {sys.executable: here, str(peer / ".venv" / "bin" / "python"): there}
-    best: dict[str, list[float]] = {python: [0.0, 0.0] for python in of}
-    with TemporaryDirectory() as elsewhere:
-        for _ in range(rounds):
-            for python, benchmarks in of.items():
-                command = [python, "-c", PROBE, str(benchmarks), system]
-                output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, cwd=elsewhere).stdout
-                best[python] = [max(pair) for pair in zip(best[python], map(float, output.split()), strict=True)]
+def compare_with_peer(peer: Path, system: str, rounds: int) -> None:
+    """Print the events per second of both versions, and their ratio."""
+    own_rates, peer_rates = [], []
+    for _ in range(rounds):
+        own_rates.append(event_rates(Path(__file__).resolve().parents[2], system))
+        peer_rates.append(event_rates(peer, system))
+
     click.echo(f"{system + ', events/s':40}{'here':>10}{'peer':>10}{'ratio':>8}")
-    for name, ours, theirs in zip(("trace, hash, monitors", "  without monitors"), *best.values(), strict=True):
+    for index, name in enumerate(("trace, hash, monitors", "  without monitors")):
+        ours = max(rates[index] for rates in own_rates)
+        theirs = max(rates[index] for rates in peer_rates)
         click.echo(f"{name:40}{ours:10.0f}{theirs:10.0f}{ours / theirs:7.2f}x")
 
 
-def service(test: Test, rounds: int) -> None:
-    """Print what a busy service does, with and without trace and monitors."""
-    click.echo(f"\n{test.servers} servers, {test.clients} clients, always busy: {ANSWERED} operations")
+def event_rates(checkout: Path, system: str) -> list[float]:
+    """Run PROBE with the sources of a checkout."""
+    script = next((checkout / "benchmarks").rglob("simulator.py"))  # Its folder depends on the release.
+    command = [sys.executable, "-P", "-c", PROBE, str(script.parent), system]
+    output = subprocess.check_output(command, env=os.environ | {"PYTHONPATH": str(checkout / "src")})
+    return [float(rate) for rate in output.split()]
+
+
+def print_throughput(test: Test, rounds: int) -> None:
+    """Print the throughput with and without the trace and monitors."""
+    click.echo(f"\n{test.servers} servers, {test.clients} clients, closed loop: {THROUGHPUT_OPERATIONS} operations")
     click.echo(f"{'':40}{'operations/s':>14}")
-    traced = busy(test, Options())
+    traced = throughput(test, Options())
     for name, options in {
         "trace, hash, monitors": Options(),
         "  without the trace": Options(trace=False),
         "  without trace and monitors": Options(trace=False, monitors=False),
     }.items():
-        rate = statistics.median(busy(test, options).rate for _ in range(rounds))
+        rate = statistics.median(throughput(test, options).rate for _ in range(rounds))
         click.echo(f"{name:40}{rate:14.0f}")
     click.echo(f"{traced.messages:.1f} messages and {traced.latency:.1f} ms (virtual) for each operation")
 
