@@ -9,15 +9,15 @@ from splitbrain.reports.events.schema import Event, Trace
 STOPS = ("kill", "pause", "crash", "corruption", "disk.loss", "disk.reorder", "disk.torn", "power")
 
 
-def mismatches(trace: Trace, played: FinishedRun) -> list[str]:
+def mismatches(trace: Trace, run: FinishedRun) -> list[str]:
     """Empty if every row is a recorded event, in order, and no key event shows a stopped server at work."""
-    recorded = set(_recorded(played))
+    recorded = set(_recorded(run))
     observed = (event for event in trace.events if event.kind not in ("violation", "crash"))
     return [
         *(f"not recorded: {event}" for event in observed if _identity(event) not in recorded),
         *(f"out of order: {b}" for a, b in pairwise(trace.events) if b.time < a.time or b.id <= a.id),
         *(f"before its cause: {event}" for event in trace.events if (event.cause or 0) > event.id),
-        *_acts_while_stopped(trace, played),
+        *_acts_while_stopped(trace, run),
     ]
 
 
@@ -38,27 +38,29 @@ def _identity(event: Event) -> tuple[object, ...]:
     return event.kind, event.time, event.node, event.role
 
 
-def _recorded(played: FinishedRun) -> Iterator[tuple[object, ...]]:
-    world = played.runtime
-    for each in played.history.operations:
+def _recorded(run: FinishedRun) -> Iterator[tuple[object, ...]]:
+    runtime = run.runtime
+    for each in run.history.operations:
         yield from (("invoke", each.invoked, each.index), ("complete", each.completed, each.index))
-    for each in world.trace.transfers:
+    for each in runtime.trace.transfers:
         yield from (("deliver", each.arrived, each.src, each.dst, each.sent), ("send", each.sent, each.src, each.dst))
-    yield from (("drop", each.sent, each.src, each.dst, each.sent) for each in world.trace.undelivered)
-    yield from (("file", each.time, each.server, each.call, each.path) for each in world.trace.file_calls)
-    for each in played.history.nemesis:
+    yield from (("drop", each.sent, each.src, each.dst, each.sent) for each in runtime.trace.undelivered)
+    yield from (("file", each.time, each.server, each.call, each.path) for each in runtime.trace.file_calls)
+    for each in run.history.nemesis:
         yield from (("fault", each.time, each.unit), ("nemesis", each.time))
-    yield from (("fault", time, effect.unit) for effect, time in played.power_failures)
-    heals = (each.time for each in played.history.nemesis if each.what == "heal")  # A heal cuts disk stalls short.
-    yield from (("fault", time, effect.unit) for time in heals for effect, due in played.power_failures if time < due)
-    yield from (("role", each.start, each.server, each.role) for each in world.servers.roles)
-    yield from (("log", each.time, each.server, "") for each in world.servers.logs)
-    yield from (("event", each.time, each.server, "") for each in world.events)
+    # A heal is logged once the servers are ready again, but each fault records when the heal ended it.
+    yield from (("nemesis", effect.stopped) for effect in run.effects)
+    yield from (("fault", time, effect.unit) for effect, time in run.power_failures)
+    heals = (each.time for each in run.history.nemesis if each.what == "heal")  # A heal cuts disk stalls short.
+    yield from (("fault", time, effect.unit) for time in heals for effect, due in run.power_failures if time < due)
+    yield from (("role", each.start, each.server, each.role) for each in runtime.servers.roles)
+    yield from (("log", each.time, each.server, "") for each in runtime.servers.logs)
+    yield from (("event", each.time, each.server, "") for each in runtime.events)
 
 
-def _acts_while_stopped(trace: Trace, played: FinishedRun) -> Iterator[str]:
-    stops = {effect.unit for effect in played.effects if effect.family in STOPS}
-    invoked = {each.index: each.invoked for each in played.history.operations if each.outcome == "ok"}
+def _acts_while_stopped(trace: Trace, run: FinishedRun) -> Iterator[str]:
+    stops = {effect.unit for effect in run.effects if effect.family in STOPS}
+    invoked = {each.index: each.invoked for each in run.history.operations if each.outcome == "ok"}
     stopped_at: dict[str, int] = {}
     for event in trace.key_events:
         if event.fault in stops and event.kind == "fault":
