@@ -1,7 +1,7 @@
 """A student's folder as a system.
 
 `PART@FOLDER` runs in the sandbox. `trusted:PART@FOLDER` makes the same runs in this process, and
-`unconfined:PART@FOLDER` has bare nodes for a search. `lab:ASSERTION_PATH:` before the part names a teacher's own lab.
+`unconfined:PART@FOLDER` has bare nodes for a search. `lab:PATH:` before the part names a teacher's own lab.
 """
 
 import os

@@ -185,7 +185,7 @@ def _short_response(operation: Operation) -> str:
 
 
 def _value_after(operation: Operation) -> str | None:
-    """Return the value that the operation wrote or read, in the notation of `Evidence.read_texts`."""
+    """Return the value that the operation wrote or read, in the notation of `Evidence.answers`."""
     known = stored_value(operation) or observed_value(operation)
     return None if known is None else format_value(known.value)
 

@@ -2,7 +2,7 @@
 
     forwarding_server.py LISTEN [TAIL [ignores-errors]]
 
-An address is `tcp:HOST:PORT`, `udp:HOST:PORT` or `unix:ASSERTION_PATH`. With `-` as LISTEN, this is a `Process` client.
+An address is `tcp:HOST:PORT`, `udp:HOST:PORT` or `unix:PATH`. With `-` as LISTEN, this is a `Process` client.
 """
 
 import select
