@@ -49,7 +49,7 @@ CASES = (
         "etcd-late-answer",
         "etcd",
         {
-            "world": "simulated",
+            "mode": "simulated",
             "faults": "benchmarks/databases/schedules/late-answer.json",
             "time": "6s",
             "clients": 15,

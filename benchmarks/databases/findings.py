@@ -50,7 +50,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def seeded_test(case: Case, seed: int) -> Test:
-    in_real_time = {} if "world" in case.arguments else {"world": "local", "network": "namespaces"}
+    in_real_time = {} if "mode" in case.arguments else {"mode": "real", "network": "namespaces"}
     return Test(case.system, seed=seed, **in_real_time, **case.arguments)
 
 

@@ -66,7 +66,7 @@ def in_a_worker(job: Job) -> ResultRow:
 def main(system: str, limit: float, runs_dir: Path, **given: Any) -> None:
     for name in ("options", "binaries"):
         given[name] = dict(pair.split("=", 1) for pair in given[name])
-    test = Test(system, world="simulated", **{name: value for name, value in given.items() if value})
+    test = Test(system, mode="simulated", **{name: value for name, value in given.items() if value})
     adopt_orphans()
     before, grades, sites = cpu_seconds(), Counter[str](), SiteCoverage()
     for row in search(test, limit, runs_dir):

@@ -1,6 +1,6 @@
 """How soon the default faults find known bugs of real servers: simulated, in real time, and with the aimed search.
 
-    python benchmarks/databases/known_bugs.py FOLDER [--limit 100] [--world simulated|local|aimed] [--seed 1] [BUG...]
+    python benchmarks/databases/known_bugs.py FOLDER [--limit 100] [--mode simulated|local|aimed] [--seed 1] [BUG...]
 
 `known_bugs.toml` has the bugs. Each runs with the seeds 1, 2, … until a run shows its symptom, or its CPU seconds are
 used up. These are the seconds of whole runs and of all processes, the servers included.
@@ -45,7 +45,7 @@ from splitbrain.support.processor_time import processor_time
 from splitbrain.systems.database import programs_of
 
 HERE = Path(__file__).resolve().parent
-WORLDS = {"simulated": "simulated", "local": "in real time", "aimed": "in a search"}
+MODES = {"simulated": "simulated", "real": "in real time", "search": "in a search"}
 FOUND, NOT_FINISHED = "**found**", "not finished"
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -105,7 +105,7 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True):
     """One run, as a line of results.jsonl. `cause` is "" if it was valid, and `kind` outside of a search."""
 
     bug: str
-    world: str
+    mode: str
     seed: int
     cpu: float
     shows_bug: bool
@@ -117,7 +117,7 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True):
 
     def __str__(self) -> str:
         result = "found" if self.shows_bug else self.cause or self.grade
-        return f"{self.bug}, {self.kind or WORLDS[self.world]}, seed {self.seed}: {result} ({self.cpu:.0f} CPU s)"
+        return f"{self.bug}, {self.kind or MODES[self.mode]}, seed {self.seed}: {result} ({self.cpu:.0f} CPU s)"
 
 
 def benchmark() -> Benchmark:
@@ -129,30 +129,30 @@ def home_of(server: str, folder: Path) -> Path:
     return folder / "servers" / server.lower().replace(" ", "-")
 
 
-def attempts(bug: KnownBug, world: str, folder: Path) -> list[Attempt]:
+def attempts(bug: KnownBug, mode: str, folder: Path) -> list[Attempt]:
     """The runs that were made so far."""
     results = folder / "results.jsonl"
     stored = msgspec.json.Decoder(Attempt).decode_lines(results.read_bytes()) if results.exists() else []
-    return [each for each in stored if (each.bug, each.world) == (bug.name, world)]
+    return [each for each in stored if (each.bug, each.mode) == (bug.name, mode)]
 
 
 def search(
-    bug: KnownBug, server: Server, world: str, folder: Path, limit: float, seed: int = 1, without: Sequence[str] = ()
+    bug: KnownBug, server: Server, mode: str, folder: Path, limit: float, seed: int = 1, without: Sequence[str] = ()
 ) -> Iterator[Attempt]:
     """Run the next seeds, until the bug is found or the CPU seconds are used up.
 
-    Raises SplitbrainError if the server is not installed, or cannot run in this world.
+    Raises SplitbrainError if the server is not installed, or cannot run in this mode.
     """
     home = home_of(bug.server, folder)
     server.require(home)
-    made = attempts(bug, world, folder)
-    if world == "aimed" and outcome(made, limit) == NOT_FINISHED:
-        test = Test(server.tested, world="simulated", seed=seed, binaries=server.binaries(home), **bug.test)
+    made = attempts(bug, mode, folder)
+    if mode == "search" and outcome(made, limit) == NOT_FINISHED:
+        test = Test(server.tested, mode="simulated", seed=seed, binaries=server.binaries(home), **bug.test)
         made = aimed_search(bug, test, limit, without)
         store(made, folder)
         yield from made
     while outcome(made, limit) == NOT_FINISHED:
-        test = Test(server.tested, world=world, seed=seed + len(made), binaries=server.binaries(home), **bug.test)
+        test = Test(server.tested, mode=mode, seed=seed + len(made), binaries=server.binaries(home), **bug.test)
         made.append(attempt(bug, test, folder))
         store(made[-1:], folder)
         yield made[-1]
@@ -190,25 +190,25 @@ def carried_out(bug: KnownBug, job: Job) -> tuple[ResultRow, Attempt]:
     row = run_job(job, on_result=results.append)
     if not results:
         raise ContractError(row.sentence)
-    made = attempt_of(bug, "aimed", results[0], cpu_seconds() - before)
+    made = attempt_of(bug, "search", results[0], cpu_seconds() - before)
     return row, replace(made, kind=row.effort.kind if row.effort else "")
 
 
 def attempt(bug: KnownBug, test: Test, folder: Path) -> Attempt:
     """Run one test. Raises KeyboardInterrupt if it was interrupted."""
-    # A simulated run is not kept, because a kept failure is repeated. Its command gives the same run again.
-    directory = folder / "runs" / f"{bug.name}-{test.seed}" if test.world == "local" else None
+    # A simulated run is not stored, because storing a failure reruns it. Its command reproduces it.
+    directory = folder / "runs" / f"{bug.name}-{test.seed}" if test.mode == "real" else None
     before = cpu_seconds()
     result = run(test, directory)
-    return attempt_of(bug, test.world, result, cpu_seconds() - before)
+    return attempt_of(bug, test.mode, result, cpu_seconds() - before)
 
 
-def attempt_of(bug: KnownBug, world: str, result: RunResult, cpu: float) -> Attempt:
+def attempt_of(bug: KnownBug, mode: str, result: RunResult, cpu: float) -> Attempt:
     if result.was_stopped:
         raise KeyboardInterrupt
     return Attempt(
         bug=bug.name,
-        world=world,
+        mode=mode,
         seed=result.test.seed,
         cpu=cpu,
         shows_bug=getattr(symptoms, bug.symptom)(result),
@@ -263,21 +263,21 @@ def flags(bug: KnownBug) -> str:
 
 
 def table(bugs: Sequence[KnownBug], folder: Path, limit: float) -> Iterator[str]:
-    yield f"| bug | server | what happens | test | {' | '.join(WORLDS.values())} |"
-    yield "|---" * (4 + len(WORLDS)) + "|"
+    yield f"| bug | server | what happens | test | {' | '.join(MODES.values())} |"
+    yield "|---" * (4 + len(MODES)) + "|"
     for bug in bugs:
-        cells = " | ".join(cell(attempts(bug, world, folder), limit) for world in WORLDS)
+        cells = " | ".join(cell(attempts(bug, mode, folder), limit) for mode in MODES)
         yield f"| [{bug.name}]({bug.source}) | {bug.server} | {bug.what} | `{flags(bug)}` | {cells} |"
     yield ""
-    for world, words in WORLDS.items():
-        found = [bug for bug in bugs if outcome(attempts(bug, world, folder), limit) == FOUND]
+    for mode, words in MODES.items():
+        found = [bug for bug in bugs if outcome(attempts(bug, mode, folder), limit) == FOUND]
         by_default = sum("faults" not in bug.test for bug in found)
         yield f"{words}: {len(found)} of {len(bugs)} within {limit:g} CPU s each, {by_default} with the default faults"
 
 
 @click.command(help=__doc__)
-@click.option("--limit", default=100.0, help="CPU seconds for each bug in each world.")
-@click.option("--world", "only", type=click.Choice(list(WORLDS)), help="Run only in this world.")
+@click.option("--limit", default=100.0, help="CPU seconds for each bug in each mode.")
+@click.option("--mode", "only", type=click.Choice(list(MODES)), help="Run only in this mode.")
 @click.option("--seed", default=1, help="The first seed. A search with other seeds needs another FOLDER.")
 @click.option("--without", multiple=True, type=click.Choice([*get_args(RunKind), *MOVE_ORDER]), help="Leave this out.")
 @click.argument("folder", type=click.Path(file_okay=False, resolve_path=True, path_type=Path))
@@ -292,8 +292,8 @@ def main(
     adopt_orphans()
     for bug in bugs:
         try:
-            for world in [only] if only else WORLDS:
-                for each in search(bug, known.servers[bug.server], world, folder, limit, seed, without):
+            for mode in [only] if only else MODES:
+                for each in search(bug, known.servers[bug.server], mode, folder, limit, seed, without):
                     click.echo(each, err=True)
         except SplitbrainError as error:
             click.echo(f"{bug.name}: {error}", err=True)

@@ -118,7 +118,7 @@ def bugs(
     wanted, goal = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
     settings = dict(option.split("=", 1) for option in options)
     tests = [
-        Test(system, bug=bug, options=settings, world="simulated", goal=goal, planner=planner)
+        Test(system, bug=bug, options=settings, mode="simulated", goal=goal, planner=planner)
         for system in systems
         for bug in names or catalogue.system(system).bugs or [None]
     ]
@@ -135,7 +135,7 @@ def correct(systems: tuple[str, ...], limit: float, seed: int) -> None:
     has_failed = False
     for system in systems:
         verdicts, strategies = Counter[str](), Counter[str]()
-        for result, strategy, _ in search(Test(system, world="simulated", seed=seed), limit):
+        for result, strategy, _ in search(Test(system, mode="simulated", seed=seed), limit):
             verdicts[result.grade] += 1
             strategies[strategy] += 1
             if result.found_by:

@@ -1,4 +1,4 @@
-"""Ten planted bugs in the local world: how many runs and seconds it takes until each is found there.
+"""Ten planted bugs in the local mode: how many runs and seconds it takes until each is found there.
 
     python benchmarks/detection/local_bugs.py [--seeds 20] [SYSTEM/BUG...]
 
@@ -58,7 +58,7 @@ def found_by(system: str, bug: str, seed: int) -> tuple[str, ...]:
         workload=tested.workloads[0],
         seed=seed,
         bug=bug,
-        world="local",
+        mode="real",
         servers=tested.servers,
         operations=1_000_000,
         rate=200,

@@ -1,6 +1,6 @@
 """How faults fill default runs, and what clients get done meanwhile.
 
-    python benchmarks/detection/under_faults.py [--world local] [--operations 10000] [--seeds 20] [SYSTEM...]
+    python benchmarks/detection/under_faults.py [--mode real] [--operations 10000] [--seeds 20] [SYSTEM...]
 
 For each system, of all its seeds: how many were valid; for which part of the time until heal a fault was in force (the
 median and the least), and the longest stretch without one (the median and the longest, as parts of that time); in which
@@ -66,17 +66,17 @@ def row(name: str, runs: Sequence[Measured]) -> str:
 
 @click.command()
 @click.argument("names", nargs=-1, metavar="[SYSTEM...]")
-@click.option("--world", help="[default: the system's]")
+@click.option("--mode", help="[default: the system's]")
 @click.option("--operations", type=int, help="[default: the system's]")
 @click.option("--seeds", default=20, show_default=True, help="How many runs of each system.")
-def main(names: tuple[str, ...], world: str | None, operations: int | None, seeds: int) -> None:
+def main(names: tuple[str, ...], mode: str | None, operations: int | None, seeds: int) -> None:
     """Print the table."""
     head = f"{'in force':>9}{'least':>7}{'without':>9}{'most':>7}{'served':>9}{'least':>7}"
     click.echo(f"{'system':20}{'valid':>6}   {head}")
     failed = False
     more = {} if operations is None else {"operations": operations, "time": FOR_EVER}
     for name in names or catalogue.SYSTEMS:
-        chosen = {**more, **({} if world is None else {"world": world})}
+        chosen = {**more, **({} if mode is None else {"mode": mode})}
         bundled = catalogue.system(name).database is None
         try:
             runs = [measured(Test(system=name, seed=seed, **chosen)) for seed in range(seeds)]  # type: ignore[arg-type]

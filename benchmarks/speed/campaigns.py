@@ -1,12 +1,10 @@
-"""What does a campaign cost beside its tests, and how much faster are two processes than one?
+"""Measures the overhead of a campaign, and the speedup from parallel jobs.
 
-    python benchmarks/speed/campaigns.py [--seeds 200] [--many 20000] [SYSTEM...]
+    python benchmarks/speed/campaigns.py [--seeds 200] [--jobs 2] [--many 20000] [SYSTEM...]
 
-The table has for each system how long the processor works for a test, how long it works for everything else, as a part
-of that, and how many times as many tests two processes do as one if each has a processor of its own. That is worked
-out from how many tests ran at once, and how long the processor took for each, so that it holds where others use the
-machine too. Starting processes is left out: it takes as long whatever follows. The last lines are of one campaign with
-many short tests that pass.
+The table has the CPU time per run, and the campaign's other CPU time as a share of that, without the workers' startup.
+The speedup compares the wall time of the whole command `splitbrain run --seeds` with one job and with `--jobs`, so it
+needs an idle machine. The last lines describe one campaign of many short runs that pass.
 """
 
 import os
@@ -14,8 +12,6 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -28,105 +24,83 @@ from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.execution.store import RowWriter, read_rows
 from splitbrain.bench.campaign.grouping.tally import Tally
-from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.exit_codes import NOT_A_PASS, VALID
 from splitbrain.bench.runtimes.processes.throttling import process_tree
 from splitbrain.bench.runtimes.processes.workspace import cpu_seconds_of
 
-TURNS = 4
+SPLITBRAIN = (sys.executable, "-m", "splitbrain")
 SHORT = ("ping_pong", "--operations", "10", "--faults", "none")
 
 
-@dataclass
-class Sums:
-    """Of all turns of one pool, in seconds: by the clock, by the clocks of its tests, by the processor for them."""
+def cpu_cost(system: str, seeds: int, jobs: int) -> tuple[float, float]:
+    """The CPU seconds per run, and the campaign's overhead as a share of them."""
+    plan = CampaignPlan(tests=(Job(test=Test(system, seed=0)),), seeds=seeds)
+    tally = Tally()
+    run_seconds = []
+    with TemporaryDirectory() as directory, RowWriter(Path(directory)) as store, Pool(jobs) as pool:
 
-    clock: float = 0.0
-    tests: float = 0.0
-    cpu: float = 0.0
-
-    @property
-    def speed(self) -> float:
-        """Tests that run at once, for each second of the processor that they take."""
-        return self.tests / self.clock / self.cpu
-
-
-def measured(system: str, seeds: int) -> tuple[float, float, float]:
-    """Seconds of the processor for a test, the share of what comes on top, and the gain of a second process."""
-    plan = CampaignPlan(
-        tests=(Job(test=Test(system=system, seed=0, servers=catalogue.system(system).servers)),), seeds=seeds
-    )
-    tally, everything = Tally(), 0.0
-    with TemporaryDirectory() as directory, RowWriter(Path(directory)) as store, Pool(1) as one, Pool(2) as two:
-
-        def tell(sums: Sums, row: ResultRow) -> None:
-            sums.tests += row.seconds
-            sums.cpu += row.cpu
+        def on_result(row: ResultRow) -> None:
+            run_seconds.append(row.cpu)
             tally.add(row)
             store.write(row)
 
-        pools = [(one, Sums()), (two, Sums())]
-        for pool, _ in pools:
-            run_jobs([plan.job(0)] * 4, pool, lambda _: None, lambda: True)  # its processes start
-        for turn in range(TURNS):
-            for pool, sums in pools:
-                begun, before = time.monotonic(), cpu()
-                run_jobs(map(plan.job, range(turn, seeds, TURNS)), pool, partial(tell, sums), lambda: True)
-                sums.clock += time.monotonic() - begun
-                everything += cpu() - before
-    (_, alone), (_, both) = pools
-    tests = alone.cpu + both.cpu
-    return tests / tally.count, everything / tests - 1, both.speed / alone.speed
+        run_jobs([plan.job(0)] * 2 * jobs, pool, lambda _: None, lambda: True)  # Start the workers.
+        start = cpu_seconds()
+        run_jobs(map(plan.job, range(seeds)), pool, on_result, lambda: True)
+        total_seconds = cpu_seconds() - start
+    return sum(run_seconds) / tally.count, total_seconds / sum(run_seconds) - 1
 
 
-def cpu() -> float:
-    """The seconds of the processor that this process and those that it has started took."""
+def wall_seconds(system: str, seeds: int, jobs: int) -> float:
+    with TemporaryDirectory() as runs:
+        options = ["--seed", "1", "--seeds", str(seeds), "--jobs", str(jobs), "--runs-dir", runs]
+        start = time.monotonic()
+        process = subprocess.run([*SPLITBRAIN, "run", system, *options], capture_output=True, text=True, check=False)
+        if process.returncode not in (VALID, NOT_A_PASS):  # Some seeds are inconclusive.
+            raise click.ClickException(process.stderr + process.stdout)
+        return time.monotonic() - start
+
+
+def cpu_seconds() -> float:
+    """The CPU time of this process and its running descendants."""
     return time.process_time() + sum(cpu_seconds_of(process.pid) for process in process_tree(os.getpid())[1:])
 
 
-def many(tests: int) -> str:
-    """What a campaign of so many short tests takes."""
+def short_run_cost(tests: int) -> str:
+    """Describe the CPU time, memory and disk space of a campaign of short runs."""
     with TemporaryDirectory() as directory:
-        command = [
-            sys.executable,
-            "-m",
-            "splitbrain",
-            "campaign",
-            *SHORT,
-            "--seeds",
-            str(tests),
-            "--runs-dir",
-            directory,
-        ]
+        command = [*SPLITBRAIN, "campaign", *SHORT, "--seeds", str(tests), "--runs-dir", directory]
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        _, status, used = os.wait4(process.pid, 0)
+        _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
         runs = Path(directory) / SHORT[0]
         rows = list(read_rows(runs))
         assert process.returncode == 0
         assert len(rows) == tests
-        kept = sum(path.stat().st_size for path in runs.rglob("*"))
-        page = (runs / "index.html").stat().st_size
-    work, own = sum(row.cpu for row in rows), used.ru_utime + used.ru_stime
+        stored_bytes = sum(path.stat().st_size for path in runs.rglob("*"))
+        report_bytes = (runs / "index.html").stat().st_size
+    run_seconds, total_seconds = sum(row.cpu for row in rows), usage.ru_utime + usage.ru_stime
     return (
-        f"{tests:,} tests of {' '.join(SHORT)}, all valid\n"
-        f"  {own:.0f} s of the processor, of which the tests took {work:.0f} s\n"
-        f"  {used.ru_maxrss / 1024:.0f} MiB of memory; {kept / 1e6:.1f} MB kept, a page of {page / 1e3:.0f} kB"
+        f"{tests:,} runs of {' '.join(SHORT)}, all valid\n"
+        f"  {total_seconds:.0f} CPU s, of which the runs took {run_seconds:.0f} s\n"
+        f"  {usage.ru_maxrss / 1024:.0f} MiB, {stored_bytes / 1e6:.1f} MB stored, report {report_bytes / 1e3:.0f} kB"
     )
 
 
-@click.command()
+@click.command(help=__doc__)
 @click.argument("systems", nargs=-1, metavar="[SYSTEM...]")
-@click.option("--seeds", default=200, show_default=True, help="How many tests each number of processes does.")
-@click.option("--many", "short", default=20_000, show_default=True, help="How many short tests.")
-def main(systems: Sequence[str], seeds: int, short: int) -> None:
-    """Print the figures."""
-    click.echo(f"{'system':20}{'ms a test':>12}{'on top':>12}{'two as one':>12}")
+@click.option("--seeds", default=200, show_default=True, help="Runs per measurement.")
+@click.option("--jobs", default=2, show_default=True, help="The number of parallel jobs.")
+@click.option("--many", "short", default=20_000, show_default=True, help="The number of short runs.")
+def main(systems: Sequence[str], seeds: int, jobs: int, short: int) -> None:
+    click.echo(f"{'system':20}{'CPU ms/run':>12}{'overhead':>12}{'speedup':>12}")
     for system in systems or ("primary_backup", "raft"):
-        each, top, gain = measured(system, seeds)
-        click.echo(f"{system:20}{1000 * each:>12.1f}{top:>12.1%}{gain:>11.2f}x")
+        seconds, overhead = cpu_cost(system, seeds, jobs)
+        speedup = wall_seconds(system, seeds, 1) / wall_seconds(system, seeds, jobs)
+        click.echo(f"{system:20}{1000 * seconds:>12.1f}{overhead:>12.1%}{speedup:>11.2f}x")
     if short:
-        click.echo(many(short))
+        click.echo(short_run_cost(short))
 
 
 if __name__ == "__main__":

@@ -42,10 +42,10 @@ def build(language: str, folder: Path) -> str:
     return shlex.join([TOOLS[language], str(PROGRAMS / {"node": "heartbeat.js", "python": "heartbeat.py"}[language])])
 
 
-def speeds(command: str, world: str, length: str) -> tuple[float, float]:
+def speeds(command: str, mode: str, length: str) -> tuple[float, float]:
     """The seconds of a run for each second of CPU time, and for each second of the wall clock."""
     used, began = processor_time(), time.monotonic()
-    result = splitbrain.run("maelstrom", binaries={"node": command}, world=world, seed=1, time=length)
+    result = splitbrain.run("maelstrom", binaries={"node": command}, mode=mode, seed=1, time=length)
     assert not result.found_by, result
     seconds = result.record.ended_at / SECOND
     return seconds / (processor_time() - used), seconds / (time.monotonic() - began)
@@ -61,7 +61,7 @@ def table(languages: list[str]) -> Iterator[str]:
         with tempfile.TemporaryDirectory() as folder:
             command = build(language, Path(folder))
             speeds(command, "simulated", "1s")  # loads the bench's modules
-            figures = (*speeds(command, "simulated", "60s"), *speeds(command, "local", "10s"))
+            figures = (*speeds(command, "simulated", "60s"), *speeds(command, "real", "10s"))
         yield f"| {language} | {' | '.join(f'{figure:.1f}' for figure in figures)} |"
 
 

@@ -4,10 +4,10 @@
     python benchmarks/speed/simulated_servers.py [SYSTEM…] --campaign 75
     python benchmarks/speed/simulated_servers.py [SYSTEM…] --count FOLDER [--seeds 50] [--repeats 20]
 
-The first command runs the same test in both worlds. CPU time and memory are those of all its processes together;
+The first command runs the same test in both modes. CPU time and memory are those of all its processes together;
 memory is the largest sum of their proportional set sizes.
 
-With --campaign, a campaign of default runs gets so many seconds in each world. Only this needs an idle machine.
+With --campaign, a campaign of default runs gets so many seconds in each mode. Only this needs an idle machine.
 
 With --count, each system runs default seeds in the simulator, in its safest settings. The first seeds are also
 replayed. Each run adds a line to FOLDER/results.tsv, and the runs that are not valid or not equal stay in FOLDER/runs.
@@ -33,7 +33,7 @@ from typing import Any, NamedTuple
 
 from splitbrain.bench.runtimes.processes.throttling import process_tree
 
-WORLDS = ("simulated", "local")
+MODES = ("simulated", "real")
 SOURCES = Path(__file__).resolve().parents[2] / "src"
 SAFEST = {"redis": ("-o", "guarantee=wait"), "nats": ("-o", "sync=always"), "zookeeper": ("-o", "reads=sync")}
 """The settings that promise most, where these are not the defaults."""
@@ -82,25 +82,25 @@ def cost(system: str, options: dict[str, object]) -> Cost:
 
 
 def costs(systems: list[str], options: dict[str, object]) -> Iterator[str]:
-    yield "| system | world | operations | CPU s | CPU ms for each | MB |"
+    yield "| system | mode | operations | CPU s | CPU ms for each | MB |"
     yield "|---|---|--:|--:|--:|--:|"
     for system in systems:
-        for world in WORLDS:
-            operations, seconds, memory = cost(system, {**options, "world": world})
+        for mode in MODES:
+            operations, seconds, memory = cost(system, {**options, "mode": mode})
             each = 1000 * seconds / operations
-            yield f"| {system} | {world} | {operations:,} | {seconds:.1f} | {each:.1f} | {memory:.0f} |"
+            yield f"| {system} | {mode} | {operations:,} | {seconds:.1f} | {each:.1f} | {memory:.0f} |"
 
 
 def campaigns(systems: list[str], seconds: int) -> Iterator[str]:
-    yield "| system | world | runs | seconds | runs a minute |"
+    yield "| system | mode | runs | seconds | runs a minute |"
     yield "|---|---|--:|--:|--:|"
     for system in systems:
-        for world in WORLDS:
+        for mode in MODES:
             with tempfile.TemporaryDirectory() as folder:
                 began, options = time.monotonic(), ("--for", f"{seconds}s", "--no-shrink", "--runs-dir", folder)
-                done = splitbrain("campaign", system, "--world", world, *options)
+                done = splitbrain("campaign", system, "--mode", mode, *options)
                 runs, took = done["tests"], time.monotonic() - began
-            yield f"| {system} | {world} | {runs} | {took:.0f} | {60 * runs / took:.1f} |"
+            yield f"| {system} | {mode} | {runs} | {took:.0f} | {60 * runs / took:.1f} |"
 
 
 def count(systems: list[str], folder: Path, seeds: int, repeats: int) -> Iterator[str]:
@@ -129,7 +129,7 @@ def outcome(system: str, seed: int, runs: Path, *, is_repeated: bool) -> Outcome
     """Runs one seed. A run that fails repeats itself, so only the others are replayed."""
     own, before = runs / f"{system}-{seed}", children_seconds()
     shutil.rmtree(own, ignore_errors=True)  # an interrupted run
-    test = (system, *SAFEST.get(system, ()), "--world", "simulated", "--seed", str(seed))
+    test = (system, *SAFEST.get(system, ()), "--mode", "simulated", "--seed", str(seed))
     try:
         directory = splitbrain("run", *test, "--no-shrink", "--runs-dir", str(own))["run"]
         seconds = children_seconds() - before

@@ -48,22 +48,22 @@ def install(folder, version):
 def attempt(seed, *, shows_bug=False, grade="valid"):
     """A run of 40 CPU seconds."""
     outcome = {"shows_bug": shows_bug, "grade": grade, "cause": "", "operations": 1, "command": ""}
-    return Attempt(bug=BUG.name, world="local", seed=seed, cpu=40, **outcome)
+    return Attempt(bug=BUG.name, mode="real", seed=seed, cpu=40, **outcome)
 
 
 def test_a_missing_server_and_another_version_are_refused(tmp_path):
     with pytest.raises(UsageError, match=r"is missing.*pip install"):
-        next(search(BUG, SERVER, "local", tmp_path, 100))
+        next(search(BUG, SERVER, "real", tmp_path, 100))
     install(tmp_path, "3.5.16")
     with pytest.raises(UsageError, match=r"version as 'etcd Version: 3.5.16'.*pip install"):
-        next(search(BUG, SERVER, "local", tmp_path, 100))
+        next(search(BUG, SERVER, "real", tmp_path, 100))
 
 
 def test_a_search_goes_on_where_it_was_interrupted(tmp_path, monkeypatch):
     install(tmp_path, "3.5.1")
     monkeypatch.setattr(known_bugs, "attempt", lambda bug, test, folder: attempt(test.seed))
-    assert next(search(BUG, SERVER, "local", tmp_path, 100)).seed == 1
-    assert [each.seed for each in search(BUG, SERVER, "local", tmp_path, 100)] == [2, 3]
+    assert next(search(BUG, SERVER, "real", tmp_path, 100)).seed == 1
+    assert [each.seed for each in search(BUG, SERVER, "real", tmp_path, 100)] == [2, 3]
 
 
 def test_only_the_bug_counts_and_only_within_the_limit():

@@ -1,9 +1,9 @@
 """One beanstalkd that syncs each write (`-f0`). Its log files have 4 kB in place of 10 MB, so it compacts them often.
 
-splitbrain run benchmarks/databases/servers/beanstalkd.py --world simulated --until-failure
+splitbrain run benchmarks/databases/servers/beanstalkd.py --mode simulated --until-failure
 """
 
-from splitbrain import Database, Invocation, Refused, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Refused, Site, Unknown, Value, external
 
 
 class Client:
@@ -13,7 +13,7 @@ class Client:
 
     def invoke(self, op: Invocation) -> Value:
         if op.f == "enqueue":
-            self.ask(f"put 0 0 5 {len(str(op.input))}\r\n{op.input}", "INSERTED")
+            self.request(f"put 0 0 5 {len(str(op.input))}\r\n{op.input}", "INSERTED")
             return None
         if op.f != "dequeue":
             return tuple(iter(self.take, None))
@@ -23,26 +23,26 @@ class Client:
 
     def take(self) -> Value:
         """The number in the next job. A damaged job gives a text, which nobody has enqueued."""
-        answer = self.ask("reserve-with-timeout 0", "RESERVED", "TIMED_OUT")
-        if answer == ["TIMED_OUT"]:
+        response = self.request("reserve-with-timeout 0", "RESERVED", "TIMED_OUT")
+        if response == ["TIMED_OUT"]:
             return None
-        body = self.stream.read(int(answer[2]) + 2)[:-2]
-        self.ask(f"delete {answer[1]}", "DELETED")
+        body = self.stream.read(int(response[2]) + 2)[:-2]
+        self.request(f"delete {response[1]}", "DELETED")
         return int(body) if body.isdigit() else repr(body)
 
-    def ask(self, request: str, *expected: str) -> list[str]:
+    def request(self, request: str, *expected: str) -> list[str]:
         self.stream.write(f"{request}\r\n".encode())
         self.stream.flush()
-        answer = self.stream.readline().decode().split() or ["the server has closed the connection"]
-        if answer[0] not in expected:
-            raise Unknown(" ".join(answer))
-        return answer
+        response = self.stream.readline().decode().split() or ["the server has closed the connection"]
+        if response[0] not in expected:
+            raise Unknown(" ".join(response))
+        return response
 
     def close(self) -> None:
         self.stream.close()
 
 
-class Beanstalkd(Database):
+class Beanstalkd(Adapter):
     programs = ("beanstalkd",)
     ports = (11300,)
 

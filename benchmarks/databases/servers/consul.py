@@ -1,7 +1,7 @@
 """Consul's key-value store as registers. Its three servers find each other by host name, and gossip over UDP.
 
-    splitbrain run benchmarks/databases/servers/consul.py --world simulated
-    splitbrain run benchmarks/databases/servers/consul.py --world simulated -o reads=stale   # allows stale reads
+    splitbrain run benchmarks/databases/servers/consul.py --mode simulated
+    splitbrain run benchmarks/databases/servers/consul.py --mode simulated -o reads=stale   # allows stale reads
 
 Consul promises linearizable reads only with `?consistent`. With `?stale`, any server answers from its own copy.
 """
@@ -13,7 +13,7 @@ from contextlib import closing
 from types import MappingProxyType
 from typing import Any
 
-from splitbrain import Database, Invocation, Program, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Program, Site, Unknown, Value, external
 
 SETTINGS = {
     "server": True,
@@ -25,7 +25,7 @@ SETTINGS = {
 }
 
 
-def ask(site: Site, method: str, path: str, body: str | None = None) -> Any:
+def request(site: Site, method: str, path: str, body: str | None = None) -> Any:
     with closing(http.client.HTTPConnection(site.address, site.port, timeout=site.timeout)) as link:
         link.request(method, f"/v1/{path}", body)
         response = link.getresponse()
@@ -41,9 +41,9 @@ class Client:
 
     def invoke(self, op: Invocation) -> Value:
         if op.f == "write":
-            ask(self.site, "PUT", f"kv/{op.key}", json.dumps(op.input))
+            request(self.site, "PUT", f"kv/{op.key}", json.dumps(op.input))
             return None
-        rows = ask(self.site, "GET", f"kv/{op.key}?{self.site.options['reads']}")
+        rows = request(self.site, "GET", f"kv/{op.key}?{self.site.options['reads']}")
         value: Value = json.loads(base64.b64decode(rows[0]["Value"])) if rows else None
         return value
 
@@ -51,7 +51,7 @@ class Client:
         """Each request has its own connection, so nothing is open."""
 
 
-class Consul(Database):
+class Consul(Adapter):
     programs = MappingProxyType({"consul": Program(install="install consul from conda-forge", version=("version",))})
     ports = (8500,)
     unknown = (http.client.HTTPException,)
@@ -70,10 +70,10 @@ class Consul(Database):
         return [[site.binary("consul"), "agent", "-config-file=consul.json", "-disable-host-node-id"]]
 
     def ready(self, site: Site) -> bool:
-        return bool(ask(site, "GET", "status/leader"))
+        return bool(request(site, "GET", "status/leader"))
 
     def role(self, site: Site) -> str:
-        return "leader" if ask(site, "GET", "status/leader").startswith(f"{site.address}:") else "follower"
+        return "leader" if request(site, "GET", "status/leader").startswith(f"{site.address}:") else "follower"
 
     def connect(self, site: Site) -> Client:
         return Client(site)

@@ -1,6 +1,6 @@
 """dqlite, the replicated SQLite. The clients speak its wire protocol, and run transactions.
 
-    splitbrain run benchmarks/databases/servers/dqlite.py --world simulated
+    splitbrain run benchmarks/databases/servers/dqlite.py --mode simulated
 
 The server is `dqlite-benchmark` of go-dqlite, which without `--driver` is only a member of the cluster.
 
@@ -16,7 +16,7 @@ import time
 from contextlib import closing, suppress
 from typing import cast
 
-from splitbrain import Database, Invocation, Refused, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Refused, Site, Unknown, Value, external
 
 LEADER, OPEN, EXECUTE, QUERY = 0, 3, 8, 9  # types of requests
 FAILURE = 0  # a type of answers
@@ -44,8 +44,8 @@ def encoded(field: int | str) -> bytes:
     return field.encode() + bytes(WORD - len(field) % WORD)
 
 
-def text_at(answer: bytes, word: int) -> str:
-    return answer[word * WORD :].partition(b"\0")[0].decode()
+def text_at(response: bytes, word: int) -> str:
+    return response[word * WORD :].partition(b"\0")[0].decode()
 
 
 class Link:
@@ -56,15 +56,15 @@ class Link:
             self.stream = socket.makefile("rwb")
         self.stream.write(encoded(VERSION))
 
-    def ask(self, request: int, *fields: int | str) -> bytes:
+    def request(self, request: int, *fields: int | str) -> bytes:
         body = b"".join(map(encoded, fields))
         self.stream.write(HEADER.pack(len(body) // WORD, request) + body)
         self.stream.flush()
         words, kind = HEADER.unpack(self.read(HEADER.size))
-        answer = self.read(words * WORD)
+        response = self.read(words * WORD)
         if kind == FAILURE:
-            raise (Refused if answer[0] == BUSY else Unknown)(text_at(answer, 1))
-        return answer
+            raise (Refused if response[0] == BUSY else Unknown)(text_at(response, 1))
+        return response
 
     def read(self, size: int) -> bytes:
         data = self.stream.read(size)
@@ -79,7 +79,7 @@ class Link:
 def leader_known_to(site: Site) -> Site | None:
     """Only a voter names the leader."""
     with closing(Link(site)) as link:
-        endpoint = text_at(link.ask(LEADER, 0), 1)
+        endpoint = text_at(link.request(LEADER, 0), 1)
     return next((each for each in site.servers() if each.endpoint == endpoint), None)
 
 
@@ -96,7 +96,7 @@ class Client(Link):
 
     def __init__(self, site: Site) -> None:
         super().__init__(find_leader(site))
-        self.ask(OPEN, "test", 0, "")
+        self.request(OPEN, "test", 0, "")
         self.logs_reads = site.options["reads"] == "logged"
 
     def invoke(self, op: Invocation) -> Value:
@@ -125,14 +125,14 @@ class Client(Link):
             return f, key, element
         rows = f"SELECT element FROM lists WHERE key = {key} ORDER BY rowid"
         query = f"SELECT json_group_array(element) AS list FROM ({rows})"  # SQLite before 3.44 cannot sort in it
-        row = self.ask(QUERY, 0, query)  # three words come first: the number of columns, a name, and a type
+        row = self.request(QUERY, 0, query)  # three words come first: the number of columns, a name, and a type
         return f, key, json.loads(text_at(row, 3))
 
     def execute(self, statements: str) -> None:
-        self.ask(EXECUTE, 0, statements)
+        self.request(EXECUTE, 0, statements)
 
 
-class Dqlite(Database):
+class Dqlite(Adapter):
     programs = ("dqlite-benchmark",)
     ports = (9001,)
     failover = "10s"

@@ -1,6 +1,6 @@
 """One InfluxDB 1, whose default settings sync each write. Each element of the set is a point in a series of its own.
 
-splitbrain run benchmarks/databases/servers/influxdb.py --world simulated --until-failure
+splitbrain run benchmarks/databases/servers/influxdb.py --mode simulated --until-failure
 """
 
 import http.client
@@ -9,7 +9,7 @@ from contextlib import closing
 from typing import Any
 from urllib.parse import urlencode
 
-from splitbrain import Database, Invocation, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Site, Unknown, Value, external
 
 
 def post(site: Site, path: str, body: str = "", **parameters: str) -> Any:
@@ -36,7 +36,7 @@ class Client:
         """Each request has its own connection, so nothing is open."""
 
 
-class InfluxDB(Database):
+class InfluxDB(Adapter):
     programs = ("influxd",)
     ports = (8086, 8088)
     unknown = (http.client.HTTPException,)

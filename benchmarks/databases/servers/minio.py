@@ -1,18 +1,18 @@
 """Four servers of MinIO with one drive each, and the clients of the bundled system `s3`.
 
-splitbrain run benchmarks/databases/servers/minio.py --world simulated
+splitbrain run benchmarks/databases/servers/minio.py --mode simulated
 """
 
 from contextlib import closing
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from splitbrain import Database, Site, external
+from splitbrain import Adapter, Site, external
 from splitbrain.systems.external.s3.connection import Client
 from splitbrain.systems.external.s3.link import LOCAL_SETTINGS, bucket, create_client
 
 
-class MinIO(Database):
+class MinIO(Adapter):
     programs = ("minio",)
     ports = (9000,)
     unknown = (BotoCoreError, ClientError)

@@ -2,7 +2,7 @@
 
 from pymongo import MongoClient, errors
 
-from splitbrain import Database, external
+from splitbrain import Adapter, external
 
 
 class Client:
@@ -29,7 +29,7 @@ def command(site, *words):
         return driver.admin.command(*words)
 
 
-class Mongo(Database):
+class Mongo(Adapter):
     programs, ports = ("mongod",), (27017,)
     unknown = (errors.PyMongoError,)
 

@@ -1,10 +1,10 @@
 """Nomad's variables as registers, on three servers without client agents.
 
-    splitbrain run benchmarks/databases/servers/nomad.py --world simulated
-    splitbrain run benchmarks/databases/servers/nomad.py --world simulated -o reads=stale   # allows stale reads
+    splitbrain run benchmarks/databases/servers/nomad.py --mode simulated
+    splitbrain run benchmarks/databases/servers/nomad.py --mode simulated -o reads=stale   # allows stale reads
 
 Nomad has no linearizable read: by default the leader answers from its own copy (`-o reads=leader`), and with `?stale`
-any server does. So `reads=log` sends a check-and-set that must fail, and takes the variable from the answer.
+any server does. So `reads=log` sends a check-and-set that must fail, and takes the variable from the response.
 """
 
 import http.client
@@ -13,7 +13,7 @@ from contextlib import closing
 from types import MappingProxyType
 from typing import Any
 
-from splitbrain import Database, Invocation, Program, Refused, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Program, Refused, Site, Unknown, Value, external
 
 SETTINGS = {
     "disable_update_check": True,
@@ -22,8 +22,8 @@ SETTINGS = {
 NO_SUCH_INDEX = 2**62
 
 
-def ask(site: Site, method: str, path: str, body: object = None) -> tuple[int, Any]:
-    """The status and the content of the answer. A failed check-and-set (409) returns the current variable."""
+def request(site: Site, method: str, path: str, body: object = None) -> tuple[int, Any]:
+    """The status and the content of the response. A failed check-and-set (409) returns the current variable."""
     with closing(http.client.HTTPConnection(site.address, site.port, timeout=site.timeout)) as link:
         link.request(method, f"/v1/{path}", None if body is None else json.dumps(body))
         response = link.getresponse()
@@ -55,7 +55,7 @@ class Client:
         return True
 
     def put(self, path: str, value: Value) -> tuple[int, Any]:
-        return ask(self.site, "PUT", path, {"Items": {"value": json.dumps(value)}})
+        return request(self.site, "PUT", path, {"Items": {"value": json.dumps(value)}})
 
     def get(self, path: str) -> tuple[Value, int]:
         """The variable's value, and the index of its last change."""
@@ -63,7 +63,7 @@ class Client:
         if reads == "log":
             _, variable = self.put(f"{path}?cas={NO_SUCH_INDEX}", None)
         else:
-            _, variable = ask(self.site, "GET", f"{path}?stale" if reads == "stale" else path)
+            _, variable = request(self.site, "GET", f"{path}?stale" if reads == "stale" else path)
         if not variable.get("Items"):
             return None, 0
         return json.loads(variable["Items"]["value"]), variable["ModifyIndex"]
@@ -72,7 +72,7 @@ class Client:
         """Each request has its own connection, so nothing is open."""
 
 
-class Nomad(Database):
+class Nomad(Adapter):
     programs = MappingProxyType({"nomad": Program(install="install nomad from conda-forge")})
     ports = (4646, 4647, 4648)
     unknown = (http.client.HTTPException,)
@@ -92,7 +92,7 @@ class Nomad(Database):
         return [[site.binary("nomad"), "agent", "-config=nomad.json"]]
 
     def role(self, site: Site) -> str:
-        _, leader = ask(site, "GET", "status/leader?stale")
+        _, leader = request(site, "GET", "status/leader?stale")
         return "leader" if leader.startswith(f"{site.address}:") else "follower"
 
     def connect(self, site: Site) -> Client:

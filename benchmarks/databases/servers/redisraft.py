@@ -2,7 +2,7 @@
 
 It needs Redis 7.2, and the module, which you build from its source:
 
-    splitbrain run benchmarks/databases/servers/redisraft.py --binary redisraft.so=PATH --world simulated
+    splitbrain run benchmarks/databases/servers/redisraft.py --binary redisraft.so=PATH --mode simulated
 
 Each option is a setting of the module. With `-o log-max-file-size=2000`, a server takes a snapshot every few writes.
 `-o quorum-reads=no` allows stale reads, and `-o log-fsync=no` loses writes under `--faults power`.
@@ -14,7 +14,7 @@ from typing import Any
 import redis
 from redis.exceptions import ClusterDownError, MovedError
 
-from splitbrain import Database, Invocation, Refused, Site, Value, external
+from splitbrain import Adapter, Invocation, Refused, Site, Value, external
 
 COMPARE_AND_SET = """
     if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end
@@ -70,23 +70,23 @@ class Client:
         raise Refused("the leader has moved again")
 
 
-def ask(site: Site, *words: object) -> Any:
+def request(site: Site, *words: object) -> Any:
     with closing(Client(site)) as client:
         return client.call(*words)
 
 
 def status(site: Site) -> dict[str, str]:
     """The fields of `INFO raft`, such as `raft_state`."""
-    lines = ask(site, "INFO", "raft").decode().splitlines()
+    lines = request(site, "INFO", "raft").decode().splitlines()
     return dict(line.split(":", 1) for line in lines if ":" in line)
 
 
 def join(site: Site) -> None:
     if status(site)["raft_state"] == "uninitialized":
-        ask(site, "RAFT.CLUSTER", "JOIN", *(other.endpoint for other in site.others))
+        request(site, "RAFT.CLUSTER", "JOIN", *(other.endpoint for other in site.others))
 
 
-class RedisRaft(Database):
+class RedisRaft(Adapter):
     programs = ("redis-server", "redisraft.so")
     ports = (6379,)
     refused = (ClusterDownError, redis.BusyLoadingError)
@@ -102,7 +102,7 @@ class RedisRaft(Database):
 
     def set_up(self, site: Site) -> None:
         if status(site)["raft_state"] == "uninitialized":
-            ask(site, "RAFT.CLUSTER", "INIT")
+            request(site, "RAFT.CLUSTER", "INIT")
         for other in site.others:
             join(other)
         servers = site.servers()
@@ -125,7 +125,7 @@ class RedisRaft(Database):
     def remove_member(self, site: Site, member: Site) -> None:
         for line in status(site).values():
             if f",addr={member.address}," in line:  # id=7,state=connected,voting=yes,addr=198.18.0.2,…
-                ask(site, "RAFT.NODE", "REMOVE", line.split(",")[0].removeprefix("id="))
+                request(site, "RAFT.NODE", "REMOVE", line.split(",")[0].removeprefix("id="))
 
     def add_member(self, site: Site, member: Site) -> None:
         """The new server itself asks to be added, in `ready`."""

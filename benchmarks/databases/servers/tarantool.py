@@ -1,11 +1,11 @@
 """One Tarantool with `wal_mode = 'fsync'`. Clients send Lua to its console.
 
-splitbrain run benchmarks/databases/servers/tarantool.py --world simulated --until-failure
+splitbrain run benchmarks/databases/servers/tarantool.py --mode simulated --until-failure
 """
 
 import re
 
-from splitbrain import Database, Invocation, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Site, Unknown, Value, external
 
 PROGRAM = """
 box.cfg{wal_mode = 'fsync', feedback_enabled = false}
@@ -22,26 +22,26 @@ class Client:
 
     def invoke(self, op: Invocation) -> Value:
         if op.f == "add":
-            self.ask(f"set:replace{{{op.input}}}")
+            self.request(f"set:replace{{{op.input}}}")
             return None
-        return tuple(map(int, re.findall(r"\[(\d+)\]", self.ask("set:select()"))))
+        return tuple(map(int, re.findall(r"\[(\d+)\]", self.request("set:select()"))))
 
-    def ask(self, code: str) -> str:
+    def request(self, code: str) -> str:
         self.stream.write(f"{code}\n".encode())
         self.stream.flush()
-        answer = ""
-        while not answer.endswith("\n...\n"):
+        response = ""
+        while not response.endswith("\n...\n"):
             line = self.stream.readline().decode()
             if not line or line.startswith("- error"):
                 raise Unknown(line or "the server has closed the connection")
-            answer += line
-        return answer
+            response += line
+        return response
 
     def close(self) -> None:
         self.stream.close()
 
 
-class Tarantool(Database):
+class Tarantool(Adapter):
     programs = ("tarantool",)
     ports = (3301,)
 

@@ -1,7 +1,7 @@
 """Vault's versioned secrets as registers, on three servers with integrated Raft storage.
 
-    splitbrain run benchmarks/databases/servers/vault.py --world simulated
-    splitbrain run benchmarks/databases/servers/vault.py --world simulated -o reads=leader   # allows stale reads
+    splitbrain run benchmarks/databases/servers/vault.py --mode simulated
+    splitbrain run benchmarks/databases/servers/vault.py --mode simulated -o reads=leader   # allows stale reads
 
 The active server answers reads from its own copy (`-o reads=leader`), which is stale if it has just been replaced. So
 with `reads=barrier`, a client first writes another secret. `log=wal` stores the Raft log with raft-wal, not BoltDB.
@@ -15,7 +15,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from splitbrain import Database, Invocation, Program, Refused, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Program, Refused, Site, Unknown, Value, external
 
 RAFT = {
     "path": ".",
@@ -30,18 +30,18 @@ def credentials(site: Site) -> Path:
     return site.directory.parent / "credentials.json"
 
 
-def ask(site: Site, method: str, path: str, body: object = None, timeout: float = 0) -> Any:
+def request(site: Site, method: str, path: str, body: object = None, timeout: float = 0) -> Any:
     token = "" if path == "sys/init" else json.loads(credentials(site).read_text())["root_token"]
     with closing(http.client.HTTPConnection(site.address, site.port, timeout=timeout or site.timeout)) as link:
         link.request(method, f"/v1/{path}", None if body is None else json.dumps(body), {"X-Vault-Token": token})
         response = link.getresponse()
-        answer = json.loads(response.read() or "{}") if response.status != 307 else {}
-    errors = " ".join(answer.get("errors", ()))
+        content = json.loads(response.read() or "{}") if response.status != 307 else {}
+    errors = " ".join(content.get("errors", ()))
     if response.status == 307 or "did not match the current version" in errors:
         raise Refused(errors or "redirected")
     if errors or response.status not in (200, 204, 404):
         raise Unknown(errors or response.reason)
-    return answer
+    return content
 
 
 class Client:
@@ -53,7 +53,7 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         path = f"kv/data/{op.key}"
         if op.f == "write":
-            ask(self.site, "PUT", path, {"data": {"value": op.input, "padding": self.padding}})
+            request(self.site, "PUT", path, {"data": {"value": op.input, "padding": self.padding}})
             return None
         value, version = self.get(path)
         if op.f == "read":
@@ -62,21 +62,21 @@ class Client:
         expected, new = op.input
         if value != expected:
             return False
-        ask(self.site, "PUT", path, {"data": {"value": new}, "options": {"cas": version}})
+        request(self.site, "PUT", path, {"data": {"value": new}, "options": {"cas": version}})
         return True
 
     def get(self, path: str) -> tuple[Value, int]:
         """The secret's value and version."""
         if self.site.options["reads"] == "barrier":
-            ask(self.site, "PUT", "cubbyhole/barrier", {"value": 0})
-        secret = ask(self.site, "GET", path).get("data")
+            request(self.site, "PUT", "cubbyhole/barrier", {"value": 0})
+        secret = request(self.site, "GET", path).get("data")
         return (secret["data"]["value"], secret["metadata"]["version"]) if secret else (None, 0)
 
     def close(self) -> None:
         """Each request has its own connection, so nothing is open."""
 
 
-class Vault(Database):
+class Vault(Adapter):
     programs = MappingProxyType({"vault": Program(install="install vault from conda-forge")})
     ports = (8200, 8201)
     unknown = (http.client.HTTPException,)
@@ -105,24 +105,24 @@ class Vault(Database):
         """Initialize the cluster once, and unseal the server after each start."""
         if site.first and not credentials(site).exists():
             # Vault tells the key only once, and only after an election, which takes longer than `site.timeout`.
-            answer = ask(site, "PUT", "sys/init", {"secret_shares": 1, "secret_threshold": 1}, timeout=10)
+            response = request(site, "PUT", "sys/init", {"secret_shares": 1, "secret_threshold": 1}, timeout=10)
             draft = credentials(site).with_suffix(".new")  # The other servers' `ready` must not see half a file.
-            draft.write_text(json.dumps(answer))
+            draft.write_text(json.dumps(response))
             draft.rename(credentials(site))
         [key] = json.loads(credentials(site).read_text())["keys"]
-        return not ask(site, "PUT", "sys/unseal", {"key": key})["sealed"]
+        return not request(site, "PUT", "sys/unseal", {"key": key})["sealed"]
 
     def set_up(self, site: Site) -> None:
         """Wait until all servers vote, because no failover is possible before. Then mount the store."""
-        ask(site, "PUT", "sys/storage/raft/autopilot/configuration", {"server_stabilization_time": "1s"})
-        members = ask(site, "GET", "sys/storage/raft/configuration")["data"]["config"]["servers"]
+        request(site, "PUT", "sys/storage/raft/autopilot/configuration", {"server_stabilization_time": "1s"})
+        members = request(site, "GET", "sys/storage/raft/configuration")["data"]["config"]["servers"]
         if sum(member["voter"] for member in members) < len(site.servers()):
             raise Refused("not all servers vote yet")
-        if "kv/" not in ask(site, "GET", "sys/mounts"):
-            ask(site, "POST", "sys/mounts/kv", {"type": "kv-v2"})
+        if "kv/" not in request(site, "GET", "sys/mounts"):
+            request(site, "POST", "sys/mounts/kv", {"type": "kv-v2"})
 
     def role(self, site: Site) -> str:
-        return "leader" if ask(site, "GET", "sys/leader")["is_self"] else "follower"
+        return "leader" if request(site, "GET", "sys/leader")["is_self"] else "follower"
 
     def connect(self, site: Site) -> Client:
         return Client(site)

@@ -1,12 +1,12 @@
 """Registers in a storage library, behind the small server store.py. The library must be installed for `python3`.
 
-splitbrain run benchmarks/databases/servers/libraries/adapter.py --world simulated -o library=duckdb --until-failure
+splitbrain run benchmarks/databases/servers/libraries/adapter.py --mode simulated -o library=duckdb --until-failure
 """
 
 import json
 from pathlib import Path
 
-from splitbrain import Database, Invocation, Site, Tolerance, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Site, Tolerance, Unknown, Value, external
 
 STORE = Path(__file__).resolve().with_name("store.py")
 
@@ -19,16 +19,16 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         self.stream.write(json.dumps([op.key] if op.f == "read" else [op.key, op.input]).encode() + b"\n")
         self.stream.flush()
-        answer = self.stream.readline()
-        if not answer.endswith(b"\n"):
+        response = self.stream.readline()
+        if not response.endswith(b"\n"):
             raise Unknown("the server has closed the connection")
-        return json.loads(answer)
+        return json.loads(response)
 
     def close(self) -> None:
         self.stream.close()
 
 
-class Library(Database):
+class Library(Adapter):
     programs = ("python3",)
     ports = (7100,)
 

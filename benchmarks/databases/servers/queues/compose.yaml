@@ -1,5 +1,5 @@
 # Job queues on Redis that promise to run each job at least once. The library must be installed for `python3`.
-#   splitbrain run benchmarks/databases/servers/queues/compose.yaml --world simulated -o LIBRARY=rq --until-failure
+#   splitbrain run benchmarks/databases/servers/queues/compose.yaml --mode simulated -o LIBRARY=rq --until-failure
 services:
   redis:
     image: redis:7
