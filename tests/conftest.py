@@ -1,4 +1,4 @@
-"""What every test may ask for."""
+"""Shared fixtures, pytest hooks and environment settings."""
 
 import ctypes
 import gc
@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from hypothesis import settings
 
-# Whoever runs the tests as a background job has SIGINT ignored, and programs that tests start would inherit that.
+# A background job starts with SIGINT ignored, which the tests' subprocesses would inherit.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 PR_SET_CHILD_SUBREAPER = 36
@@ -28,14 +28,14 @@ FLAGS = [
     "--disable-sync",
 ]
 
-# Programs that tests start would each compile all sources again, which takes longer than most of them run.
-# PYTHONPYCACHEPREFIX is no alternative: it hides the libraries' bytecode, and traced programs never write their own.
+# Without cached bytecode, each subprocess recompiles all sources, which takes longer than most of them run.
+# PYTHONPYCACHEPREFIX does not help: it hides the libraries' bytecode, and traced programs never write their own.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
 # Collecting the tests creates millions of long-lived objects, which the default threshold of 700 scans again and again.
 gc.set_threshold(10_000)
 
-# Shrinking adds seconds to each failing `splitbrain run`. The tests of it pass --shrink.
+# Shrinking adds seconds to each failing `splitbrain run`. Tests of shrinking pass --shrink.
 os.environ["SPLITBRAIN_SHRINK"] = "0"
 # Most tests read the details of a run, as `-v` prints them. Tests of the default output use the fixture `brief`.
 os.environ["SPLITBRAIN_VERBOSE"] = "1"
@@ -51,7 +51,7 @@ settings.load_profile("repeatable")
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int | None:
-    """One process where single files are named: starting workers would take longer than their tests."""
+    """Use no workers if only files are named, because starting them would take longer than the tests."""
     named = [Path(str(argument).partition("::")[0]) for argument in config.args]
     return 0 if all(path.is_file() for path in named) else None
 
@@ -70,13 +70,13 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: a slow test that `.ci/run` leaves to `.ci/long`, such as a wide sweep")
-    # Inherit what the processes that run the tests leave behind when they are killed.
+    # Adopt the orphaned children of killed xdist workers.
     if sys.platform == "linux" and config.getoption("numprocesses", None):
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def pytest_unconfigure() -> None:
-    """End the programs that an interrupted test has left. Some of them would run on for a minute."""
+    """Kill the processes left by an interrupted test. Some would otherwise run for another minute."""
     from splitbrain.bench.runtimes.processes.throttling import process_tree
 
     for process in process_tree(os.getpid())[1:]:
@@ -92,7 +92,7 @@ def own_state(tmp_path_factory: pytest.TempPathFactory) -> None:
 
 @pytest.fixture
 def brief(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Commands print as much as they do for users."""
+    """Use the default output instead of verbose output."""
     monkeypatch.delenv("SPLITBRAIN_VERBOSE")
 
 
@@ -100,13 +100,13 @@ def brief(monkeypatch: pytest.MonkeyPatch) -> None:
     params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=[pytest.mark.slow, pytest.mark.long])]
 )
 def share(request: pytest.FixtureRequest) -> float:
-    """How many of its random inputs a test tries: a tenth by default, and all as a long test."""
+    """The share of its random inputs that a test uses: a tenth by default, and all in the long variant."""
     return float(request.param)
 
 
 @pytest.fixture
 def installed(request: pytest.FixtureRequest) -> Callable[[str], dict[str, str]]:
-    """Gives the programs of a database, or skips the test. Tests marked `servers` run only if `-m` asks for them."""
+    """A function that returns a database's programs or skips the test. Tests marked `servers` need `-m servers`."""
     from splitbrain import UsageError
     from splitbrain.bench.definition import catalogue
     from splitbrain.bench.runtimes.adapters.programs import find
@@ -126,9 +126,9 @@ def installed(request: pytest.FixtureRequest) -> Callable[[str], dict[str, str]]
 
 @pytest.fixture(scope="session")
 def real_data() -> Path:
-    """The folder of histories recorded elsewhere: `$SPLITBRAIN_DATA`, or `shared/data` beside the repository."""
-    beside = Path(__file__).resolve().parents[1].parent / "shared" / "data"
-    folder = Path(os.environ.get("SPLITBRAIN_DATA", beside))
+    """The folder of third-party histories: `$SPLITBRAIN_DATA`, or `shared/data` next to the repository."""
+    default = Path(__file__).resolve().parents[1].parent / "shared" / "data"
+    folder = Path(os.environ.get("SPLITBRAIN_DATA", default))
     if not folder.is_dir():
         pytest.skip(f"no real histories: {folder} does not exist (set SPLITBRAIN_DATA)")
     return folder
@@ -136,7 +136,7 @@ def real_data() -> Path:
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
-    """The browser in which pages are tried."""
+    """A headless Chromium for testing reports."""
     playwright = pytest.importorskip("playwright.sync_api")
     if not CHROMIUM.exists():
         pytest.skip(f"no browser at {CHROMIUM} (set SPLITBRAIN_CHROMIUM)")

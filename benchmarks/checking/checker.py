@@ -1,18 +1,19 @@
-"""How fast and how large the linearizability checker is, beside porcupine-py and, if you have one, another checker.
+"""Compares the time and memory of the linearizability checker with porcupine-py and, optionally, another checker.
 
-    python benchmarks/checking/checker.py                      # all of it: half an hour
-    python benchmarks/checking/checker.py --quick              # a minute
+    python benchmarks/checking/checker.py                      # everything: half an hour
+    python benchmarks/checking/checker.py --quick              # one minute
     python benchmarks/checking/checker.py --only formats       # other JSON and CSV formats, against `paired`
     python benchmarks/checking/checker.py --only stale-replica # five values, with timeouts and a bug
     python benchmarks/checking/checker.py --only ordinary --peer './porcupine {file}'
     python benchmarks/checking/checker.py --only five --peer 'java -jar checker.jar {file}' --peer-format jepsen
 
-It needs Linux. Every cell is a process of its own with its limits; times are processor time (of all threads), the best
-of several rounds; memory is the peak of the whole process, interpreter and history included. The histories are those of
-simulated clients, always the same for a seed. porcupine-py is the port of Porcupine in pure Python. The time of another
-checker, given by --peer, includes its start and its parser: the series `process-…` (`--only process`) time the whole of
-`splitbrain check` as well, on six seeds each. So does the table `ordinary`, in turns with a peer that reads the format
-`paired` and exits with 0 for valid and 1 for invalid.
+Linux is required. Each table cell is measured in its own process, with resource limits. Time is the CPU time of all
+threads in the best round. Memory is the peak of the process, including the interpreter and the history. Histories are
+generated from seeds. porcupine-py is the pure Python port of Porcupine.
+
+The time of a `--peer` includes its startup and parsing. For a fair comparison, `--only process` times the whole
+`splitbrain check` command, on six seeds each. So does `--only ordinary`, whose peer must read the `paired` format and
+exit with 0 for valid and 1 for invalid.
 """
 
 import os
@@ -26,11 +27,11 @@ from checker_suite import formats, ordinary, peers, stale_replica, table
 from checker_suite.measure import OURS, RIVAL, Cell, Limits, Peer, measure, measure_command, measure_peer, prepare
 from checker_suite.plot import plot
 from checker_suite.rows import SERIES, Row, Series
-from checker_suite.targets import judged
+from checker_suite.targets import evaluate
 
-GO = """
+GO_PORCUPINE_NOTE = """
 Go Porcupine: version 1.3.0 with a hash of states, measured earlier on another machine that was busy, on histories of
-the same shape from another generator; processor time of its check alone, on one core."""
+the same shape from another generator; CPU time of its check alone, on one core."""
 
 Results = dict[tuple[str, int, str], Cell]
 
@@ -38,29 +39,33 @@ Results = dict[tuple[str, int, str], Cell]
 @click.command()
 @click.option("--quick", is_flag=True, help="Small histories, fewer rounds, 3 seconds at most.")
 @click.option("--only", default="", help="Only series whose names contain this.")
-@click.option("--limit", default=60, show_default=True, help="Seconds of processor time for a cell's round.")
+@click.option("--limit", default=60, show_default=True, help="The CPU seconds allowed per round.")
 @click.option("--memory", default=8_000, show_default=True, help="Megabytes that a cell may use.")
 @click.option("--peer", help="The command of another checker; {file} stands for the history.")
 @click.option("--peer-format", type=click.Choice(peers.FORMATS), default="paired", show_default=True)
 @click.option(
-    "--plot", "picture", type=click.Path(dir_okay=False, path_type=Path), help="Draw the figures here, as SVG."
+    "--plot", "picture", type=click.Path(dir_okay=False, path_type=Path), help="Write an SVG plot to this file."
 )
 def main(
     quick: bool, only: str, limit: int, memory: int, peer: str | None, peer_format: str, picture: Path | None
 ) -> None:
-    """Print the table, and what must hold; exit code 1 if something of that does not."""
+    """Print the measurements and the targets. Exits with 1 if a target is missed."""
     limits = Limits(min(limit, 3) if quick else limit, memory, quick)
-    click.echo(f"Python {platform.python_version()}; for each cell a process, for a round of it {limits.seconds} s")
+    click.echo(f"Python {platform.python_version()}; one process per cell, limited to {limits.seconds} s per round")
     click.echo(f"and {memory:,} MB; load average before {os.getloadavg()[0]:.1f} on {os.cpu_count()} processors")
     results: Results = {}
-    other = None if peer is None else Peer(peer, peer_format)
+    peer_checker = None if peer is None else Peer(peer, peer_format)
     missed = False
     with TemporaryDirectory() as folder:
-        bars = [bar for bar in ordinary.BARS if only in f"ordinary {bar.title}"]
-        chosen = [each for each in formats.FORMATS if only in f"formats {each.title}"]
+        ordinary_targets = [target for target in ordinary.TARGETS if only in f"ordinary {target.title}"]
+        chosen_formats = [format for format in formats.FORMATS if only in f"formats {format.title}"]
         tables = (
-            (bool(bars), ordinary.HEADING, ordinary.compared(bars, other, Path(folder), limits)),
-            (bool(chosen), formats.HEADING, formats.compared(chosen, Path(folder), limits)),
+            (
+                bool(ordinary_targets),
+                ordinary.HEADING,
+                ordinary.compared(ordinary_targets, peer_checker, Path(folder), limits),
+            ),
+            (bool(chosen_formats), formats.HEADING, formats.compared(chosen_formats, Path(folder), limits)),
             (only in "stale-replica", stale_replica.HEADING, stale_replica.measured(Path(folder), limits)),
         )
         for is_wanted, heading, lines in tables:
@@ -71,12 +76,12 @@ def main(
                     missed |= is_missed and not quick
         for series in SERIES:
             if only in series.name:
-                run(series, limits, quick, other, Path(folder), results)
+                run(series, limits, quick, peer_checker, Path(folder), results)
     if results:
-        click.echo(GO)
-    targets = [] if quick else list(judged(results))
+        click.echo(GO_PORCUPINE_NOTE)
+    targets = [] if quick else list(evaluate(results))
     if targets:
-        click.echo(table.verdicts(targets))
+        click.echo(table.target_table(targets))
     if picture is not None:
         picture.write_text(plot(results))
     sys.exit(missed or not all(target.met(figure) for target, figure in targets))
@@ -84,28 +89,28 @@ def main(
 
 def run(series: Series, limits: Limits, quick: bool, peer: Peer | None, folder: Path, results: Results) -> None:
     """Measure and print the rows of a series."""
-    ours = ["native"] if series.given == "command" else [*OURS, RIVAL]
+    ours = ["native"] if series.input_kind == "command" else [*OURS, RIVAL]
     contenders = [*ours, *(["peer"] if peer is not None else [])]
     xs = [x for x in series.histories if not quick or x <= series.quick]
     if xs:
         click.echo(table.heading(series, contenders))
-    hopeless: set[str] = set()
+    over_limit: set[str] = set()
     for x in xs:
         row = Row(series, x)
         path = folder / f"{series.name}-{x}"
-        prepare(row, series.given, path)
+        prepare(row, series.input_kind, path)
         cells: dict[str, Cell] = {}
         for contender in contenders:
-            if contender in hopeless:
+            if contender in over_limit:
                 cells[contender] = Cell(missing="not run")
             elif contender == "peer" and peer is not None:
                 cells[contender] = measure_peer(row, peer, folder, limits)
-            elif series.given == "command":
+            elif series.input_kind == "command":
                 cells[contender] = measure_command(row, path, limits)
             else:
                 cells[contender] = measure(row, contender, path, limits)
             if cells[contender].gave_up and series.varies != "seed":
-                hopeless.add(contender)
+                over_limit.add(contender)
         path.unlink()
         click.echo(table.line(row, cells))
         results.update(((series.name, x, contender), cell) for contender, cell in cells.items())

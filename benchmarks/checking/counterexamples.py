@@ -1,8 +1,9 @@
-"""How long after the verdict comes what shows it: `python benchmarks/checking/counterexamples.py [--operations N]
-[MODEL...]`.
+"""Measures how long the counterexample takes after the verdict.
 
-For each bundled model it makes a history of busy clients, and its twin in which one answer near the end is wrong. The
-table has the processor time (seconds) of the verdict on both, of the evidence, and how many operations that has.
+    python benchmarks/checking/counterexamples.py [--operations N] [MODEL...]
+
+Each bundled model gets a valid history, and a copy with one wrong result near the end. The table has the CPU seconds of
+both verdicts and of the counterexample, and the counterexample's size in operations.
 """
 
 import argparse
@@ -22,25 +23,25 @@ from samples.busy_clients import KINDS, broken, made
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("models", nargs="*", help="of which models; all, if none is named")
+    parser.add_argument("models", nargs="*", help="default: all models")
     parser.add_argument("--operations", type=int, default=1_000)
-    told = parser.parse_args()
-    click.echo(f"{'':22}  valid  invalid  evidence  operations of it")
+    arguments = parser.parse_args()
+    click.echo(f"{'':22}  valid  invalid  counterexample  size")
     for kind in KINDS:
-        if told.models and kind.name not in told.models:
+        if arguments.models and kind.name not in arguments.models:
             continue
-        good = made(kind, told.operations)
-        row = []
-        for operations in (good, broken(kind, good)):
-            judged = stages(linearizable(kind.model), History(tuple(operations)), Budget())
-            begun = time.process_time()
-            verdict = next(judged)
-            row.append(time.process_time() - begun)
-        begun = time.process_time()
-        verdict = [verdict, *judged][-1]
-        row.append(time.process_time() - begun)
-        shown = f"{len(verdict.evidence[0].operations)}, {verdict.evidence[0].anomaly}" if verdict.evidence else "none"
-        click.echo(f"{kind.name:22}  {row[0]:5.2f}  {row[1]:7.2f}  {row[2]:8.2f}  {shown}")
+        valid = made(kind, arguments.operations)
+        seconds = []
+        for operations in (valid, broken(kind, valid)):
+            verdicts = stages(linearizable(kind.model), History(tuple(operations)), Budget())
+            start = time.process_time()
+            verdict = next(verdicts)
+            seconds.append(time.process_time() - start)
+        start = time.process_time()
+        verdict = [verdict, *verdicts][-1]
+        seconds.append(time.process_time() - start)
+        size = f"{len(verdict.evidence[0].operations)}, {verdict.evidence[0].anomaly}" if verdict.evidence else "none"
+        click.echo(f"{kind.name:22}  {seconds[0]:5.2f}  {seconds[1]:7.2f}  {seconds[2]:14.2f}  {size}")
 
 
 if __name__ == "__main__":

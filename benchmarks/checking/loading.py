@@ -1,14 +1,12 @@
-"""How fast histories are read and written, on one core, in each format.
+"""Measures how fast each history format is read and written, on one core.
 
     python benchmarks/checking/loading.py [--operations 100000] [--rounds 3] [--peer CHECKOUT]
 
-One history of a register with compare-and-set, five clients, is written in every format and read again: into
-operations, and, but for logs, into columns, which is all that most checks take. Times are processor time; the best of
-the rounds is shown. SPLITBRAIN_KERNEL=python turns native code off.
+A compare-and-set register history with five clients is read into operations and, except for logs, into columns, which
+are all that most checks need. Times are the CPU time of the best round. SPLITBRAIN_KERNEL=python disables native code.
 
-With `--peer` the time that another version takes for the same files stands beside ours instead: of a checkout in which
-`pip install -e .` has built the native code. Processes of both take turns, and each counts with its best round. The
-last row is short files, which are all about finding out what is in them.
+`--peer` instead compares loading times with another checkout, in which `pip install -e .` has built the native code.
+The two versions alternate. The last row uses a short file, for which format detection dominates.
 """
 
 import os
@@ -36,7 +34,7 @@ T = TypeVar("T")
 
 
 class Line(msgspec.Struct, frozen=True):
-    """An invocation or completion, in Jepsen's words."""
+    """An invocation or completion, with Jepsen's field names."""
 
     index: int
     process: int
@@ -52,9 +50,9 @@ class Line(msgspec.Struct, frozen=True):
 @click.option("--peer", type=click.Path(exists=True, file_okay=False, path_type=Path), help="Another version.")
 def main(operations: int, rounds: int, peer: Path | None) -> None:
     """Measure and print one row per format."""
-    lines = list(recorded(operations))
+    lines = list(generate(operations))
     if peer is not None:
-        beside(peer.resolve(), lines, rounds)
+        compare_with_peer(peer.resolve(), lines, rounds)
         return
     with TemporaryDirectory() as folder:
         path = Path(folder, "history")
@@ -91,11 +89,11 @@ for path in sys.argv[1:]:
         times.append(time.process_time() - begun)
     print(min(times))
 """
-"""What each version does: it prints how many seconds it takes for each file, of short ones for a hundred."""
+"""Runs under each version, and prints the seconds to load each file (100 times for the short one)."""
 
 
-def beside(peer: Path, lines: list[Line], rounds: int) -> None:
-    """Print how long two versions take to load the same files, and how many times as long this one does."""
+def compare_with_peer(peer: Path, lines: list[Line], rounds: int) -> None:
+    """Print the loading times of both versions, and their ratio."""
     with TemporaryDirectory() as folder:
         files: dict[str, str] = {}
         for name, text in texts(lines).items():
@@ -117,33 +115,33 @@ def beside(peer: Path, lines: list[Line], rounds: int) -> None:
         click.echo(f"{name:30}{ours:9.3f}{theirs:9.3f}{ours / theirs:7.2f}x")
 
 
-def recorded(operations: int) -> Iterator[Line]:
-    """Rounds of one operation per client, all of them at the same time."""
+def generate(operations: int) -> Iterator[Line]:
+    """Generate rounds of concurrent operations, one per client."""
     random = Random(1)
     index = time = 0
     for _ in range(operations // CLIENTS):
-        asked = [
+        requests = [
             random.choice((("read", None), ("write", random.randrange(5)), ("cas", (1, 2)))) for _ in range(CLIENTS)
         ]
         for kind in ("invoke", "ok"):
-            for process, (f, value) in enumerate(asked):
+            for process, (f, value) in enumerate(requests):
                 time += random.randrange(1, 1000)
-                answer = 3 if f == "read" and kind == "ok" else value
-                yield Line(index, process, kind, f, answer, time)
+                event_value = 3 if f == "read" and kind == "ok" else value
+                yield Line(index, process, kind, f, event_value, time)
                 index += 1
 
 
 def texts(lines: list[Line]) -> dict[str, str]:
-    """The history in each foreign format of events."""
+    """The history's text in each third-party format."""
     maps = [
-        f"{{:process {each.process}, :type :{each.type}, :f :{each.f}, :value {edn.write(each.value)}, "
-        f":time {each.time}, :index {each.index}}}\n"
-        for each in lines
+        f"{{:process {line.process}, :type :{line.type}, :f :{line.f}, :value {edn.write(line.value)}, "
+        f":time {line.time}, :index {line.index}}}\n"
+        for line in lines
     ]
     logged = [
-        f"INFO  jepsen.util - {each.process}\t:{each.type}\t:{each.f}\t{edn.write(each.value)}\n" for each in lines
+        f"INFO  jepsen.util - {line.process}\t:{line.type}\t:{line.f}\t{edn.write(line.value)}\n" for line in lines
     ]
-    objects = [msgspec.json.encode(each).decode() for each in lines]
+    objects = [msgspec.json.encode(line).decode() for line in lines]
     return {
         "jepsen": "".join(maps),
         "jepsen, in a vector": f"[{''.join(maps)}]",
@@ -164,13 +162,13 @@ def paired(lines: list[Line]) -> Iterator[str]:
         if line.type == "invoke":
             called[line.process] = line
             continue
-        asked = called[line.process]
-        row = {"client": line.process, "op": line.f, "key": "x", "in": asked.value, "out": line.value}
-        yield msgspec.json.encode(row | {"call": asked.time, "return": line.time}).decode()
+        invocation = called[line.process]
+        row = {"client": line.process, "op": line.f, "key": "x", "in": invocation.value, "out": line.value}
+        yield msgspec.json.encode(row | {"call": invocation.time, "return": line.time}).decode()
 
 
 def best(rounds: int, work: Callable[[], T]) -> tuple[float, T]:
-    """The shortest time that the work took, in seconds, and what came of it."""
+    """The shortest CPU time of `work` in seconds, and its result."""
     times: list[float] = []
     for _ in range(rounds):
         begun = time.process_time()
@@ -180,7 +178,7 @@ def best(rounds: int, work: Callable[[], T]) -> tuple[float, T]:
 
 
 def row(name: str, path: Path, lines: int, seconds: float, _result: object) -> None:
-    """Print what was measured of the file."""
+    """Print one measurement."""
     size = path.stat().st_size / 1e6
     click.echo(f"{name:28} {size:6.1f} MB {seconds:6.2f} s {size / seconds:6.1f} MB/s {lines / seconds:9.0f} lines/s")
 

@@ -1,6 +1,8 @@
-"""CPU seconds of `splitbrain check` on logs of 100,000 statements of SQL, beside decoding the same JSON with Python.
+"""Compares the CPU time of `splitbrain check` on 100,000-statement SQL logs with that of `json.loads`.
 
-python benchmarks/checking/statements.py [FOLDER]     the logs stay in FOLDER, if one is given
+    python benchmarks/checking/statements.py [FOLDER]
+
+The logs are saved in FOLDER, if it is specified.
 """
 
 import json
@@ -21,7 +23,7 @@ Call = tuple[str, list[Any], dict[str, Any]]
 
 
 def calls(*, is_wide: bool) -> Iterator[tuple[int, Call]]:
-    """Sessions that take turns with transactions of two reads and a write."""
+    """Generate serial transactions of two reads and a write, in random sessions."""
     random, values, rows = Random(1), count(KEYS), {key: key for key in range(KEYS)}
     more, note = (", note text", ["n"]) if is_wide else ("", [])
     yield 0, (f"create table t (id int primary key, v int{more})", [], {})
@@ -39,9 +41,9 @@ def calls(*, is_wide: bool) -> Iterator[tuple[int, Call]]:
 
 def log(*, has_literals: bool, is_wide: bool = False) -> str:
     lines = []
-    for place, (session, (sql, params, answer)) in enumerate(islice(calls(is_wide=is_wide), STATEMENTS + 1)):
+    for index, (session, (sql, params, response)) in enumerate(islice(calls(is_wide=is_wide), STATEMENTS + 1)):
         request = {"sql": sql.replace("?", "{!r}").format(*params)} if has_literals else {"sql": sql, "params": params}
-        lines.append(json.dumps({"session": session, **request, **answer, "start": 9 * place, "end": 9 * place + 5}))
+        lines.append(json.dumps({"session": session, **request, **response, "start": 9 * index, "end": 9 * index + 5}))
     return "\n".join(lines)
 
 

@@ -1,11 +1,11 @@
-"""Reproduces known bugs and documented limits of databases. Run it in the root of the repository.
+"""Reproduces known bugs and documented limits of databases. Run it from the repository root.
 
     python benchmarks/databases/findings.py [--runs-dir runs] [--write PAGE] [--store tests/findings] [CASE...]
     python benchmarks/databases/findings.py --commands [CASE...]
 
-cases.py has the cases. One that expects a violation gets up to ten runs, and each other case one. With names, only
-these cases run, and the others keep their rows from the last time. A case whose programs are missing is left out, with
-the reason. The exit code is 1 if a result is not the expected one.
+cases.py defines the cases. A case that expects a violation gets up to ten runs, and any other case gets one. If cases
+are named, the others keep their previous rows. A case whose programs are missing is skipped, with the reason. Exits
+with 1 if a result is unexpected.
 """
 
 import gzip
@@ -31,9 +31,9 @@ from splitbrain.reports.model.failure import failure_of
 from splitbrain.systems.database import programs_of
 
 CAMPAIGN = "findings"
-MOST_RUNS = 10
-LARGEST = 1 << 20
-"""The most bytes of a compressed history that is stored."""
+MAX_RUNS = 10
+MAX_HISTORY_BYTES = 1 << 20
+"""The size limit for a stored history, after compression."""
 VERSION = re.compile(r"\d+(\.\d+)+")
 DEBIAN_PACKAGES = {"rabbitmq": "rabbitmq-server", "zookeeper": "libzookeeper-java"}
 """These servers do not print their version."""
@@ -75,24 +75,24 @@ def measure(case: Case, runs_dir: Path, histories: Path | None) -> Row:
     try:
         version = version_of(case)
     except UsageError as error:
-        return Row(result=f"left out: {error}", as_expected=True)
+        return Row(result=f"skipped: {error}", as_expected=True)
     if reason := missing():
-        return Row(result=f"left out: {reason}", as_expected=True)
-    for seed in range(1, MOST_RUNS + 1):
+        return Row(result=f"skipped: {reason}", as_expected=True)
+    for seed in range(1, MAX_RUNS + 1):
         test = seeded_test(case, seed)
         try:
             result = run(test, run_path(runs_dir, CAMPAIGN, test))
         except SplitbrainError as error:
             return Row(result=f"did not run: {error}", as_expected=False)
-        grade = result.record.grade
-        click.echo(f"{case.name}, seed {seed}: {grade}  {result.record.sentence}", err=True)
+        verdict = result.record.grade
+        click.echo(f"{case.name}, seed {seed}: {verdict}  {result.record.sentence}", err=True)
         if not case.finds:
-            return Row(result=grade, as_expected=grade == "valid", version=version, runs=seed)
+            return Row(result=verdict, as_expected=verdict == "valid", version=version, runs=seed)
         if anomaly := anomaly_of(result):
             if histories is not None:
                 store(result, histories / f"{case.name}.jsonl.gz")
             return Row(result=anomaly, as_expected=True, version=version, runs=seed)
-    return Row(result="NOT FOUND", as_expected=False, version=version, runs=MOST_RUNS)
+    return Row(result="NOT FOUND", as_expected=False, version=version, runs=MAX_RUNS)
 
 
 def anomaly_of(result: RunResult) -> str:
@@ -102,10 +102,10 @@ def anomaly_of(result: RunResult) -> str:
 
 
 def store(result: RunResult, path: Path) -> None:
-    """Keep the history of a run, if it is small."""
+    """Save the run's history, if it is small enough."""
     assert result.directory is not None
     data = gzip.compress((result.directory / "history.jsonl").read_bytes(), mtime=0)
-    if len(data) < LARGEST:
+    if len(data) < MAX_HISTORY_BYTES:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
 
@@ -118,7 +118,7 @@ def line_of(case: Case, row: Row) -> str:
 
 @click.command(help=__doc__)
 @click.argument("names", nargs=-1, metavar="[CASE]...", type=click.Choice([case.name for case in CASES]))
-@click.option("--runs-dir", type=click.Path(path_type=Path), default=Path("runs"), help="Where runs are kept.")
+@click.option("--runs-dir", type=click.Path(path_type=Path), default=Path("runs"), help="Where runs are stored.")
 @click.option("--store", "histories", type=click.Path(path_type=Path), help="Where histories of violations go.")
 @click.option("--write", "page", type=click.Path(path_type=Path), help="The page that ends with the table.")
 @click.option("--commands", is_flag=True, help="Print the command of each case, and run nothing.")
@@ -128,12 +128,14 @@ def main(names: tuple[str, ...], runs_dir: Path, histories: Path | None, page: P
         for case in chosen:
             click.echo(f"# {case.name}\n{command(seeded_test(case, 1))}")
         return
-    kept = runs_dir / CAMPAIGN / "cases.json"
-    kept.parent.mkdir(parents=True, exist_ok=True)
-    rows = msgspec.json.decode(kept.read_bytes(), type=dict[str, Row]) if names and kept.exists() else {}
+    results_file = runs_dir / CAMPAIGN / "cases.json"
+    results_file.parent.mkdir(parents=True, exist_ok=True)
+    rows = (
+        msgspec.json.decode(results_file.read_bytes(), type=dict[str, Row]) if names and results_file.exists() else {}
+    )
     for case in chosen:
         rows[case.name] = measure(case, runs_dir, histories)
-        kept.write_bytes(msgspec.json.encode(rows))
+        results_file.write_bytes(msgspec.json.encode(rows))
     table = HEAD + "".join(line_of(case, rows[case.name]) for case in CASES if case.name in rows)
     click.echo(table)
     if page is not None:

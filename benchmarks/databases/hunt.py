@@ -1,12 +1,13 @@
-"""Searches one system for some CPU seconds, and prints the result as a row of a table.
+"""Searches one system for a given CPU time, and prints the result as a table row.
 
-    python benchmarks/databases/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME] [-o
-    NAME=VALUE]...
-        [--binary PROGRAM=PATH]... [--faults NAMES]
+    python benchmarks/databases/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME]
+        [-o NAME=VALUE]... [--binary PROGRAM=PATH]... [--faults NAMES]
 
-A server gets the aimed runs and walks of `splitbrain run --until-failure`, and a compose file all runs. The search goes
-on after a failure, and keeps each failed run. Its seconds include the servers, and the repeats that place a failure.
-With `--faults`, runs with drawn faults take part too, because only these have faults such as `corruption`.
+Servers are tested with crash-point injection and quorum churn, as in `splitbrain run --until-failure`. Random faults
+are added for Compose files, and with `--faults`, because only they include faults such as `corruption`.
+
+The search continues after a failure, and stores each failed run. Its CPU time includes the servers, and the reruns that
+localize a failure.
 """
 
 from collections import Counter
@@ -34,18 +35,20 @@ from splitbrain.reports.metrics.crash_points import SiteCoverage
 def search(test: Test, limit: float, runs: Path) -> Iterator[ResultRow]:
     plan, end = CampaignPlan(tests=(Job(test=test),)), cpu_seconds() + limit
     with TemporaryDirectory() as table:
-        draws = test.system.endswith(".yaml") or test.faults != "swarm"
-        jobs = SearchJobs(plan.tests, Path(table), only=("aimed", "walk", "drawn") if draws else ("aimed", "walk"))
+        random_faults = test.system.endswith(".yaml") or test.faults != "swarm"
+        jobs = SearchJobs(
+            plan.tests, Path(table), only=("aimed", "walk", "drawn") if random_faults else ("aimed", "walk")
+        )
         for number in count():
             job = jobs.planned(plan.job(number))
-            row = in_a_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
+            row = run_in_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
             jobs.on_result(row)
             yield row
             if row.grade in (NOT_STARTED, "interrupted") or cpu_seconds() >= end:
                 return
 
 
-def in_a_worker(job: Job) -> ResultRow:
+def run_in_worker(job: Job) -> ResultRow:
     """As in a campaign, a run that does not end is `timed out`. The worker's CPU time counts once it has ended."""
     rows: list[ResultRow] = []
     with Pool(1, forking=nullcontext) as pool:
@@ -62,20 +65,20 @@ def in_a_worker(job: Job) -> ResultRow:
 @click.option("--faults")
 @click.option("-o", "options", multiple=True, help="A setting of the system.")
 @click.option("--binary", "binaries", multiple=True, help="Where a program of the system is.")
-@click.option("--runs-dir", default="runs", type=click.Path(path_type=Path), help="Where failed runs are kept.")
-def main(system: str, limit: float, runs_dir: Path, **given: Any) -> None:
+@click.option("--runs-dir", default="runs", type=click.Path(path_type=Path), help="Where failed runs are stored.")
+def main(system: str, limit: float, runs_dir: Path, **arguments: Any) -> None:
     for name in ("options", "binaries"):
-        given[name] = dict(pair.split("=", 1) for pair in given[name])
-    test = Test(system, mode="simulated", **{name: value for name, value in given.items() if value})
+        arguments[name] = dict(pair.split("=", 1) for pair in arguments[name])
+    test = Test(system, mode="simulated", **{name: value for name, value in arguments.items() if value})
     adopt_orphans()
-    before, grades, sites = cpu_seconds(), Counter[str](), SiteCoverage()
+    before, verdicts, sites = cpu_seconds(), Counter[str](), SiteCoverage()
     for row in search(test, limit, runs_dir):
-        grades[row.grade] += 1
+        verdicts[row.grade] += 1
         if row.sites:
             sites.add(row.sites)
-        failure = "" if row.passed else f": {row.sentence} ({row.crash_points or 'no place'}; {row.directory})"
+        failure = "" if row.passed else f": {row.sentence} ({row.crash_points or 'no location'}; {row.directory})"
         click.echo(f"seed {row.seed}, after {cpu_seconds() - before:.0f} CPU s, {row.grade}{failure}", err=True)
-    runs = ", ".join(f"{number} {grade}" for grade, number in grades.items())
+    runs = ", ".join(f"{number} {grade}" for grade, number in verdicts.items())
     click.echo(f"| {system} | {cpu_seconds() - before:.0f} | {runs} | {len(sites.tried)} of {len(sites.seen)} |")
 
 

@@ -1,17 +1,16 @@
-"""How soon the default faults find known bugs of real servers: simulated, in real time, and with the aimed search.
+"""Measures how quickly known bugs of real servers are found: in simulation, in real time, and by the search.
 
-    python benchmarks/databases/known_bugs.py FOLDER [--limit 100] [--mode simulated|local|aimed] [--seed 1] [BUG...]
+    python benchmarks/databases/known_bugs.py FOLDER [--limit 100] [--mode simulated|real|search] [--seed 1] [BUG...]
 
-`known_bugs.toml` has the bugs. Each runs with the seeds 1, 2, … until a run shows its symptom, or its CPU seconds are
-used up. These are the seconds of whole runs and of all processes, the servers included.
+Each bug in `known_bugs.toml` runs with consecutive seeds until a run shows its symptom or the CPU limit is reached. CPU
+time covers whole runs and all processes, including the servers.
 
-The servers are installed in FOLDER/servers; if one is missing, a line says how to install it. Each run adds a line to
-FOLDER/results.jsonl, so the same command goes on after an interrupt. Runs in real time are kept in FOLDER/runs.
+Install the servers in FOLDER/servers; the script prints the command for a missing one. Each run is appended to
+FOLDER/results.jsonl, so the same command resumes after an interrupt. Real-time runs are stored in FOLDER/runs.
 
-`aimed` searches as `splitbrain run --until-failure` does, with aimed runs, walks and drawn runs.
-`--without` leaves out one of these kinds, or a move of aimed runs; give it a FOLDER of its own.
-The seconds end with the first run that shows the symptom. They include the repeats that place other failures,
-which the search then avoids. A search that was interrupted begins anew.
+`--mode search` uses the strategies of `splitbrain run --until-failure`. Its time includes the reruns that localize
+other failures, which the search then avoids. An interrupted search starts over. `--without` disables a strategy or a
+crash-point move; use a separate FOLDER for it.
 """
 
 import ctypes
@@ -51,7 +50,7 @@ PR_SET_CHILD_SUBREAPER = 36
 
 
 class Server(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A version of a server. `beside` names further programs of the adapter, which lie in the same directory."""
+    """A server version. `beside` names the adapter's other programs, which are in the same directory."""
 
     system: str
     program: str
@@ -62,7 +61,7 @@ class Server(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def tested(self) -> str:
-        """The system for a `Test`: a name of the catalogue, or a file of this folder."""
+        """The system for a `Test`: a bundled name, or the path of an adapter."""
         return str(HERE / self.system) if self.system.endswith(".py") else self.system
 
     def binaries(self, home: Path) -> dict[str, str]:
@@ -102,7 +101,7 @@ class Benchmark(msgspec.Struct, frozen=True, rename={"servers": "server", "bugs"
 
 
 class Attempt(msgspec.Struct, frozen=True, kw_only=True):
-    """One run, as a line of results.jsonl. `cause` is "" if it was valid, and `kind` outside of a search."""
+    """A line of results.jsonl. `cause` is the failure group, if any, and `kind` is the strategy of a search run."""
 
     bug: str
     mode: str
@@ -130,7 +129,7 @@ def home_of(server: str, folder: Path) -> Path:
 
 
 def attempts(bug: KnownBug, mode: str, folder: Path) -> list[Attempt]:
-    """The runs that were made so far."""
+    """The stored runs of a bug in one mode."""
     results = folder / "results.jsonl"
     stored = msgspec.json.Decoder(Attempt).decode_lines(results.read_bytes()) if results.exists() else []
     return [each for each in stored if (each.bug, each.mode) == (bug.name, mode)]
@@ -145,37 +144,37 @@ def search(
     """
     home = home_of(bug.server, folder)
     server.require(home)
-    made = attempts(bug, mode, folder)
-    if mode == "search" and outcome(made, limit) == NOT_FINISHED:
+    completed = attempts(bug, mode, folder)
+    if mode == "search" and outcome(completed, limit) == NOT_FINISHED:
         test = Test(server.tested, mode="simulated", seed=seed, binaries=server.binaries(home), **bug.test)
-        made = aimed_search(bug, test, limit, without)
-        store(made, folder)
-        yield from made
-    while outcome(made, limit) == NOT_FINISHED:
-        test = Test(server.tested, mode=mode, seed=seed + len(made), binaries=server.binaries(home), **bug.test)
-        made.append(attempt(bug, test, folder))
-        store(made[-1:], folder)
-        yield made[-1]
+        completed = run_search(bug, test, limit, without)
+        store(completed, folder)
+        yield from completed
+    while outcome(completed, limit) == NOT_FINISHED:
+        test = Test(server.tested, mode=mode, seed=seed + len(completed), binaries=server.binaries(home), **bug.test)
+        completed.append(attempt(bug, test, folder))
+        store(completed[-1:], folder)
+        yield completed[-1]
 
 
-def store(made: Sequence[Attempt], folder: Path) -> None:
+def store(completed: Sequence[Attempt], folder: Path) -> None:
     with (folder / "results.jsonl").open("ab") as results:
-        results.write(msgspec.json.Encoder().encode_lines(made))
+        results.write(msgspec.json.Encoder().encode_lines(completed))
 
 
-def aimed_search(bug: KnownBug, test: Test, limit: float, without: Sequence[str] = ()) -> list[Attempt]:
-    """A whole search, which knows nothing of earlier ones."""
-    plan, made = CampaignPlan(tests=(Job(test=test, fixed=tuple(bug.test)),)), list[Attempt]()
+def run_search(bug: KnownBug, test: Test, limit: float, without: Sequence[str] = ()) -> list[Attempt]:
+    """Run a whole search, starting with an empty coverage table."""
+    plan, completed = CampaignPlan(tests=(Job(test=test, fixed=tuple(bug.test)),)), list[Attempt]()
     with TemporaryDirectory() as runs:
         jobs = SearchJobs(plan.tests, Path(runs), only={*get_args(RunKind)} - {*without})
-        while outcome(made, limit) == NOT_FINISHED:
-            job = without_moves(jobs.planned(plan.job(len(made))), without)
-            row, tried = carried_out(bug, replace(job, localizes=False))
-            if job.localizes and not row.passed and not tried.shows_bug:
-                row, tried = carried_out(bug, job)
+        while outcome(completed, limit) == NOT_FINISHED:
+            job = without_moves(jobs.planned(plan.job(len(completed))), without)
+            row, current = run_search_job(bug, replace(job, localizes=False))
+            if job.localizes and not row.passed and not current.shows_bug:
+                row, current = run_search_job(bug, job)
             jobs.on_result(row)
-            made.append(tried)
-    return made
+            completed.append(current)
+    return completed
 
 
 def without_moves(job: Job, moves: Sequence[str]) -> Job:
@@ -185,13 +184,13 @@ def without_moves(job: Job, moves: Sequence[str]) -> Job:
     return replace(job, test=with_aim(job.test, moves=tuple(move for move in aim.moves if move not in moves)))
 
 
-def carried_out(bug: KnownBug, job: Job) -> tuple[ResultRow, Attempt]:
+def run_search_job(bug: KnownBug, job: Job) -> tuple[ResultRow, Attempt]:
     before, results = cpu_seconds(), list[RunResult]()
     row = run_job(job, on_result=results.append)
     if not results:
         raise ContractError(row.sentence)
-    made = attempt_of(bug, "search", results[0], cpu_seconds() - before)
-    return row, replace(made, kind=row.effort.kind if row.effort else "")
+    current = attempt_of(bug, "search", results[0], cpu_seconds() - before)
+    return row, replace(current, kind=row.effort.kind if row.effort else "")
 
 
 def attempt(bug: KnownBug, test: Test, folder: Path) -> Attempt:
@@ -232,31 +231,31 @@ def cpu_seconds() -> float:
     return processor_time()
 
 
-def spent(made: Sequence[Attempt]) -> float:
-    return sum(each.cpu for each in made)
+def spent(completed: Sequence[Attempt]) -> float:
+    return sum(each.cpu for each in completed)
 
 
-def outcome(made: Sequence[Attempt], limit: float) -> str:
-    """What a search has come to. Its last run may end after the limit."""
-    if any(each.shows_bug for each in made):
-        return FOUND if spent(made) <= limit else "found after the limit"
-    return NOT_FINISHED if spent(made) < limit else "not found"
+def outcome(completed: Sequence[Attempt], limit: float) -> str:
+    """The status of a search. Its last run may end after the limit."""
+    if any(each.shows_bug for each in completed):
+        return FOUND if spent(completed) <= limit else "found after the limit"
+    return NOT_FINISHED if spent(completed) < limit else "not found"
 
 
-def cell(made: Sequence[Attempt], limit: float) -> str:
+def cell(completed: Sequence[Attempt], limit: float) -> str:
     """The result of a search, as in `**found**: 41 s, 2 runs (1 vacuous)`."""
-    if not made:
+    if not completed:
         return "not run"
-    others = Counter(each.grade for each in made if not each.shows_bug and each.grade != "valid")
+    others = Counter(each.grade for each in completed if not each.shows_bug and each.grade != "valid")
     note = ", ".join(f"{number} {grade}" for grade, number in others.items())
-    runs = "1 run" if len(made) == 1 else f"{len(made)} runs"
-    if made[-1].shows_bug and made[-1].kind:
-        runs += f", {made[-1].kind}"
-    return f"{outcome(made, limit)}: {spent(made):.0f} s, {runs}" + (f" ({note})" if note else "")
+    runs = "1 run" if len(completed) == 1 else f"{len(completed)} runs"
+    if completed[-1].shows_bug and completed[-1].kind:
+        runs += f", {completed[-1].kind}"
+    return f"{outcome(completed, limit)}: {spent(completed):.0f} s, {runs}" + (f" ({note})" if note else "")
 
 
 def flags(bug: KnownBug) -> str:
-    """The test of a bug in the words of `splitbrain run`."""
+    """The `splitbrain run` options for a bug's test."""
     words = [f"--{name} {value}" for name, value in bug.test.items() if name != "options"]
     words += [f"-o {name}={value}" for name, value in bug.test.get("options", {}).items()]
     return " ".join(words)
@@ -269,10 +268,10 @@ def table(bugs: Sequence[KnownBug], folder: Path, limit: float) -> Iterator[str]
         cells = " | ".join(cell(attempts(bug, mode, folder), limit) for mode in MODES)
         yield f"| [{bug.name}]({bug.source}) | {bug.server} | {bug.what} | `{flags(bug)}` | {cells} |"
     yield ""
-    for mode, words in MODES.items():
+    for mode, label in MODES.items():
         found = [bug for bug in bugs if outcome(attempts(bug, mode, folder), limit) == FOUND]
         by_default = sum("faults" not in bug.test for bug in found)
-        yield f"{words}: {len(found)} of {len(bugs)} within {limit:g} CPU s each, {by_default} with the default faults"
+        yield f"{label}: {len(found)} of {len(bugs)} within {limit:g} CPU s each, {by_default} with the default faults"
 
 
 @click.command(help=__doc__)

@@ -1,4 +1,4 @@
-"""The system `pysyncobj`, with the version of the library that another Python has."""
+"""The `pysyncobj` system, using the library version that is installed in another Python environment."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

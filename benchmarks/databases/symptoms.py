@@ -1,4 +1,4 @@
-"""Tells whether a run shows the symptom of a known bug. To fail is not enough, since a server may have other bugs."""
+"""Recognizes the symptoms of known bugs. A failure alone is not enough, because a server may have other bugs."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -17,7 +17,7 @@ def stale_read(run: RunResult) -> bool:
         return False
     # A server that returns needs a moment to learn what has happened.
     absences = [(began, ended + SECOND) for began, ended in _periods(run, "pause", "partition")]
-    for evidence in _evidence(run, "stale read", "stale read or lost write"):
+    for evidence in _counterexamples(run, "stale read", "stale read or lost write"):
         read = run.history.operations[evidence.culprit]
         reads = [each for each in run.history.by_key()[read.key] if each.f == read.f and each.outcome == "ok"]
         if evidence.anomaly != "stale read" and reads[-1].output == read.output:
@@ -51,8 +51,8 @@ def lost_in_power_failure(run: RunResult) -> bool:
 
 
 def condition_not_atomic(run: RunResult) -> bool:
-    """The evidence has a compare-and-set that succeeded while another write of its key was under way."""
-    for evidence in _evidence(run):
+    """The counterexample has a successful compare-and-set that overlaps another write of its key."""
+    for evidence in _counterexamples(run):
         writes = [each for each in evidence.operations if _wrote(each)]
         if any(_swapped(one) and one is not other and _overlap(one, other) for one in writes for other in writes):
             return True
@@ -60,13 +60,13 @@ def condition_not_atomic(run: RunResult) -> bool:
 
 
 def missed_insert(run: RunResult) -> bool:
-    """The evidence is a G2-item cycle in which a transaction did not find a row."""
-    cycles = _evidence(run, "G2-item", "G2-item (write skew)")
+    """The counterexample is a G2-item cycle in which a transaction did not find a row."""
+    cycles = _counterexamples(run, "G2-item", "G2-item (write skew)")
     return any(_found_no_row(transaction) for cycle in cycles for transaction in cycle.operations)
 
 
 def empty_log(run: RunResult) -> bool:
-    """ZooKeeper ends while it reads the header of a log."""
+    """ZooKeeper crashes while reading a log header."""
     return _crashed_with(run, "EOFException")
 
 
@@ -85,7 +85,7 @@ def unserved_after_power_failure(run: RunResult) -> bool:
 
 
 def cluster_forgotten(run: RunResult) -> bool:
-    """A server of RedisRaft runs, and says for good that it belongs to no cluster."""
+    """A RedisRaft server is running, but keeps reporting that it belongs to no cluster."""
     return "liveness" in run.found_by and "NOCLUSTER" in run.record.sentence
 
 
@@ -95,7 +95,7 @@ def store_never_opens(run: RunResult) -> bool:
 
 
 def damaged_value(run: RunResult) -> bool:
-    """After a power failure, a library returns text that is no JSON or no UTF-8, or a value that nobody wrote."""
+    """After a power failure, a library returns invalid JSON, invalid UTF-8 or a value that was never written."""
     is_damaged = _crashed_with(run, "JSONDecodeError", "UnicodeDecodeError") or "(damaged," in run.record.sentence
     return is_damaged and bool(_periods(run, "power"))
 
@@ -106,15 +106,17 @@ def log_not_replayed(run: RunResult) -> bool:
 
 def lost_after_power_failure(run: RunResult) -> bool:
     """A read misses an acknowledged write, in a run with a power failure."""
-    return bool(_evidence(run, "lost write", "stale read", "stale read or lost write") and _periods(run, "power"))
+    return bool(
+        _counterexamples(run, "lost write", "stale read", "stale read or lost write") and _periods(run, "power")
+    )
 
 
 def _crashed_with(run: RunResult, *texts: str) -> bool:
     return any(text in crash.sentence for crash in run.record.crashes for text in texts if not crash.excuse)
 
 
-def _evidence(run: RunResult, *anomalies: str) -> list[Evidence]:
-    """The evidence of these anomalies, or all evidence if none is named."""
+def _counterexamples(run: RunResult, *anomalies: str) -> list[Evidence]:
+    """The counterexamples for these anomalies, or all counterexamples if none is named."""
     evidence = [each for verdict in run.verdicts for each in verdict.evidence]
     return [each for each in evidence if not anomalies or each.anomaly in anomalies]
 

@@ -1,12 +1,10 @@
-"""How long the default swarm takes to find each planted bug, and what finds it.
+"""Measures how quickly the default random faults find each planted bug, and which check detects it.
 
     python benchmarks/detection/bug_hunt.py [--campaigns 5] [--limit 60] [SYSTEM[/BUG]...]
 
-A campaign tries the seeds of its own range one after another, the workloads of the system taking turns, until a run is
-not valid or the limit of CPU seconds is reached. The table has, for each bug, in how many campaigns it was found; the
-median and the longest of their runs and CPU seconds; what found it, as often as it did (what the clients saw, a
-monitor, liveness, an exception in a handler); and which families of faults mattered: without their faults the same run
-finds nothing. It exits with 1 if a campaign did not find its bug.
+Each campaign runs its own seed range, cycling through the system's workloads, until a run fails or the CPU limit is
+reached. The table shows how many campaigns found the bug, their median and maximum runs and CPU seconds, the checks
+that failed, and the fault families without which the same run finds nothing. Exits with 1 if a campaign misses its bug.
 """
 
 import statistics
@@ -30,17 +28,16 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.selection import NONE
 from splitbrain.support.cores import cores
 
-APART = 1_000_000
-"""How far the seeds of two campaigns are apart."""
+SEEDS_PER_CAMPAIGN = 1_000_000
 
 
-SLOW = 10
-"""A median above so many CPU seconds is too slow."""
+SLOW_SECONDS = 10
+"""A bug counts as slow if its median CPU time exceeds this."""
 
 
 @dataclass(frozen=True)
 class Campaign:
-    """One search for a bug: after how many runs and CPU seconds it was found, if at all, by what, needing what."""
+    """The cost of one search. If it found the bug, also the failed checks and the required fault families."""
 
     runs: int
     cpu: float
@@ -49,7 +46,7 @@ class Campaign:
 
 
 def hunt(pool: Executor, system: str, bug: str, first: int, limit: float) -> Campaign:
-    """Try seeds from the first one on until one finds the bug."""
+    """Run the seeds after `first` until one finds the bug or the CPU limit is reached."""
     tested = catalogue.system(system)
     tests = (
         Test(system=system, workload=workload, seed=first + runs, bug=bug, servers=tested.servers)
@@ -66,31 +63,31 @@ def hunt(pool: Executor, system: str, bug: str, first: int, limit: float) -> Cam
 
 
 def found_by(row: ResultRow) -> tuple[str, ...]:
-    """What finds the run wrong, or that a handler raised an exception."""
+    """The checks that failed, or "exception" if a handler raised one."""
     return ("exception",) if row.grade == NOT_STARTED else row.found_by
 
 
 def needed(pool: Executor, test: Test) -> tuple[str, ...]:
-    """The families of faults without which the same run finds nothing."""
+    """The fault families without which the same run finds nothing."""
     faults = plan_of(test).faults
     families = sorted({fault.family for fault in faults})
     rows: list[ResultRow] = []
-    jobs = (Job(number=place, test=without(test, family, faults)) for place, family in enumerate(families))
+    jobs = (Job(number=index, test=without(test, family, faults)) for index, family in enumerate(families))
     run_jobs(jobs, pool, rows.append, lambda: True)
-    return tuple(families[each.number] for each in sorted(rows, key=lambda each: each.number) if not found_by(each))
+    return tuple(families[row.number] for row in sorted(rows, key=lambda row: row.number) if not found_by(row))
 
 
 def without(test: Test, family: str, faults: Sequence[Fault]) -> Test:
     """The test without the faults of the family."""
-    rest = whole([fault for fault in faults if fault.family != family])
+    rest = without_orphans([fault for fault in faults if fault.family != family])
     return replace(test, schedule=rest) if rest else replace(test, faults=NONE)
 
 
-def whole(faults: Sequence[Fault]) -> tuple[Fault, ...]:
-    """The faults without those that refer to one that is missing, whose moment would never come."""
+def without_orphans(faults: Sequence[Fault]) -> tuple[Fault, ...]:
+    """Remove faults that depend on a missing fault, because they would never trigger."""
     units = {fault.unit for fault in faults}
     rest = tuple(fault for fault in faults if units.issuperset(fault.refers_to))
-    return rest if len(rest) == len(faults) else whole(rest)
+    return rest if len(rest) == len(faults) else without_orphans(rest)
 
 
 def row(name: str, campaigns: Sequence[Campaign]) -> str:
@@ -100,17 +97,17 @@ def row(name: str, campaigns: Sequence[Campaign]) -> str:
     cpu = [each.cpu for each in campaigns]
     counts = f"{len(found)}/{len(campaigns)}"
     cost = f"{statistics.median(runs):>7.0f}{max(runs):>7}{statistics.median(cpu):>8.1f}{max(cpu):>7.1f}"
-    by = counted(name for each in found for name in each.found_by)
-    return f"{name:50}{counts:>6}{cost}  {by:50} {counted(name for each in found for name in each.needed)}"
+    by = format_counts(name for each in found for name in each.found_by)
+    return f"{name:50}{counts:>6}{cost}  {by:50} {format_counts(name for each in found for name in each.needed)}"
 
 
-def counted(names: Iterable[str]) -> str:
-    """The names with how often they come, the most frequent first."""
+def format_counts(names: Iterable[str]) -> str:
+    """List the names with their counts, most frequent first."""
     return ", ".join(f"{name} {times}" for name, times in Counter(names).most_common()) or "-"
 
 
-def asked(names: Sequence[str]) -> list[tuple[str, str]]:
-    """The systems and bugs meant, all if none is named."""
+def selected_bugs(names: Sequence[str]) -> list[tuple[str, str]]:
+    """Resolve arguments to (system, bug) pairs. The default is all bugs."""
     pairs = []
     for name in names or catalogue.SYSTEMS:
         system, _, bug = name.partition("/")
@@ -127,20 +124,20 @@ def asked(names: Sequence[str]) -> list[tuple[str, str]]:
 @click.option("--limit", default=60.0, show_default=True, help="CPU seconds of each.")
 def main(names: tuple[str, ...], campaigns: int, limit: float) -> None:
     """Print the table."""
-    head = f"{'found':>6}{'runs':>7}{'most':>7}{'CPU s':>8}{'most':>7}  {'found by':50} faults that mattered"
+    head = f"{'found':>6}{'runs':>7}{'max':>7}{'CPU s':>8}{'max':>7}  {'found by':50} required faults"
     click.echo(f"{'bug':50}{head}")
     missed, medians = 0, []
-    for system, bug in asked(names):
+    for system, bug in selected_bugs(names):
         with Pool(cores()) as pool:
-            results = [hunt(pool, system, bug, number * APART, limit) for number in range(campaigns)]
+            results = [hunt(pool, system, bug, number * SEEDS_PER_CAMPAIGN, limit) for number in range(campaigns)]
         missed += sum(not each.found_by for each in results)
         medians.append(statistics.median(each.cpu for each in results))
         click.echo(row(f"{system}/{bug}", results))
-    slow = sum(median > SLOW for median in medians)
+    slow = sum(median > SLOW_SECONDS for median in medians)
     click.echo(
         f"{len(medians)} bugs, half of them found within {statistics.median(medians):.1f} CPU s (median of medians)"
     )
-    click.echo(f"{slow} bugs with a median above {SLOW} CPU s, {missed} campaigns that did not find their bug")
+    click.echo(f"{slow} bugs with a median above {SLOW_SECONDS} CPU s, {missed} campaigns that did not find their bug")
     sys.exit(missed > 0)
 
 

@@ -1,12 +1,11 @@
-"""How often the default faults fail a correct service.
+"""Measures how often the default faults cause a false alarm on a correct service.
 
     python benchmarks/detection/false_alarms.py [--seeds 300] [--first 0] [--processes N] [SERVICE...]
 
-The services in `correct_services/` were written from the manual alone. Their designs are not those of the bundled
-systems, their timers take seconds, and they keep files on disk. The docstring of each says why it is correct.
+The services in `correct_services/` were written from the manual alone. Their designs differ from the bundled systems,
+their timers take seconds, and they store files on disk. Each one's docstring explains why it is correct.
 
-The table counts the runs that were valid, that proved nothing (vacuous, inert or unknown), and that failed. Each run
-that failed is printed before it. The exit code is 1 if there is one.
+Prints each failed run, then a table of valid, inconclusive and failed runs. Exits with 1 if a run failed.
 """
 
 import sys
@@ -41,10 +40,10 @@ def runs_of(service: str, seeds: Iterable[int], pool: Pool) -> list[ResultRow]:
 @click.option("--seeds", default=300, help="Number of seeds for each service.")
 @click.option("--first", default=0, help="The first seed.")
 @click.option("--processes", default=cores(), help="Number of runs at a time.")
-@click.option("-v", "--verbose", is_flag=True, help="Print the runs that proved nothing too.")
+@click.option("-v", "--verbose", is_flag=True, help="Also print inconclusive runs.")
 @click.argument("services", nargs=-1, type=click.Choice(SERVICES))
 def main(seeds: int, first: int, processes: int, verbose: bool, services: tuple[str, ...]) -> None:
-    table = ["| service | valid | proved nothing | failed | CPU seconds |", "|---|---|---|---|---|"]
+    table = ["| service | valid | inconclusive | failed | CPU seconds |", "|---|---|---|---|---|"]
     failures = 0
     with Pool(processes) as pool:
         for service in services or SERVICES:

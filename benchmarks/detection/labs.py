@@ -1,8 +1,11 @@
-"""Measures the cases of the labs on the bundled systems, without their monitors.
+"""Evaluates the labs' test cases on the bundled systems, without their monitors.
 
-python benchmarks/detection/labs.py reference [--seeds 50] [LAB[:CASE] …]     every case must pass
-python benchmarks/detection/labs.py bugs [LAB[:BUG] …]                        every bug must fail a case on a public
-seed python benchmarks/detection/labs.py mutants [--count 100] [NUMBER …]          the random bugs that keep full points
+    python benchmarks/detection/labs.py reference [--seeds 50] [LAB[:CASE]...]
+    python benchmarks/detection/labs.py bugs [LAB[:BUG]...]
+    python benchmarks/detection/labs.py mutants [--count 100] [NUMBER...]
+
+The reference solution must pass every case, and every planted bug must fail a case on a public seed. `mutants` shows
+which random bugs still get full points.
 """
 
 import json
@@ -12,7 +15,7 @@ from pathlib import Path
 from time import process_time
 
 import click
-from mutants import HANGS, draw, hunt, warm_up, with_mutant
+from mutants import HANG_SECONDS, hunt, sample, warm_up, with_mutant
 
 from splitbrain import ContractError, run
 from splitbrain.bench.definition import catalogue
@@ -24,7 +27,7 @@ CAUGHT = TESTS / "systems" / "caught_by_cases.json"
 
 
 def reason(case: Case, seed: int, bug: str | None = None) -> str:
-    """The reason for which the reference fails the case, or ""."""
+    """Why the reference solution fails the case, or "" if it passes."""
     return failure_reason(run(case.test(f"lab_references:{case.part.name}", seed, bug)))
 
 
@@ -70,15 +73,15 @@ def bugs(names: tuple[str, ...]) -> None:
 @click.option("--count", default=100)
 @click.option("--limit", default=1.0, help="CPU seconds in which random faults must show that a mutant is a bug.")
 def mutants(numbers: tuple[int, ...], seed: int, count: int, limit: float) -> None:
-    """Run the cases on each mutant that fails under random faults, with the invariants of its system; or on NUMBERS."""
+    """Run the cases on the mutants NUMBERS, or on every mutant that fails under random faults with invariants on."""
     warm_up()
     results = []
-    for number, mutant in enumerate(draw(seed, count)):
+    for number, mutant in enumerate(sample(seed, count)):
         if numbers and number not in numbers:
             continue
         lab = mutant.system
         randomly = partial(hunt, [lab], limit, ["kv"] * (lab != "sharded"))
-        if numbers or with_mutant(mutant, limit + HANGS, randomly)[0]:
+        if numbers or with_mutant(mutant, limit + HANG_SECONDS, randomly)[0]:
             caught, where = with_mutant(mutant, 60, partial(first_failure, lab))
             results.append(caught)
             click.echo(f"{number:3} {where}: {mutant}")

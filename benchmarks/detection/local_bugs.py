@@ -1,9 +1,9 @@
-"""Ten planted bugs in the local mode: how many runs and seconds it takes until each is found there.
+"""Measures the runs and seconds needed to find ten planted bugs in real mode.
 
     python benchmarks/detection/local_bugs.py [--seeds 20] [SYSTEM/BUG...]
 
-Servers are processes, and invariants are not watched there, so that only what clients see counts. Seeds are tried one
-after another, each for five seconds under the default faults. It exits with 1 if a bug was not found.
+Servers are processes whose invariants are not monitored, so only client-visible failures count. Each seed runs for five
+seconds with the default faults. Exits with 1 if a bug is not found.
 """
 
 import sys
@@ -16,7 +16,7 @@ from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.support.units import SECOND
 
-TEN = (
+DEFAULT_BUGS = (
     "raft/reads-locally",
     "raft/truncates-on-append",
     "raft/votes-for-anyone",
@@ -32,11 +32,11 @@ TEN = (
 
 @click.command()
 @click.argument("bugs", nargs=-1)
-@click.option("--seeds", default=20, show_default=True, help="How many are tried.")
+@click.option("--seeds", default=20, show_default=True, help="The maximum number of seeds per bug.")
 def main(bugs: tuple[str, ...], seeds: int) -> None:
-    """Hunt for the bugs, or for those of these names."""
+    """Search for the named bugs, or for the default ten."""
     missed = 0
-    for name in bugs or TEN:
+    for name in bugs or DEFAULT_BUGS:
         system, _, bug = name.partition("/")
         begun = time.monotonic()
         found: tuple[str, ...] = ()
@@ -51,7 +51,7 @@ def main(bugs: tuple[str, ...], seeds: int) -> None:
 
 
 def found_by(system: str, bug: str, seed: int) -> tuple[str, ...]:
-    """What finds a run of the system with this bug wrong."""
+    """Run one seed, and return the checks that failed."""
     tested = catalogue.system(system)
     test = Test(
         system=system,

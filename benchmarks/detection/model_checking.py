@@ -1,7 +1,7 @@
-"""Measures `splitbrain explore`: the native search against its twin in Python, and the planted bugs that it finds.
+"""Measures `splitbrain explore`: the speed of the native and Python searches, and the planted bugs found.
 
 python benchmarks/detection/model_checking.py speed
-python benchmarks/detection/model_checking.py bugs [--seconds 60] [--goal linearizable] [SYSTEM[:BUG] …]
+python benchmarks/detection/model_checking.py bugs [--seconds 60] [--goal linearizable] [SYSTEM[:BUG]...]
 """
 
 import resource

@@ -1,10 +1,10 @@
-"""How many bugs the default faults find that nobody chose: random small changes of four bundled systems.
+"""Mutation testing: measures how many random changes to four bundled systems the default faults detect.
 
     PYTHONHASHSEED=0 python benchmarks/detection/mutants.py [--seed 1] [--count 100] [--limit 5] [NUMBER...]
 
-A mutant has one changed comparison, condition, number or statement. It runs with the seeds 1, 2, … until a run fails or
-its CPU seconds are used up. Some mutants are equivalent or only slower, so the rate is a lower bound: read the
-survivors. Each mutant lives in the memory of a forked process, and no file is changed. NUMBERs choose among the draw.
+A mutant has one changed comparison, condition, number or statement. It runs with consecutive seeds until a run fails or
+the CPU limit is reached. Some mutants are equivalent or only slower, so the rate is a lower bound: review the
+survivors. Mutants exist only in the memory of a forked process. NUMBERs select mutants from the sample.
 """
 
 import ast
@@ -35,7 +35,7 @@ PROTOCOLS = {
 }
 """The modules with the protocol of each system, without invariants, planted bugs and deployments."""
 VARIANTS = {"raft": ("raft", "raft_membership")}
-"""The systems that take turns, where one alone does not use all the code."""
+"""Systems that run alternately, because neither covers all the code."""
 UNUSED = {"probe", "role", "status", "command", "part_names", "least_moves", "Acceptor", "Proposer", "Status"}
 """Functions and classes that only observers and labs use."""
 COMPARISONS: dict[type[ast.cmpop], tuple[type[ast.cmpop], ...]] = {
@@ -49,13 +49,13 @@ COMPARISONS: dict[type[ast.cmpop], tuple[type[ast.cmpop], ...]] = {
     ast.NotIn: (ast.In,),
 }
 """The replacements of each comparison: one that is off by one, and the opposite."""
-HANGS = 3
-"""CPU seconds beyond the limit after which a run counts as one that never ends."""
+HANG_SECONDS = 3
+"""The CPU time beyond the limit after which a run counts as hung."""
 
 
 @dataclass(frozen=True)
 class Mutant:
-    """The module at `path` of a system, with the node `new` in place of the node `old` of its `tree`."""
+    """A module in whose syntax tree the node `new` replaces `old`."""
 
     system: str
     path: Path
@@ -68,13 +68,13 @@ class Mutant:
         return f"{place} {ast.unparse(self.old):.70} -> {ast.unparse(self.new):.70}"
 
     def code(self) -> CodeType:
-        # The memo makes the copy take the new node for its copy of the old one.
+        # Seeding the memo makes deepcopy substitute the new node for the old one.
         tree = copy.deepcopy(self.tree, {id(self.old): ast.copy_location(self.new, self.old)})
         return compile(ast.fix_missing_locations(tree), self.path, "exec")
 
 
-def draw(seed: int, count: int) -> list[Mutant]:
-    """Mutants of the systems in turn. A larger count begins with the same mutants."""
+def sample(seed: int, count: int) -> list[Mutant]:
+    """Sample mutants round-robin from the systems. A larger sample starts with the same mutants."""
     piles = [list(mutants_of(system)) for system in PROTOCOLS]
     for system, pile in zip(PROTOCOLS, piles, strict=True):
         random.Random(f"{seed} {system}").shuffle(pile)
@@ -131,16 +131,16 @@ def changes_at(node: ast.AST, *, constructs: bool) -> Iterator[Change]:
 
 
 def search(mutant: Mutant, limit: float) -> tuple[bool, str]:
-    """Whether the mutant is found within the limit of CPU seconds, and how, in words."""
-    return with_mutant(mutant, limit + HANGS, partial(hunt, VARIANTS.get(mutant.system, [mutant.system]), limit))
+    """Return whether the mutant is detected within the CPU limit, and a description of the result."""
+    return with_mutant(mutant, limit + HANG_SECONDS, partial(hunt, VARIANTS.get(mutant.system, [mutant.system]), limit))
 
 
 def with_mutant(mutant: Mutant, seconds: float, test: Callable[[], tuple[bool, str]]) -> tuple[bool, str]:
-    """The result of a test in a forked process that has the mutant, and may use these CPU seconds."""
+    """Run `test` in a forked process that imports the mutant and has a CPU limit."""
     context = multiprocessing.get_context("fork")
-    answers, to_parent = context.Pipe(duplex=False)
+    from_child, to_parent = context.Pipe(duplex=False)
 
-    def here() -> None:
+    def run_in_child() -> None:
         load = SourceFileLoader.get_code
         SourceFileLoader.get_code = lambda loader, name: (  # type: ignore[assignment, method-assign]
             mutant.code() if Path(loader.path) == mutant.path else load(loader, name)
@@ -148,15 +148,15 @@ def with_mutant(mutant: Mutant, seconds: float, test: Callable[[], tuple[bool, s
         signal.setitimer(signal.ITIMER_PROF, seconds)
         to_parent.send(test())
 
-    child = context.Process(target=here)
+    child = context.Process(target=run_in_child)
     child.start()
     child.join()
     if child.exitcode == -signal.SIGPROF:
         return True, "a run never ends"
     if child.exitcode:
         raise click.ClickException(f"the search for {mutant} ended with the status {child.exitcode}")
-    found, words = answers.recv()
-    return found, words
+    found, description = from_child.recv()
+    return found, description
 
 
 def hunt(systems: Sequence[str], limit: float, workloads: Sequence[str] = ()) -> tuple[bool, str]:
@@ -177,25 +177,25 @@ def hunt(systems: Sequence[str], limit: float, workloads: Sequence[str] = ()) ->
 
 
 def warm_up() -> None:
-    """Load the bench, but none of the mutated systems, before the time counts."""
+    """Import Splitbrain, but none of the mutated systems, before timing starts."""
     for workload in ("kv", "register"):
         splitbrain.run(splitbrain.Test(system="exactly_once", workload=workload, seed=1))
 
 
 @click.command()
 @click.argument("numbers", nargs=-1, type=click.IntRange(0))
-@click.option("--seed", default=1, show_default=True, help="Seed of the draw.")
-@click.option("--count", default=100, show_default=True, help="Number of mutants that are drawn.")
+@click.option("--seed", default=1, show_default=True, help="The seed of the sample.")
+@click.option("--count", default=100, show_default=True, help="The sample size.")
 @click.option("--limit", default=5.0, show_default=True, help="CPU seconds for each mutant.")
 def main(numbers: tuple[int, ...], seed: int, count: int, limit: float) -> None:
     """Search for each mutant, and print the rate."""
     warm_up()
-    chosen = [(number, mutant) for number, mutant in enumerate(draw(seed, count)) if number in numbers or not numbers]
+    chosen = [(number, mutant) for number, mutant in enumerate(sample(seed, count)) if number in numbers or not numbers]
     total = 0
     for number, mutant in chosen:
-        found, words = search(mutant, limit)
+        found, description = search(mutant, limit)
         total += found
-        click.echo(f"{number:3} {words}: {mutant}")
+        click.echo(f"{number:3} {description}: {mutant}")
     click.echo(f"{total} of {len(chosen)} mutants found in {limit:g} CPU seconds each")
 
 

@@ -60,7 +60,7 @@ def fails(row: ResultRow) -> bool:
 @click.option("--limit", default=20.0, help="CPU seconds for each bug.")
 @click.option("--first", default=0, help="The first seed.")
 @click.option("--planner", default=PLANNER, help="The version of the planner.")
-@click.option("--operations", type=int, help="Operations in each run, in place of the default.")
+@click.option("--operations", type=int, help="Operations in each run, instead of the default.")
 @click.option("--processes", default=cores(), help="Number of runs at a time.")
 @click.argument("names", nargs=-1)
 def main(

@@ -1,9 +1,9 @@
-"""Prepares a blind diagnosis: the output of `splitbrain explain` for planted bugs that a seed draws.
+"""Prepares a blind diagnosis test: the output of `splitbrain explain` for a random sample of planted bugs.
 
     python benchmarks/diagnosis/diagnosis.py DIRECTORY [SEED]
 
-It writes DIRECTORY/diagnosis/NN.txt for a reader who has not seen the sources, and DIRECTORY/key.txt with the bugs.
-The name of each bug and the places of handlers are left out, because they would give the answer away.
+Writes DIRECTORY/diagnosis/NN.txt for a reader who has not seen the sources, and the solutions to DIRECTORY/key.txt. Bug
+names and references to bugs.py are removed, because they would reveal the solution.
 """
 
 import io
@@ -25,18 +25,18 @@ BUGS = 20
 
 
 def main(directory: Path, seed: int) -> None:
-    """Write the cases and their key, and print the processor time of each failing run, shrinking included."""
+    """Write the cases and their key, and print the CPU time of each failing run, shrinking included."""
     planted = sorted(f"{name}/{bug}" for name in SYSTEMS for bug in system(name).bugs)
     (directory / "diagnosis").mkdir(parents=True, exist_ok=True)
     key = []
-    for number, drawn in enumerate(random.Random(seed).sample(planted, BUGS), 1):
-        name, _, bug = drawn.partition("/")
+    for number, full_name in enumerate(random.Random(seed).sample(planted, BUGS), 1):
+        name, _, bug = full_name.partition("/")
         test = first(seeds_and_workloads(name, bug, 1000), lambda result: result.found_by).test
         begun = process_time()
         text = explained(name, bug, test.workload, test.seed)
         sys.stdout.write(f"{number:02}  {process_time() - begun:4.1f} s  {len(text):6,} characters\n")
         (directory / "diagnosis" / f"{number:02}.txt").write_text(f"{system(name).summary}\n\n{text}", encoding="utf-8")
-        key.append(f"{number:02} {drawn}: {system(name).bugs[bug].breaks}\n")
+        key.append(f"{number:02} {full_name}: {system(name).bugs[bug].breaks}\n")
     (directory / "key.txt").write_text("".join(key), encoding="utf-8")
 
 

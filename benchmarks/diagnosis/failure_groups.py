@@ -1,12 +1,15 @@
-"""How well do the causes of failed runs tell planted bugs apart?
+"""Measures how well failure grouping separates planted bugs.
 
     python benchmarks/diagnosis/failure_groups.py [--seeds 12] [--most 6] [--processes 1] [SYSTEM...]
 
-Each bug of a system is tried with so many seeds, and at most so many failures of each are looked at. Then all pairs of
-failures are: those of one bug should have one cause, those of two bugs two. The table has for each system with at least
-four bugs the share of pairs that are put together or apart rightly, and what that share would be if all failures had
-one cause, or each its own; then how many pairs of one bug are together, and how many of two bugs apart. A cause never
-knows the bug.
+Two failures should share a group exactly if they come from the same bug, which the grouping does not know. For each
+system with at least four bugs, the table shows the share of failure pairs that are grouped correctly:
+
+    accuracy     among all pairs
+    one group    the baseline with all failures in one group
+    singletons   the baseline with a group for each failure
+    same bug     among pairs from one bug
+    two bugs     among pairs from different bugs
 """
 
 import statistics
@@ -25,12 +28,11 @@ from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.exit_codes import INVALID
 
-LEAST = 4
-"""A system with fewer bugs says little."""
+MIN_BUGS = 4
 
 
 def jobs(system: str, seeds: int) -> Iterator[Job]:
-    """Each bug with each seed, the workloads taking turns."""
+    """Yield a job for each bug and seed, cycling through the workloads."""
     tested = catalogue.system(system)
     for seed, workload in enumerate(islice(cycle(tested.workloads), seeds)):
         for bug in tested.bugs:
@@ -38,57 +40,57 @@ def jobs(system: str, seeds: int) -> Iterator[Job]:
 
 
 def failures(system: str, seeds: int, most: int, processes: int) -> list[ResultRow]:
-    """The first failures of each bug, at most so many."""
+    """The first `most` failures of each bug."""
     found: defaultdict[str | None, list[ResultRow]] = defaultdict(list)
 
-    def tell(row: ResultRow) -> None:
+    def on_result(row: ResultRow) -> None:
         if row.exit_code == INVALID:
             found[row.bug].append(row)
 
     with Pool(processes) as pool:
-        run_jobs(jobs(system, seeds), pool, tell, lambda: True)
+        run_jobs(jobs(system, seeds), pool, on_result, lambda: True)
     return [row for rows in found.values() for row in sorted(rows, key=lambda row: row.seed)[:most]]
 
 
 def group(row: ResultRow) -> Hashable:
-    """What a campaign groups the run by, apart from its planted bug."""
-    symptom = FailureSignature.of(row)
-    return symptom.origin, symptom.operation
+    """The key by which a campaign groups the run, without its planted bug."""
+    signature = FailureSignature.of(row)
+    return signature.origin, signature.operation
 
 
-def right(rows: Sequence[ResultRow], cause: Callable[[ResultRow], Hashable]) -> float:
-    """The share of pairs that are together if they are of one bug, and apart if they are of two."""
-    causes = [cause(row) for row in rows]
-    pairs = combinations(zip(rows, causes, strict=True), 2)
+def accuracy(rows: Sequence[ResultRow], group_of: Callable[[ResultRow], Hashable]) -> float:
+    """The share of all pairs that `group_of` groups correctly."""
+    groups = [group_of(row) for row in rows]
+    pairs = combinations(zip(rows, groups, strict=True), 2)
     return statistics.mean((one.bug == other.bug) == (a == b) for (one, a), (other, b) in pairs)
 
 
-def among(rows: Sequence[ResultRow], *, same: bool) -> float:
-    """The share that is right among pairs of one bug, or of two."""
+def accuracy_among(rows: Sequence[ResultRow], *, same: bool) -> float:
+    """The share of correctly grouped pairs, among those from the same bug or from different bugs."""
     pairs = [(one, other) for one, other in combinations(rows, 2) if (one.bug == other.bug) is same]
     return statistics.mean((group(one) == group(other)) is same for one, other in pairs) if pairs else 1.0
 
 
 @click.command()
 @click.argument("systems", nargs=-1, metavar="[SYSTEM...]")
-@click.option("--seeds", default=12, show_default=True, help="How many for each bug.")
+@click.option("--seeds", default=12, show_default=True, help="Seeds per bug.")
 @click.option("--most", default=6, show_default=True, help="How many failures of each bug count.")
 @click.option("--processes", default=1, show_default=True, help="How many tests run at once.")
 def main(systems: Sequence[str], seeds: int, most: int, processes: int) -> None:
     """Print the table."""
-    names = ("bugs", "failures", "right", "all in one", "each alone", "together", "apart")
+    names = ("bugs", "failures", "accuracy", "one group", "singletons", "same bug", "two bugs")
     click.echo(f"{'system':20}" + "".join(f"{name:>12}" for name in names))
     table = []
     for system in systems or catalogue.SYSTEMS:
-        if len(catalogue.system(system).bugs) < LEAST:
+        if len(catalogue.system(system).bugs) < MIN_BUGS:
             continue
         rows = failures(system, seeds, most, processes)
         shares = (
-            right(rows, group),
-            right(rows, lambda row: 0),
-            right(rows, lambda row: (row.bug, row.seed)),
-            among(rows, same=True),
-            among(rows, same=False),
+            accuracy(rows, group),
+            accuracy(rows, lambda row: 0),
+            accuracy(rows, lambda row: (row.bug, row.seed)),
+            accuracy_among(rows, same=True),
+            accuracy_among(rows, same=False),
         )
         table.append(shares)
         counts = f"{len({row.bug for row in rows}):>12}{len(rows):>12}"

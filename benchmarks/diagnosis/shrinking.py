@@ -1,13 +1,12 @@
-"""How small failing runs get: a table of planted bugs, with a row for each failing run.
+"""Measures how far failing runs of planted bugs shrink.
 
     python benchmarks/diagnosis/shrinking.py [--runs N] [SYSTEM/BUG...]
 
-Of each run it says how many faults began and how many operations there were, in it and in the smallest test found, and
-the CPU time (seconds) of the run and of the search. All operations of `history.jsonl` are counted. Medians stand at the
-end.
+Each row has the started faults and all operations of the history before and after shrinking, and the CPU seconds of the
+run and of shrinking. The last line has the medians.
 
-From each smallest test a test for pytest is written, which has to fail, and to pass without the bug. Exits with 1 if
-one does not.
+The regression test generated from each shrunk run must fail with the bug and pass without it. Otherwise the exit code
+is 1.
 """
 
 import argparse
@@ -48,17 +47,14 @@ RUNS = 3
 
 @dataclass(frozen=True)
 class Row:
-    """A failing run and the smallest test found: faults that began, operations, and CPU time in seconds.
-
-    `wrong` says what is wrong with the test that was written from it.
-    """
+    """Pairs of figures for the original run and for shrinking. `problem` is "" if the regression test works."""
 
     name: str
     seed: int
     faults: tuple[int, int]
     operations: tuple[int, int]
     seconds: tuple[float, float]
-    wrong: str
+    problem: str
 
 
 def rows(name: str, runs: int) -> Iterator[Row]:
@@ -68,7 +64,7 @@ def rows(name: str, runs: int) -> Iterator[Row]:
 
 
 def row(name: str, test: Test) -> Row | None:
-    """What becomes of a test, None if it does not fail."""
+    """Run and shrink a test. Returns None if it does not fail."""
     begun = time.process_time()
     before = run(test)
     ran = time.process_time()
@@ -83,12 +79,12 @@ def row(name: str, test: Test) -> Row | None:
         (faults(before), faults(small)),
         (len(before.history), len(small.history)),
         (ran - begun, searched - ran),
-        "nothing smaller was found" if after is None else wrong_with(regression_test_source(after)),
+        "nothing smaller was found" if after is None else regression_test_problem(regression_test_source(after)),
     )
 
 
-def wrong_with(text: str) -> str:
-    """Whether a test that was written fails, and passes without the bug: "" if so, else what it does instead."""
+def regression_test_problem(text: str) -> str:
+    """Describe the regression test's problem, or return "" if it fails with the bug and passes without it."""
     if not failing(text):
         return "the written test passes"
     return "the written test fails without the bug" if failing(re.sub(r" *bug=.*\n", "", text)) else ""
@@ -108,43 +104,43 @@ def failing(text: str) -> bool:
 
 
 def faults(result: RunResult) -> int:
-    """How many faults began."""
+    """The number of faults that started."""
     return sum(effect.started is not None for effect in result.record.effects)
 
 
 def summary(found: Sequence[Row]) -> str:
-    """The medians, and the longest search beside its run."""
+    """The medians, and the largest ratio of shrinking time to run time."""
     ratio = max(row.seconds[1] / row.seconds[0] for row in found)
     medians = (
         f"{median(row.faults[1] for row in found):g} faults",
         f"{median(row.operations[1] for row in found):g} operations",
         f"{median(row.seconds[1] for row in found):.1f} CPU s",
     )
-    of = f"{len(found)} runs of {len({row.name for row in found})} bugs"
-    return f"{of}; medians: {', '.join(medians)}; at most {ratio:.0f} times the failing run"
+    sample = f"{len(found)} runs of {len({row.name for row in found})} bugs"
+    return f"{sample}; medians: {', '.join(medians)}; at most {ratio:.0f} times the failing run"
 
 
 def main() -> int:
-    """Print the table, and give the exit code."""
+    """Print the table, and return the exit code."""
     parser = argparse.ArgumentParser(description="How small do failing runs get?")
-    parser.add_argument("bugs", nargs="*", metavar="SYSTEM/BUG", help="[default: some of most systems]")
+    parser.add_argument("bugs", nargs="*", metavar="SYSTEM/BUG", help="[default: a selection from most systems]")
     parser.add_argument("--runs", type=int, default=RUNS, help=f"failing runs of each bug [default: {RUNS}]")
     options = parser.parse_args()
-    run(Test(system="ping_pong", seed=0))  # what is loaded once is nobody's time
-    out(f"{'bug':32}{'seed':>5}{'faults':>12}{'operations':>14}{'CPU s':>14}")
+    run(Test(system="ping_pong", seed=0))  # Warm up, so that imports are not timed.
+    print_line(f"{'bug':32}{'seed':>5}{'faults':>12}{'operations':>14}{'CPU s':>14}")
     found = []
     for name in options.bugs or BUGS:
         for each in rows(name, options.runs):
             found.append(each)
             faults, operations = (f"{before} → {after}" for before, after in (each.faults, each.operations))
             seconds = f"{each.seconds[0]:.2f} + {each.seconds[1]:.1f}"
-            out(f"{each.name:32}{each.seed:5}{faults:>12}{operations:>14}{seconds:>14}  {each.wrong}")
-    out(summary(found))
-    return int(any(each.wrong for each in found))
+            print_line(f"{each.name:32}{each.seed:5}{faults:>12}{operations:>14}{seconds:>14}  {each.problem}")
+    print_line(summary(found))
+    return int(any(each.problem for each in found))
 
 
-def out(line: str) -> None:
-    """Print at once, since the table takes long."""
+def print_line(line: str) -> None:
+    """Flush each line, because rows are slow to compute."""
     print(line, flush=True)  # noqa: T201
 
 

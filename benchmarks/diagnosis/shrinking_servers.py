@@ -1,14 +1,14 @@
-"""How quickly failures of simulated servers shrink: a row for each run directory.
+"""Measures how quickly failures of simulated servers shrink, with one row per run directory.
 
     python benchmarks/diagnosis/shrinking_servers.py [--seconds N] RUN_DIRECTORY...
 
-Start it in the folder in which the runs were recorded. Times are CPU seconds of all processes, without the repeat of
-the recorded run. The search has the limit of `--seconds`, as with `--shrink-time`.
+Run it from the folder in which the runs were recorded. Times are CPU seconds of all processes, excluding the initial
+replay. `--seconds` limits shrinking, like `--shrink-time`.
 
     under 10    when the run first had fewer than 10 operations
-    start       the share of the time in which trials started their servers
-    prefix      the same, with all that they did before they first differed from the smallest test so far
-    equal       how many repeats of the smallest run had the same log of events and the same cause
+    start       the share of the time that attempts spent starting servers
+    prefix      the share spent before attempts diverged from the smallest run so far, including the start
+    equal       the reruns of the shrunk run that had the same event log and failure group
 """
 
 import argparse
@@ -27,12 +27,12 @@ from splitbrain.bench.time_budget import TimeBudget, process_tree_cpu_seconds
 from splitbrain.reports.model.failure import cause
 from splitbrain.support.processor_time import processor_time
 
-REPEATS = 3
-HEADING = "| run | operations | faults | under 10 | CPU s | trials | start | prefix | equal |"
+RERUNS = 3
+HEADING = "| run | operations | faults | under 10 | CPU s | attempts | start | prefix | equal |"
 
 
 class Meter:
-    """Runs the trials of a search, and adds up where their CPU time goes."""
+    """Runs shrink attempts, and accounts for their CPU time."""
 
     def __init__(self) -> None:
         self.start = self.prefix = 0.0
@@ -43,24 +43,24 @@ class Meter:
     def spent(self) -> float:
         return processor_time() - self._begun
 
-    def tell(self, smaller: RunResult) -> None:
+    def on_result(self, smaller: RunResult) -> None:
         self._smallest = smaller
         if len(smaller.history) < 10:
             self.under_ten = min(self.under_ten, self.spent())
 
-    def trial(self, test: Test, progress: workers.ProgressCallback, budget: Budget) -> RunResult:
+    def attempt(self, test: Test, progress: workers.ProgressCallback, budget: Budget) -> RunResult:
         begun, differs = process_tree_cpu_seconds(), first_difference(self._smallest, test)
-        marks: dict[str, float] = {}
+        elapsed: dict[str, float] = {}
 
-        def mark(at: Progress) -> None:
+        def on_progress(at: Progress) -> None:
             progress(at)
             for name, is_over in (("start", True), ("prefix", at.now >= differs or at.phase == "judging")):
-                if at.phase != "starting" and is_over and name not in marks:
-                    marks[name] = process_tree_cpu_seconds() - begun
+                if at.phase != "starting" and is_over and name not in elapsed:
+                    elapsed[name] = process_tree_cpu_seconds() - begun
 
-        result = run(test, budget=budget, progress=mark)
-        self.start += marks["start"]
-        self.prefix += marks["prefix"]
+        result = run(test, budget=budget, progress=on_progress)
+        self.start += elapsed["start"]
+        self.prefix += elapsed["prefix"]
         return result
 
 
@@ -70,11 +70,11 @@ def row(directory: Path, seconds: float) -> str:
         return f"| {directory} | does not fail any more |"
     meter = Meter()
 
-    with patch.object(workers, "run", meter.trial):
-        shrunk = shrink(recorded, Investigation(TimeBudget(seconds)), on_result=meter.tell)
+    with patch.object(workers, "run", meter.attempt):
+        shrunk = shrink(recorded, Investigation(TimeBudget(seconds)), on_result=meter.on_result)
     spent, small = meter.spent(), recorded if shrunk.result is None else shrunk.result
-    repeats = [run(small.test, recording=Recording(small.plan, "")) for _ in range(REPEATS)]
-    equal = sum((each.record.event_log, cause(each)) == (small.record.event_log, cause(recorded)) for each in repeats)
+    reruns = [run(small.test, recording=Recording(small.plan, "")) for _ in range(RERUNS)]
+    equal = sum((each.record.event_log, cause(each)) == (small.record.event_log, cause(recorded)) for each in reruns)
     cells = (
         f"{recorded.test.system}: {cause(recorded)}",
         f"{len(recorded.history):,} → {len(small.history):,}",
@@ -84,13 +84,13 @@ def row(directory: Path, seconds: float) -> str:
         str(shrunk.runs),
         f"{meter.start / spent:.0%}",
         f"{meter.prefix / spent:.0%}",
-        f"{equal} of {REPEATS}",
+        f"{equal} of {RERUNS}",
     )
     return f"| {' | '.join(cells)} |"
 
 
 def first_difference(smallest: RunResult | None, test: Test) -> int:
-    """The time of the world's clock until which the test does the same as the smallest run (nanoseconds)."""
+    """The virtual time, in nanoseconds, until which the test behaves like the smallest run."""
     if smallest is None or (smallest.test.seed, smallest.test.clients) != (test.seed, test.clients):
         return 0
     other = smallest.test

@@ -1,9 +1,9 @@
-"""The CPU time that a campaign and Dask's scheduler spend per cheap run, beside another version of Splitbrain.
+"""Compares two Splitbrain versions by the CPU time that a campaign and Dask's scheduler spend per short run.
 
     python benchmarks/speed/cluster.py OTHER_PYTHON [--runs 3000] [-- SYSTEM OPTION...]
 
-Each version gets its own scheduler and one worker on loopback. Measuring starts after a tenth of the runs, so it leaves
-out the start-up. Memory is the campaign's resident size at that point and at the end.
+Each version gets its own scheduler and one worker on loopback. Measuring starts after a tenth of the runs, to exclude
+startup. Memory is the campaign's resident size at that point and at the end.
 """
 
 import json
@@ -67,8 +67,8 @@ def measure(label: str, python: str, test: tuple[str, ...], runs: int) -> float:
     return per_run
 
 
-def wait_for_lines(file: Path, least: int, writer: subprocess.Popen[bytes]) -> int:
-    while (lines := file.read_bytes().count(b"\n") if file.exists() else 0) < least:
+def wait_for_lines(file: Path, min_lines: int, writer: subprocess.Popen[bytes]) -> int:
+    while (lines := file.read_bytes().count(b"\n") if file.exists() else 0) < min_lines:
         if writer.poll() is not None:
             raise click.ClickException(f"{writer.args!r} has ended with code {writer.returncode}")
         time.sleep(0.5)

@@ -1,7 +1,9 @@
-"""How fast are programs in other languages simulated? Usage: python benchmarks/speed/languages.py [LANGUAGE…]
+"""Measures the simulation speed of programs in several languages.
 
-Five nodes answer the default workload of `run maelstrom`, and each sends each other one a heartbeat every 100 ms. The
-same test runs in the simulator and in real time. CPU time is that of the bench, the tracer and the programs together.
+    python benchmarks/speed/languages.py [LANGUAGE...]
+
+Five nodes serve the default workload of `run maelstrom`, and send each other heartbeats every 100 ms. The same test
+runs in the simulator and in real time. CPU time includes Splitbrain, the tracer and the programs.
 """
 
 import os
@@ -43,7 +45,7 @@ def build(language: str, folder: Path) -> str:
 
 
 def speeds(command: str, mode: str, length: str) -> tuple[float, float]:
-    """The seconds of a run for each second of CPU time, and for each second of the wall clock."""
+    """The run's duration per CPU second and per wall-clock second."""
     used, began = processor_time(), time.monotonic()
     result = splitbrain.run("maelstrom", binaries={"node": command}, mode=mode, seed=1, time=length)
     assert not result.found_by, result
@@ -60,7 +62,7 @@ def table(languages: list[str]) -> Iterator[str]:
             continue
         with tempfile.TemporaryDirectory() as folder:
             command = build(language, Path(folder))
-            speeds(command, "simulated", "1s")  # loads the bench's modules
+            speeds(command, "simulated", "1s")  # Warm up, so that imports are not timed.
             figures = (*speeds(command, "simulated", "60s"), *speeds(command, "real", "10s"))
         yield f"| {language} | {' | '.join(f'{figure:.1f}' for figure in figures)} |"
 

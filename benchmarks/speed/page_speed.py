@@ -1,8 +1,10 @@
-"""Measures run reports: their size, the time to load one and to step through it, and the CPU time of writing one.
+"""Measures run reports: their size, the time to load and step through one, and the CPU time to write one.
 
-python benchmarks/speed/page_speed.py                       shrinks a failure of each bundled store, and opens its
-reports python benchmarks/speed/page_speed.py PAGE...               opens these reports instead python
-benchmarks/speed/page_speed.py --baseline PROGRAM    compares CPU times with the `splitbrain` of another release
+    python benchmarks/speed/page_speed.py [PAGE...]
+    python benchmarks/speed/page_speed.py --baseline PROGRAM
+
+Without PAGEs, it shrinks a failure of each bundled store and opens those reports. `--baseline` compares CPU times with
+the `splitbrain` program of another release.
 """
 
 import argparse

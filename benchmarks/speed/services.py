@@ -1,11 +1,11 @@
-"""Processor time of an asyncio service in the simulator, on a real event loop, and in simloop and simloom.
+"""Compares the CPU time of an asyncio service in the simulator, on a real event loop, and in simloop and simloom.
 
     python benchmarks/speed/services.py [--echoes 5000] [--tests 20] [--rounds 5]
 
-An echo is a line of ten bytes there and back, on asyncio's streams. In a small test, five clients make 100 reads and
-writes in all at a server with registers. For Splitbrain that is a whole `run`, with its workload and its check of
-linearizability; the others only run the requests. Rounds alternate, and medians are shown. simloop and simloom take
-part where they are installed (Python 3.12 or later).
+An echo is a ten-byte round trip over asyncio streams. In a small test, five clients send a total of 100 reads and
+writes to a register server. For Splitbrain this is a whole `run`, including the workload and the linearizability check;
+the others only execute the requests. Rounds alternate, and medians are shown. simloop and simloom are included if they
+are installed (Python 3.12 or later).
 """
 
 import asyncio
@@ -152,16 +152,16 @@ def compare(
     row: str, ours: Callable[[], None], serve: Program, clients: list[Program], calls: int, rounds: int
 ) -> None:
     """Print the median time of a call for each tool, and its ratio to Splitbrain's."""
-    others = {name: way for name, way in (("simloop", in_simloop), ("simloom", in_simloom)) if find_spec(name)}
-    ways = {"splitbrain": ours} | {
-        name: partial(way, serve, clients) for name, way in {"a real event loop": on_a_real_loop, **others}.items()
+    others = {name: tool for name, tool in (("simloop", in_simloop), ("simloom", in_simloom)) if find_spec(name)}
+    tools = {"splitbrain": ours} | {
+        name: partial(tool, serve, clients) for name, tool in {"a real event loop": on_a_real_loop, **others}.items()
     }
-    seconds: dict[str, list[float]] = {name: [] for name in ways}
+    seconds: dict[str, list[float]] = {name: [] for name in tools}
     for _ in range(rounds):
-        for name, way in ways.items():
+        for name, tool in tools.items():
             start = time.process_time()
             for _ in range(calls):
-                way()
+                tool()
             seconds[name].append((time.process_time() - start) / calls)
     medians = {name: statistics.median(measured) for name, measured in seconds.items()}
     for name, median in medians.items():
@@ -173,7 +173,7 @@ def compare(
 @click.option("--tests", default=20)
 @click.option("--rounds", default=5)
 def command(echoes: int, tests: int, rounds: int) -> None:
-    """Print processor times, and their ratios to Splitbrain's."""
+    """Print CPU times, and their ratios to Splitbrain's."""
     compare(f"{echoes} echoes", partial(simulated_echoes, echoes), serve_echoes, [partial(echo, echoes)], 1, rounds)
     compare("a small test", simulated_test, serve_registers, [read_and_write] * CLIENTS, tests, rounds)
 

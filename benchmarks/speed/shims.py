@@ -1,8 +1,8 @@
-"""What the shims cost a program that is not ours: Python reading its clock, and redis-server with `appendfsync always`.
+"""Measures the overhead of the clock and disk shims on Python's clock, and on Redis with `appendfsync always`.
 
     python benchmarks/speed/shims.py [REQUESTS]
 
-Nothing goes wrong here, but in the lines `wrong`: there every clock is off and runs fast, and some syncs lie.
+In the row `faults`, the clock is offset and runs fast, and some syncs falsely report success.
 """
 
 import os
@@ -31,7 +31,7 @@ print(min(loop(time.monotonic_ns) for _ in range(5)))
 
 
 def clock(environment: Mapping[str, str], rate: float = 1.0) -> float:
-    """What one reading of a clock takes in Python, in nanoseconds of the machine."""
+    """The duration of one clock read in Python, in real nanoseconds."""
     command = [sys.executable, "-c", CLOCK]
     return float(subprocess.run(command, env={**os.environ, **environment}, stdout=-1, check=True).stdout) / rate
 
@@ -47,12 +47,12 @@ def redis(directory: Path, environment: Mapping[str, str], requests: int) -> flo
             assert any("ready to accept connections" in line.lower() for line in server.stdout)
             with socket.socket(socket.AF_UNIX) as client:
                 client.connect(str(path))
-                return statistics.median(_asked(client) for _ in range(requests)) / 1000
+                return statistics.median(_set_latency_ns(client) for _ in range(requests)) / 1000
         finally:
             server.kill()
 
 
-def _asked(client: socket.socket) -> int:
+def _set_latency_ns(client: socket.socket) -> int:
     begin = time.monotonic_ns()
     client.sendall(b"SET key value\r\n")
     assert client.recv(100) == b"+OK\r\n"
@@ -61,19 +61,19 @@ def _asked(client: socket.socket) -> int:
 
 def main() -> None:
     requests = int(sys.argv[1]) if len(sys.argv) > 1 else 3000
-    with tempfile.TemporaryDirectory() as made:
-        directory = Path(made)
+    with tempfile.TemporaryDirectory() as folder:
+        directory = Path(folder)
         (directory / "data").mkdir()
         clocks, disk = ClockShim(directory / "clock"), DiskShim(directory / "disk", directory / "data")
         both = together(clocks.environment(), disk.environment())
-        lines = [("plain", {}, 1.0), ("right", both, 1.0), ("wrong", both, 2.0)]
+        lines = [("no shims", {}, 1.0), ("shims", both, 1.0), ("faults", both, 2.0)]
         for name, environment, rate in lines:
             clocks.set(0 if rate == 1 else 10**9, rate)
             if rate != 1:
                 disk.set(syncs="lie", rate=0.001)
-            reading = clock(environment, rate)
-            asked = redis(directory / "data", environment, requests)
-            click.echo(f"{name}   a reading of the clock {reading:6.0f} ns   SET in redis {asked:6.1f} us")
+            clock_ns = clock(environment, rate)
+            set_us = redis(directory / "data", environment, requests)
+            click.echo(f"{name:10} clock read {clock_ns:6.0f} ns   Redis SET {set_us:6.1f} us")
         clocks.close()
         disk.close()
 

@@ -1,16 +1,16 @@
-"""The CPU time and the memory of simulated runs, beside those of another version of Splitbrain.
+"""Compares the CPU time and memory of simulated runs with another Splitbrain version.
 
     python benchmarks/speed/side_by_side.py OTHER_PYTHON [--seeds 1] [--time 10s] [--planner 4] [--repeats 0]
-    [SYSTEM...]
+        [SYSTEM...]
 
-OTHER_PYTHON is the Python of an environment with the other version. The two versions take short turns, and each run is
-a new process. Its CPU seconds and its memory include the tracer, the servers and the clients.
+OTHER_PYTHON is the interpreter of an environment with the other version. Each run is a new process, and the versions
+alternate in short time slices. The figures include the tracer, servers and clients.
 
 The system `tutorial` is the tutorial's server with 3,000 operations and no faults, and `short` has 20 operations. These
-two run as commands, so they also write their reports.
+two run as commands, so they also write reports.
 
-Versions may draw other faults for a seed. With the `--planner` of the older one, both get the same.
-With `--repeats`, this version runs each seed so many more times, and the last column counts the equal runs.
+Versions may plan different faults for a seed; pass the older one's `--planner` to get the same faults. `--repeats`
+reruns each seed with this version, and the last column counts the identical reruns.
 """
 
 import json
@@ -24,7 +24,11 @@ import click
 from turns import Command, in_turns
 
 SYSTEMS = ("etcd", "redis", "nats", "postgres")
-OF_TUTORIAL = {"tutorial": "--operations 3000 --clients 5 --keys 5 --rate 500 --time 100s", "short": "--operations 20"}
+TUTORIAL_OPTIONS = {
+    "tutorial": "--operations 3000 --clients 5 --keys 5 --rate 500 --time 100s",
+    "short": "--operations 20",
+}
+# This also runs under old releases, so it passes `mode` by its former name.
 PROGRAM = """
 import json, sys, splitbrain
 result = splitbrain.run(world="simulated", rate=50, **json.loads(sys.argv[1]))
@@ -33,14 +37,14 @@ print(f"{len(result.history)} operations, {result.record.faults_begun} faults, h
 
 
 def command_of(python: str, system: str, options: dict[str, object]) -> list[str]:
-    if system not in OF_TUTORIAL:
+    if system not in TUTORIAL_OPTIONS:
         return ["env", "PYTHONHASHSEED=0", python, "-P", "-c", PROGRAM, json.dumps({"system": system, **options})]
-    flags = [*(f"--{name}={value}" for name, value in options.items()), *OF_TUTORIAL[system].split()]
+    flags = [*(f"--{name}={value}" for name, value in options.items()), *TUTORIAL_OPTIONS[system].split()]
     return [python, "-m", "splitbrain", "run", "kv/kv.py", "--faults=none", "-v", *flags]
 
 
-def work_of(run: Command, folder: Path) -> str:
-    """Says what the run has done. The text ends with the hash of its packets."""
+def summarize(run: Command, folder: Path) -> str:
+    """Summarize a run, ending with the hash of its event log."""
     lines = run.output.splitlines()
     reports = [line.removeprefix("Report: ") for line in lines if line.startswith("Report: ")]
     if not reports:
@@ -53,9 +57,9 @@ def compare(other: str, system: str, options: dict[str, object], repeats: int, f
     """Print a row, and return its ratio."""
     own = command_of(sys.executable, system, options)
     before, after = in_turns([command_of(other, system, options), own], folder)
-    cells = [f"{run.cpu:.2f} s, {run.megabytes:.0f} MB, {work_of(run, folder)}" for run in (before, after)]
-    work, ratio = work_of(after, folder), before.cpu / after.cpu
-    equal = sum(work_of(in_turns([own], folder)[0], folder) == work for _ in range(repeats))
+    cells = [f"{run.cpu:.2f} s, {run.megabytes:.0f} MB, {summarize(run, folder)}" for run in (before, after)]
+    work, ratio = summarize(after, folder), before.cpu / after.cpu
+    equal = sum(summarize(in_turns([own], folder)[0], folder) == work for _ in range(repeats))
     click.echo(f"| {system} | {options['seed']} | {' | '.join(cells)} | {ratio:.2f} | {equal} of {repeats} |")
     return ratio
 
@@ -68,15 +72,17 @@ def compare(other: str, system: str, options: dict[str, object], repeats: int, f
 @click.argument("other", type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path))
 @click.argument("systems", nargs=-1)
 def main(seeds: int, repeats: int, other: Path, systems: tuple[str, ...], **options: object) -> None:
-    given = {name: value for name, value in options.items() if value is not None}
-    click.echo("| system | seed | other version | this version | times as fast | equal repeats |\n" + "|---" * 6 + "|")
+    test_options = {name: value for name, value in options.items() if value is not None}
+    click.echo(
+        "| system | seed | other version | this version | times as fast | identical reruns |\n" + "|---" * 6 + "|"
+    )
     with tempfile.TemporaryDirectory() as folder:
-        if OF_TUTORIAL.keys() & systems:
+        if TUTORIAL_OPTIONS.keys() & systems:
             new = [other.absolute(), "-m", "splitbrain", "new", "kv", "--kind", "c"]
             subprocess.run(new, cwd=folder, check=True, capture_output=True)
             subprocess.run(["cc", "-g", "-pthread", "-o", "kv/kvd", "kv/kvd.c"], cwd=folder, check=True)
         ratios = [
-            compare(str(other.absolute()), system, {**given, "seed": seed}, repeats, Path(folder))
+            compare(str(other.absolute()), system, {**test_options, "seed": seed}, repeats, Path(folder))
             for system in systems or SYSTEMS
             for seed in range(1, seeds + 1)
         ]

@@ -1,19 +1,19 @@
-"""What does a database cost in the simulator, and are its simulated runs exact and free of false alarms?
+"""Measures the cost of simulating databases, and checks that the runs are deterministic and free of false alarms.
 
     python benchmarks/speed/simulated_servers.py [SYSTEM…] [--time 10s] [--rate N] [--faults NAMES]
     python benchmarks/speed/simulated_servers.py [SYSTEM…] --campaign 75
     python benchmarks/speed/simulated_servers.py [SYSTEM…] --count FOLDER [--seeds 50] [--repeats 20]
 
-The first command runs the same test in both modes. CPU time and memory are those of all its processes together;
-memory is the largest sum of their proportional set sizes.
+The first command runs the same test in simulated and real mode. CPU time covers all its processes, and memory is the
+peak sum of their proportional set sizes.
 
-With --campaign, a campaign of default runs gets so many seconds in each mode. Only this needs an idle machine.
+--campaign runs a default campaign for that many seconds in each mode. Only this needs an idle machine.
 
-With --count, each system runs default seeds in the simulator, in its safest settings. The first seeds are also
-replayed. Each run adds a line to FOLDER/results.tsv, and the runs that are not valid or not equal stay in FOLDER/runs.
-The same command goes on after an interrupt.
+--count simulates default runs of each system with its safest settings, and replays the first seeds. Each run is
+appended to FOLDER/results.tsv, so the same command resumes after an interrupt. Runs that are not valid or replay
+differently stay in FOLDER/runs.
 
-All commands test the checkout in which this file lies.
+All commands test the checkout that contains this file.
 """
 
 import argparse
@@ -36,9 +36,9 @@ from splitbrain.bench.runtimes.processes.throttling import process_tree
 MODES = ("simulated", "real")
 SOURCES = Path(__file__).resolve().parents[2] / "src"
 SAFEST = {"redis": ("-o", "guarantee=wait"), "nats": ("-o", "sync=always"), "zookeeper": ("-o", "reads=sync")}
-"""The settings that promise most, where these are not the defaults."""
+"""The settings with the strongest guarantees, where they are not the defaults."""
 VERDICTS = (0, 1, 2)
-"""The exit codes of a command that has judged a run."""
+"""The exit codes of a command that reached a verdict."""
 
 
 class Cost(NamedTuple):
@@ -69,7 +69,7 @@ def megabytes(pid: int) -> float:
 
 
 def cost(system: str, options: dict[str, object]) -> Cost:
-    """Runs the test without a directory, so that a failure is neither repeated nor shrunk."""
+    """Run the test without a directory, so that a failure is neither rerun nor shrunk."""
     program = "import json, sys, splitbrain; print(len(splitbrain.run(**json.loads(sys.argv[1])).history.operations))"
     command = [sys.executable, "-c", program, json.dumps({"system": system, **options})]
     before, largest = children_seconds(), 0.0
@@ -82,13 +82,13 @@ def cost(system: str, options: dict[str, object]) -> Cost:
 
 
 def costs(systems: list[str], options: dict[str, object]) -> Iterator[str]:
-    yield "| system | mode | operations | CPU s | CPU ms for each | MB |"
+    yield "| system | mode | operations | CPU s | CPU ms per operation | MB |"
     yield "|---|---|--:|--:|--:|--:|"
     for system in systems:
         for mode in MODES:
             operations, seconds, memory = cost(system, {**options, "mode": mode})
-            each = 1000 * seconds / operations
-            yield f"| {system} | {mode} | {operations:,} | {seconds:.1f} | {each:.1f} | {memory:.0f} |"
+            operation_ms = 1000 * seconds / operations
+            yield f"| {system} | {mode} | {operations:,} | {seconds:.1f} | {operation_ms:.1f} | {memory:.0f} |"
 
 
 def campaigns(systems: list[str], seconds: int) -> Iterator[str]:
@@ -104,7 +104,7 @@ def campaigns(systems: list[str], seconds: int) -> Iterator[str]:
 
 
 def count(systems: list[str], folder: Path, seeds: int, repeats: int) -> Iterator[str]:
-    """Runs the seeds that the folder has no results for, and then sums up all results."""
+    """Run the seeds that have no stored result yet, then summarize all results."""
     results = folder / "results.tsv"
     folder.mkdir(parents=True, exist_ok=True)
     results.touch()
@@ -126,23 +126,23 @@ def outcomes(results: Path) -> list[Outcome]:
 
 
 def outcome(system: str, seed: int, runs: Path, *, is_repeated: bool) -> Outcome:
-    """Runs one seed. A run that fails repeats itself, so only the others are replayed."""
-    own, before = runs / f"{system}-{seed}", children_seconds()
-    shutil.rmtree(own, ignore_errors=True)  # an interrupted run
+    """Run one seed. A failing run is rerun automatically, so only other runs need a replay."""
+    runs_dir, before = runs / f"{system}-{seed}", children_seconds()
+    shutil.rmtree(runs_dir, ignore_errors=True)  # an interrupted run
     test = (system, *SAFEST.get(system, ()), "--mode", "simulated", "--seed", str(seed))
     try:
-        directory = splitbrain("run", *test, "--no-shrink", "--runs-dir", str(own))["run"]
+        directory = splitbrain("run", *test, "--no-shrink", "--runs-dir", str(runs_dir))["run"]
         seconds = children_seconds() - before
         record = json.loads(Path(directory, "results.json").read_text())["record"]
         grade, sentence, repeat = record["grade"], "; ".join((record["sentence"], *record.get("warnings", ()))), "-"
         if grade in ("invalid", "crashed"):
             repeat = "equal" if record["again"] == "replays it exactly" else "different"
         elif is_repeated:
-            repeat = "equal" if splitbrain("replay", directory, "--runs-dir", str(own))["same"] else "different"
+            repeat = "equal" if splitbrain("replay", directory, "--runs-dir", str(runs_dir))["same"] else "different"
     except RuntimeError as error:
         grade, sentence, repeat, seconds = "error", str(error), "-", children_seconds() - before
     if grade == "valid" and repeat != "different":
-        shutil.rmtree(own)
+        shutil.rmtree(runs_dir)
     load = f"load {os.getloadavg()[0]:.1f}"
     return Outcome(system, str(seed), grade, repeat, f"{seconds:.0f} CPU s", load, " ".join(sentence.split()))
 
@@ -171,13 +171,15 @@ if __name__ == "__main__":
     parser.add_argument("--count", type=Path, metavar="FOLDER")
     parser.add_argument("--seeds", type=int, default=50)
     parser.add_argument("--repeats", type=int, default=20)
-    asked = parser.parse_args()
+    arguments = parser.parse_args()
     os.environ["PYTHONPATH"] = str(SOURCES)
-    if asked.count:
-        lines = count(asked.systems, asked.count, asked.seeds, asked.repeats)
-    elif asked.campaign:
-        lines = campaigns(asked.systems, asked.campaign)
+    if arguments.count:
+        lines = count(arguments.systems, arguments.count, arguments.seeds, arguments.repeats)
+    elif arguments.campaign:
+        lines = campaigns(arguments.systems, arguments.campaign)
     else:
-        lines = costs(asked.systems, {"seed": 1, "time": asked.time, "faults": asked.faults, "rate": asked.rate})
+        lines = costs(
+            arguments.systems, {"seed": 1, "time": arguments.time, "faults": arguments.faults, "rate": arguments.rate}
+        )
     for line in lines:
         print(line, flush=True)  # noqa: T201

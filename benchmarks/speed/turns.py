@@ -1,4 +1,4 @@
-"""Measures commands in turns of a fraction of a second, so that a machine whose speed varies treats all alike."""
+"""Runs commands in alternating time slices, so that changes in machine speed affect them equally."""
 
 import os
 import shlex
@@ -13,12 +13,11 @@ from time import sleep
 import click
 from simulated_servers import megabytes
 
-TURN = 0.2
-"""Seconds."""
+TURN_SECONDS = 0.2
 
 
 class Command:
-    """A command that runs only in its turns. A tracer and its programs are not stopped, but wait for their bench."""
+    """A command that runs only during its time slices. Its tracer and servers are not stopped, but wait for it."""
 
     def __init__(self, words: Sequence[str], folder: Path) -> None:
         self.cpu = 0.0
@@ -38,7 +37,7 @@ class Command:
         """Returns whether it needs another turn. Raises ClickException if it fails."""
         pid = self._process.pid
         os.killpg(pid, signal.SIGCONT)
-        sleep(TURN)
+        sleep(TURN_SECONDS)
         os.killpg(pid, signal.SIGSTOP)
         has_ended, status, usage = os.wait4(pid, os.WNOHANG)
         if not has_ended:

@@ -10,7 +10,7 @@ from checker_suite import clients, forms, ordinary, peers, rivals, rows, strings
 from checker_suite.measure import Cell
 from checker_suite.plot import plot
 from checker_suite.shapes import OPEN, Shape, record
-from checker_suite.targets import TARGETS, judged
+from checker_suite.targets import TARGETS, evaluate
 from click.testing import CliRunner
 from oracles.random_columns import is_linearizable
 
@@ -90,12 +90,12 @@ def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tiny = rows.Series("length", "tiny", "operations", "columns", {30: SMALL}, 30, {30: "long ago"})
     monkeypatch.setattr(checker, "SERIES", (tiny,))
     picture = tmp_path / "picture.svg"
-    told = CliRunner().invoke(
+    invocation = CliRunner().invoke(
         checker.main, ["--quick", "--only", "length", "--peer", "cat {file}", "--plot", str(picture)]
     )
-    assert told.exit_code == 0, told.output
-    assert "long ago" in told.output
-    assert told.output.count(" ms ") + told.output.count(" us ") == 4
+    assert invocation.exit_code == 0, invocation.output
+    assert "long ago" in invocation.output
+    assert invocation.output.count(" ms ") + invocation.output.count(" us ") == 4
     assert picture.read_text().startswith("<svg")
 
 
@@ -104,18 +104,18 @@ def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("wrong", [False, True])
 def test_whole_processes(wrong: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     """Their exit codes are compared with what the history is."""
-    asked = rows.Object("counter", 150, 3, wrong=wrong)
+    shape = rows.Object("counter", 150, 3, wrong=wrong)
     monkeypatch.setattr(
-        checker, "SERIES", (rows.Series("process", "tiny", "seed", "command", {1: asked}, 1, {}, model="counter"),)
+        checker, "SERIES", (rows.Series("process", "tiny", "seed", "command", {1: shape}, 1, {}, model="counter"),)
     )
-    told = CliRunner().invoke(checker.main, ["--quick", "--only", "process"])
-    assert told.exit_code == 0, told.output
-    assert " MB " in told.output
+    invocation = CliRunner().invoke(checker.main, ["--quick", "--only", "process"])
+    assert invocation.exit_code == 0, invocation.output
+    assert " MB " in invocation.output
 
 
 def test_targets_are_missed_without_a_figure() -> None:
     cells = {place: Cell(missing="> 60 s") for target in TARGETS for place in target.needs}
-    assert not any(target.met(figure) for target, figure in judged(cells))
+    assert not any(target.met(figure) for target, figure in evaluate(cells))
     assert "<svg" in plot(cells)
 
 
@@ -130,6 +130,8 @@ def test_ordinary_histories_are_linearizable(kind: str, tmp_path: Path) -> None:
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
 @pytest.mark.parametrize(("peer", "result"), [("false", "MISSED"), ("true", "not compared")])
 def test_a_peer_counts_only_with_the_right_verdict(peer: str, result: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ordinary, "BARS", [ordinary.Bar("tiny", clients.Load("bank", 400, clients=2, wrong=True), 0)])
-    told = CliRunner().invoke(checker.main, ["--quick", "--only", "ordinary", "--peer", peer])
-    assert told.output.rstrip().endswith(result)
+    monkeypatch.setattr(
+        ordinary, "TARGETS", [ordinary.Target("tiny", clients.Load("bank", 400, clients=2, wrong=True), 0)]
+    )
+    invocation = CliRunner().invoke(checker.main, ["--quick", "--only", "ordinary", "--peer", peer])
+    assert invocation.output.rstrip().endswith(result)

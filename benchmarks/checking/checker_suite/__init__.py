@@ -1,1 +1,1 @@
-"""What benchmarks/checking/checker.py is made of: histories by shape and seed, contenders, rows, a table and a plot."""
+"""The parts of checker.py: history generators, measurements, targets, tables and the plot."""

@@ -1,7 +1,7 @@
-"""One contender on one history, in a process of its own: `python -m checker_suite.cell '{"contender": …}'`.
+"""Measures one checker on one history: `python -m checker_suite.cell '{"contender": …}'`.
 
-Prints one JSON object when its input is ready, and one per round as soon as it is over, `at` which processor time. Who
-started it takes the best, and kills it when a round takes too long.
+Prints a JSON line at the start and the end of each round, with the current CPU time as `at`. The parent process takes
+the best round, and kills this process if a round takes too long.
 """
 
 import gc
@@ -27,88 +27,88 @@ from splitbrain.histories.store import load
 
 from . import rivals
 
-ROUNDS, AT_LEAST, ENOUGH = 3, 0.5, 10.0
-"""At least so many rounds, and for so many seconds, garbage collection included; none after so many seconds."""
+MIN_ROUNDS, MIN_SECONDS, MAX_SECONDS = 3, 0.5, 10.0
+"""Rounds continue until both minimums or the maximum are reached. The times include garbage collection."""
 
 Check = Callable[[], bool | None]
 """Whether a history is linearizable; None for unknown."""
 
 
-def main(told: dict[str, Any]) -> None:
-    """Measure as told: `contender`, `given` (a kind of input), `path` of it, `megabytes` it may use, `quick`."""
-    megabytes = told["megabytes"] << 20
-    resource.setrlimit(resource.RLIMIT_AS, (megabytes, megabytes))
+def main(request: dict[str, Any]) -> None:
+    """`request` has the keys `contender`, `input_kind`, `path`, `megabytes` (the memory limit) and `quick`."""
+    limit_bytes = request["megabytes"] << 20
+    resource.setrlimit(resource.RLIMIT_AS, (limit_bytes, limit_bytes))
     try:
-        work = prepared(told["contender"], told["given"], told["path"])
+        check = prepared(request["contender"], request["input_kind"], request["path"])
         first, rounds, spent = time.process_time(), 0, 0.0
-        while spent < ENOUGH and (rounds < ROUNDS or spent < AT_LEAST):
+        while spent < MAX_SECONDS and (rounds < MIN_ROUNDS or spent < MIN_SECONDS):
             gc.collect()
-            begun = time.process_time()
-            _say(at=begun)
-            valid = work()
-            ended = time.process_time()
-            _say(at=ended, seconds=ended - begun, megabytes=_peak(), valid=valid)
-            rounds, spent = rounds + 1, ended - first
-            if told["quick"] and spent > AT_LEAST / 5:
+            start = time.process_time()
+            _emit(at=start)
+            valid = check()
+            end = time.process_time()
+            _emit(at=end, seconds=end - start, megabytes=_peak_megabytes(), valid=valid)
+            rounds, spent = rounds + 1, end - first
+            if request["quick"] and spent > MIN_SECONDS / 5:
                 break
     except MemoryError:
-        _say(at=time.process_time(), out_of_memory=True)
+        _emit(at=time.process_time(), out_of_memory=True)
 
 
-def _peak() -> float:
-    """Megabytes. (Resource usage would count what the process that started this one held, too.)"""
+def _peak_megabytes() -> float:
+    """Read the peak from /proc, because `getrusage` would include the memory of the parent process."""
     status = Path("/proc/self/status").read_text()
     return int(status.partition("VmHWM:")[2].split()[0]) / 1024
 
 
-def _say(**what: float | bool | None) -> None:
-    sys.stdout.write(json.dumps(what) + "\n")
+def _emit(**fields: float | bool | None) -> None:
+    sys.stdout.write(json.dumps(fields) + "\n")
     sys.stdout.flush()
 
 
-def prepared(contender: str, given: str, path: str) -> Check:
-    """What is to be timed, with its input ready in the form that the contender takes."""
+def prepared(contender: str, input_kind: str, path: str) -> Check:
+    """Load the input in the contender's form, and return the check to be timed."""
     rival = contender == "porcupine-py"
-    if given == "file":
-        return (lambda: rivals.prepared_history(load(path))()) if rival else (lambda: of_file(path))
-    if given == "history":
+    if input_kind == "file":
+        return (lambda: rivals.prepared_history(load(path))()) if rival else (lambda: check_file(path))
+    if input_kind == "history":
         history = load(path)
-        return rivals.prepared_history(history) if rival else lambda: of_history(history)
+        return rivals.prepared_history(history) if rival else lambda: check_operations(history)
     with Path(path).open("rb") as file:
         data = pickle.load(file)
-    if given == "times":
-        return rivals.prepared_columns((data,)) if rival else lambda: of_times(data)
-    return rivals.prepared_columns(data) if rival else lambda: of_columns(data)
+    if input_kind == "times":
+        return rivals.prepared_columns((data,)) if rival else lambda: check_times(data)
+    return rivals.prepared_columns(data) if rival else lambda: check_columns(data)
 
 
-def of_columns(keys: Sequence[RegisterColumns]) -> bool | None:
-    """Decide key after key; a linearization is verified."""
+def check_columns(keys: Sequence[RegisterColumns]) -> bool | None:
+    """Check each key, and verify its linearization."""
     limits = Limits(configurations=Budget().configurations)
     for columns in keys:
-        answer, decided = kernel.zones(columns, limits), columns
-        if answer is None:
-            decided, _ = kernel.tightened(columns)
-            answer = kernel.search(decided, limits)
-        if not answer.valid:
-            return answer.valid
-        if not kernel.is_linearization(decided, answer.order):
-            raise AssertionError("the witness is no linearization")
+        result, checked_columns = kernel.zones(columns, limits), columns
+        if result is None:
+            checked_columns, _ = kernel.tightened(columns)
+            result = kernel.search(checked_columns, limits)
+        if not result.valid:
+            return result.valid
+        if not kernel.is_linearization(checked_columns, result.order):
+            raise AssertionError("the witness is not a linearization")
     return True
 
 
-def of_times(columns: RegisterColumns) -> bool | None:
-    """The same from times in any order, which are put in order first."""
-    return of_columns((kernel.ranked(columns)[0],))
+def check_times(columns: RegisterColumns) -> bool | None:
+    """Rank unsorted timestamps, then check the columns."""
+    return check_columns((kernel.ranked(columns)[0],))
 
 
-def of_history(history: History) -> bool | None:
-    """The whole checker, with evidence for what is not linearizable."""
+def check_operations(history: History) -> bool | None:
+    """Run the whole checker, including the search for a counterexample."""
     verdict = linearizable(infer(history)).check(history, Budget(seconds=None))
     return {Validity.VALID: True, Validity.INVALID: False}.get(verdict.validity)
 
 
-def of_file(path: str) -> bool | None:
-    """What `splitbrain check` does, from the file on."""
+def check_file(path: str) -> bool | None:
+    """Read and check a file, as `splitbrain check` does."""
     *_, checked = check_history(path, CheckOptions(), Budget(seconds=None))
     (verdict,) = checked.verdicts
     return {Validity.VALID: True, Validity.INVALID: False}.get(verdict.validity)

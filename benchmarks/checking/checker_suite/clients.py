@@ -1,4 +1,4 @@
-"""Writes the history of busy clients of a correct store, in the format `paired`, without holding it in memory."""
+"""Streams the history of closed-loop clients of a correct store to a file, in the `paired` format."""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -14,9 +14,10 @@ WRONG_AT: Final = 0.98
 
 @dataclass(frozen=True)
 class Load:
-    """A history on objects of a kind of OBJECTS. Half of the operations are reads.
+    """The parameters of a history. `kind` is a key of OBJECTS, and half of the operations are reads.
 
-    Unique values begin at `first`. With `wrong`, one read near the end has a wrong answer (`letters` and `bank` only).
+    Unique values start at `first`. With `wrong`, one read near the end returns an impossible result (`letters` and
+    `bank` only).
     """
 
     kind: str
@@ -28,7 +29,6 @@ class Load:
 
 
 def write(load: Load, seed: int, path: Path) -> None:
-    """Write the history of this seed."""
     with path.open("wb") as file:
         file.writelines(msgspec.json.encode(record) + b"\n" for record in records(load, Random(seed)))
 
@@ -42,29 +42,29 @@ def records(load: Load, random: Random) -> Iterator[dict[str, Any]]:
         return call + int(random.random() * latency), client, call, call + latency
 
     read, initial, change = OBJECTS[load.kind]
-    states, fresh, wrong = [initial] * load.keys, load.first, load.wrong
+    states, next_value, wrong = [initial] * load.keys, load.first, load.wrong
     by_effect = sorted(planned(client, 0) for client in range(load.clients))
     for number in range(load.operations):
         _, client, call, end = by_effect[0]
         heapreplace(by_effect, planned(client, end))
         key = int(random.random() * load.keys)
         if random.random() < 0.5:
-            f, given, answer, states[key] = change(random, states[key], fresh)
-            fresh += 1
+            f, argument, result, states[key] = change(random, states[key], next_value)
+            next_value += 1
         else:
-            f, given, answer = read, [*range(6)] if load.kind == "bank" else None, states[key]
+            f, argument, result = read, [*range(6)] if load.kind == "bank" else None, states[key]
             if wrong and number >= WRONG_AT * load.operations:
-                answer, wrong = _spoiled(answer), False
-        yield {"client": client, "op": f, "key": f"k{key}", "in": given, "out": answer, "call": call, "return": end}
+                result, wrong = _corrupt(result), False
+        yield {"client": client, "op": f, "key": f"k{key}", "in": argument, "out": result, "call": call, "return": end}
 
 
-def _spoiled(answer: Any) -> Any:
-    """A string with more appends than there were; balances with the right total."""
-    return answer + "abb" * 6 if isinstance(answer, str) else [answer[0] + 1, answer[1] - 1, *answer[2:]]
+def _corrupt(result: Any) -> Any:
+    """Add appends that never happened to a string, or change two balances while preserving their total."""
+    return result + "abb" * 6 if isinstance(result, str) else [result[0] + 1, result[1] - 1, *result[2:]]
 
 
 Change: TypeAlias = tuple[str, Any, Any, Any]
-"""Function, input, answer, and the next state."""
+"""The function, input, output and next state."""
 
 
 def _cas(random: Random, state: int | None, _: int) -> Change:
@@ -107,4 +107,4 @@ OBJECTS: Final[Mapping[str, tuple[str, Any, Callable[[Random, Any, int], Change]
     "set": ("read", [], _element),
     "bank": ("read", [10] * 6, _transfer),
 }
-"""For each kind of object: the name of its read, its first state, and a random change, given a fresh number."""
+"""For each object type: its read function, its initial state, and a generator of random updates."""

@@ -1,4 +1,4 @@
-"""Times `splitbrain check` on one key-value history in several file formats, in turns with the format `paired`."""
+"""Times `splitbrain check` on one key-value history in several file formats, relative to `paired`."""
 
 import sys
 from collections.abc import Iterator, Sequence
@@ -51,25 +51,25 @@ HEADING: Final = f"\n{'formats':32}{'operations':>11}{'seconds':>9}{'ratio':>7}{
 def compared(formats: Sequence[Format], folder: Path, limits: Limits) -> Iterator[tuple[str, bool]]:
     """A line for each format and size, and whether it missed a target. Raises ValueError for a wrong verdict."""
     earlier_seconds: dict[Format, float] = {}
-    paths = {each: folder / f"format-{number}" for number, each in enumerate((PAIRED, *formats))}
+    paths = {format: folder / f"format-{number}" for number, format in enumerate((PAIRED, *formats))}
     for size in (QUICK_OPERATIONS,) if limits.quick else MAX_RATIOS:
         with ProcessPoolExecutor(1) as pool:  # The memory of this process would count for its children.
             pool.submit(_write, size, paths).result()
         rounds = [[_measure(*entry, limits) for entry in paths.items()] for _ in range(1 if limits.quick else ROUNDS)]
         best = dict(zip(paths, map(min, zip(*rounds, strict=True)), strict=True))
-        for each, (seconds, megabytes) in best.items():
+        for format, (seconds, megabytes) in best.items():
             time_ratio, memory_ratio = seconds / best[PAIRED][0], megabytes / best[PAIRED][1]
-            growth = seconds / earlier_seconds.setdefault(each, seconds)
-            has_target = each != PYTHON_MODEL and size in MAX_RATIOS
+            growth = seconds / earlier_seconds.setdefault(format, seconds)
+            has_target = format != PYTHON_MODEL and size in MAX_RATIOS
             is_missed = growth > MAX_GROWTH or (has_target and max(time_ratio, memory_ratio) > MAX_RATIOS[size])
             figures = f"{seconds:9.2f}{time_ratio:7.2f}{megabytes:6.0f}{memory_ratio:7.2f}{growth:8.1f}"
-            yield f"{each.title:32}{size:11,}{figures}{'  MISSED' * is_missed}", is_missed
+            yield f"{format.title:32}{size:11,}{figures}{'  MISSED' * is_missed}", is_missed
 
 
 def _write(size: int, paths: dict[Format, Path]) -> None:
     operations = [*records(Load("kv", size, keys=1_000), Random(1))]
-    for each, path in paths.items():
-        path.write_bytes(each.syntax(each.layout(operations)))
+    for format, path in paths.items():
+        path.write_bytes(format.syntax(format.layout(operations)))
 
 
 def _measure(format: Format, path: Path, limits: Limits) -> tuple[float, float]:

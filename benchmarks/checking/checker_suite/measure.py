@@ -1,4 +1,4 @@
-"""Cells of the table: one contender on one history, each in a process of its own, within limits."""
+"""Measures table cells: one checker on one history, in a separate process with resource limits."""
 
 import json
 import os
@@ -13,19 +13,18 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from .prepare import NOT_SO
+from .prepare import UNSUPPORTED_FORMAT
 from .rows import Row
 
 OURS: Final = ("native", "python")
 RIVAL: Final = "porcupine-py"
 
-POLL: Final = 0.02
-"""Seconds between two looks at a process."""
+POLL_SECONDS: Final = 0.02
 
 
 @dataclass(frozen=True)
 class Limits:
-    """For one round of a cell: seconds of processor time, and megabytes of address space."""
+    """The CPU time and address space allowed for one round."""
 
     seconds: int
     megabytes: int
@@ -42,7 +41,7 @@ class Peer:
 
 @dataclass(frozen=True)
 class Cell:
-    """Processor time of the best round and the process's peak of memory; or, in `missing`, why there are none."""
+    """The CPU time of the best round and the peak memory. If there is no measurement, `missing` has the reason."""
 
     seconds: float | None = None
     megabytes: float | None = None
@@ -54,32 +53,32 @@ class Cell:
         return self.missing.startswith(">") or self.missing in ("undecided", "not run")
 
 
-def prepare(row: Row, what: str, path: Path) -> bool:
-    """Write the row's history to the file (prepare.py), in a process of its own; false if it cannot be written so.
+def prepare(row: Row, format: str, path: Path) -> bool:
+    """Write the row's history with prepare.py. Returns False if the format cannot represent it.
 
-    The kernel counts what a process held when it started others among what these held at most.
+    This uses a subprocess, because Linux counts a parent's memory towards the peak of the children that it starts.
     """
-    told = path.with_suffix(".row")
-    told.write_bytes(pickle.dumps(row))
-    done = subprocess.run(
-        [sys.executable, "-m", "checker_suite.prepare", told, what, path], env=_environment(), check=False
+    row_file = path.with_suffix(".row")
+    row_file.write_bytes(pickle.dumps(row))
+    child = subprocess.run(
+        [sys.executable, "-m", "checker_suite.prepare", row_file, format, path], env=_environment(), check=False
     )
-    if done.returncode not in (0, NOT_SO):
+    if child.returncode not in (0, UNSUPPORTED_FORMAT):
         raise ValueError(f"no history for {row.series.name} {row.x}")
-    return done.returncode == 0
+    return child.returncode == 0
 
 
 def _environment() -> dict[str, str]:
-    above = os.environ.get("PYTHONPATH")
-    paths = [str(Path(__file__).parents[1]), *([above] if above else [])]
+    inherited = os.environ.get("PYTHONPATH")
+    paths = [str(Path(__file__).parents[1]), *([inherited] if inherited else [])]
     return os.environ | {"PYTHONPATH": os.pathsep.join(paths)}
 
 
 def measure(row: Row, contender: str, path: Path, limits: Limits) -> Cell:
-    """One of ours, or porcupine-py. Raises ValueError for a wrong verdict."""
-    told = {
+    """Measure a Splitbrain engine or porcupine-py. Raises ValueError for a wrong verdict."""
+    request = {
         "contender": contender,
-        "given": row.series.given,
+        "input_kind": row.series.input_kind,
         "path": str(path),
         "megabytes": limits.megabytes,
         "quick": limits.quick,
@@ -88,47 +87,49 @@ def measure(row: Row, contender: str, path: Path, limits: Limits) -> Cell:
     environment.pop("SPLITBRAIN_KERNEL", None)
     if contender == "python":
         environment["SPLITBRAIN_KERNEL"] = "python"
-    command = [sys.executable, "-m", "checker_suite.cell", json.dumps(told)]
-    said, error = path.with_suffix(".said"), path.with_suffix(".error")
+    command = [sys.executable, "-m", "checker_suite.cell", json.dumps(request)]
+    output_file, error_file = path.with_suffix(".out"), path.with_suffix(".error")
     with (
-        said.open("w") as out,
-        error.open("w") as err,
+        output_file.open("w") as out,
+        error_file.open("w") as err,
         subprocess.Popen(command, env=environment, stdout=out, stderr=err) as cell,
     ):
-        stopped = _watch(cell, said, limits)
-    rounds: list[dict[str, Any]] = [json.loads(line) for line in _lines(said)]
-    last = error.read_text().strip().splitlines()[-1:] or [f"exit {cell.returncode}"]
-    times = [each for each in rounds if "seconds" in each]
-    if any(each["valid"] is None for each in times):
+        was_killed = _watch(cell, output_file, limits)
+    records: list[dict[str, Any]] = [json.loads(line) for line in _lines(output_file)]
+    last_error = error_file.read_text().strip().splitlines()[-1:] or [f"exit {cell.returncode}"]
+    finished_rounds = [record for record in records if "seconds" in record]
+    if any(record["valid"] is None for record in finished_rounds):
         return Cell(missing="undecided")
-    for each in times:
-        if each["valid"] is not row.valid:
-            raise ValueError(f"{contender} on {row.series.name} {row.x}: said {each['valid']}, should be {row.valid}")
-    if times:
-        return Cell(min(each["seconds"] for each in times), max(each["megabytes"] for each in times))
-    if stopped:
+    for record in finished_rounds:
+        if record["valid"] is not row.valid:
+            raise ValueError(f"{contender} on {row.series.name} {row.x}: got {record['valid']}, expected {row.valid}")
+    if finished_rounds:
+        return Cell(
+            min(record["seconds"] for record in finished_rounds), max(record["megabytes"] for record in finished_rounds)
+        )
+    if was_killed:
         return Cell(missing=f"> {limits.seconds} s")
-    if any("out_of_memory" in each for each in rounds):
+    if any("out_of_memory" in record for record in records):
         return Cell(missing=f"> {limits.megabytes / 1000:.0f} GB")
-    return Cell(missing=f"failed: {last[0][:60]}")
+    return Cell(missing=f"failed: {last_error[0][:60]}")
 
 
-def _watch(cell: "subprocess.Popen[bytes]", said: Path, limits: Limits) -> bool:
-    """Wait for the process to end; whether it had to be killed."""
-    clock = ~cell.pid << 3 | 2  # of its processor time: clock_getcpuclockid(3), as Linux numbers them
+def _watch(cell: "subprocess.Popen[bytes]", output_file: Path, limits: Limits) -> bool:
+    """Wait for the process, and return whether it was killed for exceeding the time limit."""
+    clock = ~cell.pid << 3 | 2  # The id of its CPU clock on Linux; see clock_getcpuclockid(3).
     while True:
         with suppress(subprocess.TimeoutExpired):
-            cell.wait(POLL)
+            cell.wait(POLL_SECONDS)
             return False
-        last = _lines(said)[-1:]
+        last = _lines(output_file)[-1:]
         if last and time.clock_gettime(clock) - json.loads(last[0])["at"] > limits.seconds:
             cell.kill()
             return True
 
 
-def _lines(said: Path) -> list[str]:
-    """Those that are finished."""
-    return said.read_text().rpartition("\n")[0].splitlines()
+def _lines(output_file: Path) -> list[str]:
+    """The complete lines written so far."""
+    return output_file.read_text().rpartition("\n")[0].splitlines()
 
 
 def measure_command(row: Row, path: Path, limits: Limits) -> Cell:
@@ -144,12 +145,12 @@ def measure_command(row: Row, path: Path, limits: Limits) -> Cell:
 
 
 UNDECIDED: Final = 2
-"""The exit code of `splitbrain check` for that."""
+"""The exit code of `splitbrain check` for an unknown verdict."""
 
 
 def measure_peer(row: Row, peer: Peer, folder: Path, limits: Limits) -> Cell:
-    """The external checker; its verdict is not looked at."""
-    if row.series.given == "times" or row.history.operations > 1_000_000:
+    """Measure the external checker, ignoring its verdict."""
+    if row.series.input_kind == "times" or row.history.operations > 1_000_000:
         return Cell(missing="not run")
     path = folder / "peer"
     if not prepare(row, peer.format, path):
@@ -158,7 +159,7 @@ def measure_peer(row: Row, peer: Peer, folder: Path, limits: Limits) -> Cell:
 
 
 def process(command: list[str], limits: Limits) -> tuple[Cell, int]:
-    """What a process takes, from its start to its end, and its exit code."""
+    """Run a command, and return its resource usage and exit code."""
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as child:
         resource.prlimit(child.pid, resource.RLIMIT_CPU, (limits.seconds + 1, limits.seconds + 1))
         _, status, usage = os.wait4(child.pid, 0)

@@ -17,43 +17,43 @@ EPOCH_SECONDS: Final = 1_767_225_600
 
 def seconds(operations: Iterable[Record]) -> Iterator[Record]:
     """The format of the manual."""
-    return (each | {"call": each["call"] / 1e9, "return": each["return"] / 1e9} for each in operations)
+    return (op | {"call": op["call"] / 1e9, "return": op["return"] / 1e9} for op in operations)
 
 
 def with_status(operations: Iterable[Record]) -> Iterator[Record]:
-    return (each | {"status": "ok"} for each in operations)
+    return (op | {"status": "ok"} for op in operations)
 
 
 def own_names(operations: Iterable[Record]) -> Iterator[Record]:
-    for each in operations:
-        request = {"worker": each["client"], "action": each["op"], "key": each["key"], "arg": each["in"]}
-        yield request | {"result": each["out"], "start_ns": each["call"], "end_ns": each["return"], "status": "ok"}
+    for op in operations:
+        request = {"worker": op["client"], "action": op["op"], "key": op["key"], "arg": op["in"]}
+        yield request | {"result": op["out"], "start_ns": op["call"], "end_ns": op["return"], "status": "ok"}
 
 
 def nested(operations: Iterable[Record]) -> Iterator[Record]:
     """Porcupine's field names, with Go's empty strings."""
-    for each in operations:
-        given, response = ("" if each[name] is None else each[name] for name in ("in", "out"))
-        request = {"ClientId": each["client"], "Input": {"Op": each["op"], "Key": each["key"], "Value": given}}
-        yield request | {"Call": each["call"], "Output": {"Value": response}, "Return": each["return"]}
+    for op in operations:
+        argument, response = ("" if op[name] is None else op[name] for name in ("in", "out"))
+        request = {"ClientId": op["client"], "Input": {"Op": op["op"], "Key": op["key"], "Value": argument}}
+        yield request | {"Call": op["call"], "Output": {"Value": response}, "Return": op["return"]}
 
 
 def with_ids(operations: Iterable[Record]) -> Iterator[Record]:
     """Named clients, and a request id that no model needs."""
-    for number, each in enumerate(operations):
-        yield {"request_id": f"r-{number:07x}"} | each | {"client": f"worker-{each['client']}"}
+    for number, op in enumerate(operations):
+        yield {"request_id": f"r-{number:07x}"} | op | {"client": f"worker-{op['client']}"}
 
 
 def dates(operations: Iterable[Record]) -> Iterator[Record]:
-    return (each | {"call": _date(each["call"]), "return": _date(each["return"])} for each in operations)
+    return (op | {"call": _date(op["call"]), "return": _date(op["return"])} for op in operations)
 
 
 def events(operations: Iterable[Record]) -> list[Record]:
     found = []
-    for each in operations:
-        shared = {"client": each["client"], "op": each["op"], "key": each["key"]}
-        found.append({"event": "invoke", **shared, "value": each["in"], "time": each["call"]})
-        found.append({"event": "ok", **shared, "value": each["out"], "time": each["return"]})
+    for op in operations:
+        shared = {"client": op["client"], "op": op["op"], "key": op["key"]}
+        found.append({"event": "invoke", **shared, "value": op["in"], "time": op["call"]})
+        found.append({"event": "ok", **shared, "value": op["out"], "time": op["return"]})
     return sorted(found, key=lambda event: event["time"])
 
 

@@ -1,4 +1,4 @@
-"""An external checker, started on a file in a format that it reads. Its time includes its start and its parser."""
+"""Writes histories in the input formats of external checkers."""
 
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,6 +1,7 @@
-"""Writes the history of a row for those who check it: `python -m checker_suite.prepare ROW WHAT FILE`.
+"""Writes the input file for a row: `python -m checker_suite.prepare ROW FORMAT FILE`.
 
-WHAT is the series' `given`, or a format of peers.py; exit code NOT_SO where that cannot hold the history.
+FORMAT is the series' `input_kind`, or one of `peers.FORMATS`. Exits with UNSUPPORTED_FORMAT if the format cannot
+represent the history.
 """
 
 import pickle
@@ -19,26 +20,25 @@ from .strings import appends
 sys.path.append(str(Path(__file__).parents[3] / "tests" / "helpers"))
 from samples.busy_clients import CONTAINERS, FEW_VALUES, KINDS, broken, made
 
-NOT_SO: Final = 3
+UNSUPPORTED_FORMAT: Final = 3
 
 
-def main(row: Row, what: str, path: Path) -> bool:
-    """Write the file; whether it could be."""
-    if what in peers.FORMATS:
-        return peers.write(history_of(row), path, what)
-    if what in ("history", "file", "command"):
+def main(row: Row, format: str, path: Path) -> bool:
+    """Write the file, and return whether the format supports the history."""
+    if format in peers.FORMATS:
+        return peers.write(history_of(row), path, format)
+    if format in ("history", "file", "command"):
         save(history_of(row), path)
         return True
     assert not isinstance(row.history, Strings | Object)
     recorded = record(row.history)
-    data = forms.unsorted(recorded) if what == "times" else forms.columns(recorded)
+    data = forms.unsorted(recorded) if format == "times" else forms.columns(recorded)
     with path.open("wb") as file:
         pickle.dump(data, file, protocol=5)
     return True
 
 
 def history_of(row: Row) -> History:
-    """The row's history as such."""
     shape = row.history
     if isinstance(shape, Strings):
         return appends(shape.operations, shape.clients, shape.seed)
@@ -50,4 +50,6 @@ def history_of(row: Row) -> History:
 
 
 if __name__ == "__main__":
-    sys.exit(0 if main(pickle.loads(Path(sys.argv[1]).read_bytes()), sys.argv[2], Path(sys.argv[3])) else NOT_SO)
+    sys.exit(
+        0 if main(pickle.loads(Path(sys.argv[1]).read_bytes()), sys.argv[2], Path(sys.argv[3])) else UNSUPPORTED_FORMAT
+    )

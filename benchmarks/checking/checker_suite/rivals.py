@@ -1,4 +1,4 @@
-"""porcupine-py on the same histories: its operations are made before the clock starts."""
+"""Runs porcupine-py on the same histories. Converting its input is not timed."""
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
@@ -39,12 +39,12 @@ def prepared_history(history: History) -> Check:
 
 
 def _check(model: porcupine.Model, operations: Sequence[porcupine.Operation]) -> Check:
-    answers = {"Ok": True, "Illegal": False}
-    return lambda: answers.get(porcupine.check_operations(model, operations).name)
+    verdicts = {"Ok": True, "Illegal": False}
+    return lambda: verdicts.get(porcupine.check_operations(model, operations).name)
 
 
 def _operations(key: int, columns: RegisterColumns) -> Iterator[porcupine.Operation]:
-    """Each has a client of its own: it is the intervals that count."""
+    """Give each operation its own client, because only the intervals matter."""
     times = columns.times
     rows = zip(columns.kind, columns.a, columns.b, times.call, times.return_, strict=True)
     for number, (kind, a, b, begin, end) in enumerate(rows):
@@ -71,19 +71,19 @@ def _step_columns(state: int, input: Any, _output: Any) -> tuple[bool, int]:
 
 
 def _step(state: Any, input: Any, output: Any) -> tuple[bool, Any]:
-    _, f, given = input
+    _, f, argument = input
     if f == "read":
         return output == state, state
     if f == "write":
-        return True, given
-    expected, new = given
+        return True, argument
+    expected, new = argument
     if state == expected:
         return output == True, new  # noqa: E712  # an unknown output can be compared, not looked at
     return output == False, state  # noqa: E712
 
 
 def _step_strings(state: Any, input: Any, output: Any) -> tuple[bool, Any]:
-    _, f, given = input
+    _, f, argument = input
     if f == "get":
         return output == state, state
-    return True, given if f == "put" else state + given
+    return True, argument if f == "put" else state + argument

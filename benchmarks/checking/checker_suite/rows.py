@@ -1,4 +1,4 @@
-"""The rows of the benchmark: which histories, what they vary, and what Go Porcupine is known to take for the like."""
+"""The benchmark's series of histories, with Go Porcupine's results for similar ones."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -18,8 +18,7 @@ class Strings:
 
 @dataclass(frozen=True)
 class Object:
-    """A history of an object of one of the kinds in counterexamples.py, with one `wrong` answer near the end, or
-    none."""
+    """A history of one of the object types in counterexamples.py. With `wrong`, it has a violation near the end."""
 
     kind: str
     operations: int
@@ -33,18 +32,19 @@ History = Shape | Strings | Object
 
 @dataclass(frozen=True)
 class Series:
-    """Rows that differ in one thing, `varies`; harder from one to the next.
+    """Rows that differ in one parameter, `varies`, in order of increasing difficulty.
 
-    `given` is what the clock starts with: `columns` (ranked integers), `times` (nanoseconds in any order), `history`
-    (Operations; the whole checker with its evidence), `file` (JSON Lines on disk) or `command` (the whole process of
-    `splitbrain check` on such a file, by that `model`). `published` has figures of Go
-    Porcupine by what varies.
+    Attributes:
+        input_kind: The input when timing starts. `table.MEASURED_STEPS` lists the kinds.
+        quick: The largest parameter value that `--quick` includes.
+        published: Go Porcupine's results by parameter value.
+        model: The `--model` for the input kind `command`.
     """
 
     name: str
     title: str
     varies: str
-    given: str
+    input_kind: str
     histories: Mapping[int, History]
     quick: int
     published: Mapping[int, str]
@@ -80,15 +80,15 @@ def _lengths(shape: Shape, *sizes: int) -> dict[int, History]:
 
 
 def _clients(shape: Shape, *clients: int) -> dict[int, History]:
-    return {each: replace(shape, clients=each) for each in clients}
+    return {count: replace(shape, clients=count) for count in clients}
 
 
 def _crashed(shape: Shape, *crashed: int) -> dict[int, History]:
-    return {each: replace(shape, crashed=each) for each in crashed}
+    return {count: replace(shape, crashed=count) for count in crashed}
 
 
 def _process(name: str, title: str, history: Shape | Object, model: str, quick: bool = True) -> Series:
-    """The whole process on that history, and on those of five other seeds."""
+    """A series that times the whole command on six seeds of a history."""
     seeds: dict[int, History] = {seed: replace(history, seed=seed) for seed in range(1, 7)}
     return Series(f"process-{name}", title, "seed", "command", seeds, int(quick), {}, plotted=False, model=model)
 
@@ -315,4 +315,3 @@ SERIES: Final = (
         "cas-register",
     ),
 )
-"""Of every series the rows are in the order in which they get harder."""

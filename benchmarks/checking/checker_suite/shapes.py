@@ -1,7 +1,7 @@
-"""Histories of registers by shape and seed: what clients of a simulated register would have recorded.
+"""Generates register histories from a shape and a seed, as NumPy columns.
 
-Each client does one operation after the other, hardly waiting in between, so that as many operations are open as there
-are clients. An operation takes effect at a moment drawn from its interval. Everything is worked out in columns.
+Clients barely pause between operations, so the concurrency equals the number of clients. Each operation takes effect at
+a random time within its interval.
 """
 
 from dataclasses import dataclass
@@ -15,23 +15,24 @@ Ints: TypeAlias = "np.ndarray[Any, np.dtype[np.int64]]"
 Flags: TypeAlias = "np.ndarray[Any, np.dtype[np.bool_]]"
 
 OPEN: Final = -1
-"""Stands for the time of a completion that never came."""
+"""The return time of an operation that never completed."""
 
 STALE_AT: Final = 0.98
-"""Where in the history the stale read is, or near there."""
+"""The approximate position of the stale read, as a share of the history."""
 
-SHORTEST, TYPICAL, PAUSE = 100_000, 900_000, 20_000
-"""Nanoseconds: an operation takes the first and an exponential share of the second; then its client waits a little."""
+MIN_LATENCY_NS, MEAN_EXTRA_LATENCY_NS, MEAN_PAUSE_NS = 100_000, 900_000, 20_000
+"""The extra latency and the pause between operations are exponentially distributed."""
 
 
 @dataclass(frozen=True)
 class Shape:
-    """What a history is like.
+    """The parameters of a history.
 
-    `values` is how many different values are written; None: each write has a value of its own. With `cas` a quarter of
-    the operations are writes, a quarter compare-and-sets and half reads; otherwise half writes and half reads.
-    `crashed` mutators never return, and half of them take effect. `stale`: one read, at 98 % of the history, answers
-    what it cannot have found.
+    Attributes:
+        values: The number of distinct values written, or None for unique values.
+        cas: Whether half of the updates are compare-and-sets. Half of all operations are always reads.
+        crashed: The number of updates that never return. About half of them take effect.
+        stale: Whether one read near the end returns an overwritten value.
     """
 
     operations: int
@@ -46,10 +47,10 @@ class Shape:
 
 @dataclass(frozen=True)
 class Recorded:
-    """Operations in the order of their calls: `kind`, `a` and `b` as in RegisterColumns, times in nanoseconds.
+    """Operations in call order. `kind`, `a` and `b` are as in RegisterColumns, and times are in nanoseconds.
 
-    Values are numbered from 1 over all keys; 0 is what is there at first. Those that never returned have OPEN for
-    `return_`; their process is not used again.
+    Values are numbered from 1 across all keys, and 0 is the initial value. If an operation never returned, its
+    `return_` is OPEN and its process is not reused.
     """
 
     process: Ints
@@ -65,30 +66,30 @@ class Recorded:
 
 
 def record(shape: Shape) -> Recorded:
-    """The history of that shape and seed."""
-    draw = np.random.default_rng(shape.seed)
-    client, call, return_ = _intervals(draw, shape)
+    """Generate a history."""
+    rng = np.random.default_rng(shape.seed)
+    client, call, return_ = _intervals(rng, shape)
     size = len(call)
-    key = draw.integers(0, shape.keys, size)
-    kind = draw.choice([WRITE, CAS, READ, READ] if shape.cas else [WRITE, READ], size).astype(np.int64)
+    key = rng.integers(0, shape.keys, size)
+    kind = rng.choice([WRITE, CAS, READ, READ] if shape.cas else [WRITE, READ], size).astype(np.int64)
     a, b = np.full(size, NOWHERE), np.full(size, NOWHERE)
     mutators = np.flatnonzero(kind != READ)
     own = np.arange(1, len(mutators) + 1)
-    b[mutators] = own if shape.values is None else draw.integers(1, shape.values + 1, len(mutators))
+    b[mutators] = own if shape.values is None else rng.integers(1, shape.values + 1, len(mutators))
     crashed = np.zeros(size, dtype=bool)
-    crashed[draw.choice(mutators, shape.crashed, replace=False)] = True
+    crashed[rng.choice(mutators, shape.crashed, replace=False)] = True
     if shape.stale and shape.values is not None:
         b[crashed & (b == shape.values)] = 1  # else a crashed write could explain any read
-    happens = ~crashed | (draw.random(size) < 0.5)
-    effect = call + (draw.random(size) * (return_ - call)).astype(np.int64)
+    happens = ~crashed | (rng.random(size) < 0.5)
+    effect = call + (rng.random(size) * (return_ - call)).astype(np.int64)
     if shape.cas:
-        a[kind == CAS] = draw.integers(1, (shape.values or 1) + 1, int((kind == CAS).sum()))
-        a, done = _found_by_cas(shape, call, np.where(happens, effect, OPEN), key, kind, a, b)
+        a[kind == CAS] = rng.integers(1, (shape.values or 1) + 1, int((kind == CAS).sum()))
+        a, done = _simulate_cas(shape, call, np.where(happens, effect, OPEN), key, kind, a, b)
         missed = (kind == CAS) & ~done & ~crashed
         kind, b = np.where(missed, DIFFERS, kind), np.where(missed, NOWHERE, b)
     else:
         order = np.argsort(effect, kind="stable")
-        a = np.where(kind == READ, _found(order, key, np.where(happens, b, NOWHERE)), NOWHERE)
+        a = np.where(kind == READ, _observed_values(order, key, np.where(happens, b, NOWHERE)), NOWHERE)
     process = _processes(client, crashed, shape.clients)
     recorded = Recorded(process, key, kind, a, b, call, np.where(crashed, OPEN, return_))
     if shape.stale:
@@ -96,51 +97,51 @@ def record(shape: Shape) -> Recorded:
     return recorded
 
 
-def _intervals(draw: np.random.Generator, shape: Shape) -> tuple[Ints, Ints, Ints]:
+def _intervals(rng: np.random.Generator, shape: Shape) -> tuple[Ints, Ints, Ints]:
     """Client, call and return of each operation, by call. All clients are busy until the last call."""
-    each = shape.operations // shape.clients
-    each += 10 + 6 * int(each**0.5)
-    size = shape.clients, each
-    taken = SHORTEST + draw.exponential(TYPICAL, size)
-    waited = 1 + draw.exponential(PAUSE, size)
-    ends = np.cumsum(taken + waited, axis=1)
-    calls, returns = (ends - taken).ravel().astype(np.int64), ends.ravel().astype(np.int64)
+    per_client = shape.operations // shape.clients
+    per_client += 10 + 6 * int(per_client**0.5)
+    size = shape.clients, per_client
+    latencies = MIN_LATENCY_NS + rng.exponential(MEAN_EXTRA_LATENCY_NS, size)
+    pauses = 1 + rng.exponential(MEAN_PAUSE_NS, size)
+    ends = np.cumsum(latencies + pauses, axis=1)
+    calls, returns = (ends - latencies).ravel().astype(np.int64), ends.ravel().astype(np.int64)
     first = np.argsort(calls, kind="stable")[: shape.operations]
-    return (first // each).astype(np.int64), calls[first], returns[first]
+    return (first // per_client).astype(np.int64), calls[first], returns[first]
 
 
 def _processes(client: Ints, crashed: Flags, clients: int) -> Ints:
-    """A client goes on under a fresh number when an operation of its process did not return."""
+    """Assign process ids. A client gets a new id after each crashed operation."""
     process = client.copy()
-    for place in np.flatnonzero(crashed):
-        later = np.arange(len(client)) > place
-        process[later & (client == client[place])] += clients
+    for index in np.flatnonzero(crashed):
+        later = np.arange(len(client)) > index
+        process[later & (client == client[index])] += clients
     return process
 
 
-def _found(order: Ints, key: Ints, written: Ints) -> Ints:
-    """What each operation finds: the value last `written` on its key before it, in that order."""
+def _observed_values(order: Ints, key: Ints, written: Ints) -> Ints:
+    """For each operation, the latest value written to its key, when operations take effect in `order`."""
     by_key = order[np.argsort(key[order], kind="stable")]
-    place = np.arange(len(by_key))
-    starts = np.maximum.accumulate(np.where(np.diff(key[by_key], prepend=-1) != 0, place, 0))
-    writer = np.maximum.accumulate(np.where(written[by_key] != NOWHERE, place, -1))
+    index = np.arange(len(by_key))
+    starts = np.maximum.accumulate(np.where(np.diff(key[by_key], prepend=-1) != 0, index, 0))
+    writer = np.maximum.accumulate(np.where(written[by_key] != NOWHERE, index, -1))
     found = np.zeros(len(by_key), dtype=np.int64)
     found[by_key] = np.where(writer >= starts, written[by_key[writer]], 0)
     return found
 
 
-def _found_by_cas(
+def _simulate_cas(
     shape: Shape, call: Ints, effect: Ints, key: Ints, kind: Ints, a: Ints, b: Ints
 ) -> tuple[Ints, Flags]:
-    """What each operation finds or expects, and which compare-and-sets were done: one moment after the other.
+    """Return the value that each operation reads or expects, and which updates succeeded.
 
-    Where each write has a value of its own, a compare-and-set expects what was there when it was called.
+    With unique values, a compare-and-set expects the value that its key had when it was called.
     """
     size = len(call)
     done = np.zeros(size, dtype=bool)
     happening = np.flatnonzero(effect != OPEN)
-    moments = np.concatenate((call, effect[happening]))
-    events = np.concatenate((np.arange(size), happening + size))[np.argsort(moments, kind="stable")]
+    times = np.concatenate((call, effect[happening]))
+    events = np.concatenate((np.arange(size), happening + size))[np.argsort(times, kind="stable")]
     kinds, keys, expected, written = kind.tolist(), key.tolist(), a.tolist(), b.tolist()
     state = [0] * shape.keys
     for event in events.tolist():
@@ -157,10 +158,9 @@ def _found_by_cas(
 
 
 def _make_stale(recorded: Recorded) -> None:
-    """Change the answer of one read to a value that had certainly been overwritten when it was called.
+    """Make one read return a value that was certainly overwritten before the read was called.
 
-    That is: some mutator had returned before the read was called, and whoever wrote the value had returned before that
-    mutator was called.
+    Every earlier write of that value returned before another update was called, which in turn returned before the read.
     """
     mutators = np.flatnonzero(recorded.b != NOWHERE)
     call, value = recorded.call[mutators], recorded.b[mutators]

@@ -43,20 +43,20 @@ def history(random: Random, clients: int, timeouts: float) -> Iterator[Record]:
     """Every other client reads from the replica. The share `timeouts` of updates time out, and half of those apply."""
     schedule = _schedule(random, clients)
     lags_from = random.uniform(0.2, 0.8) * schedule[-1][0]
-    moments, values = [-LAG_NS], list[int | None]([None])
-    for moment, client, call, end in schedule:
+    write_times, values = [-LAG_NS], list[int | None]([None])
+    for effect_time, client, call, end in schedule:
         f = random.choice(("read", "write", "cas"))
         record = {"client": client, "op": f, "call": call, "return": end}
         if f == "read":
-            lag = LAG_NS if client % 2 and moment > lags_from else 0
-            yield record | {"out": values[bisect_right(moments, moment - lag) - 1]}
+            lag = LAG_NS if client % 2 and effect_time > lags_from else 0
+            yield record | {"out": values[bisect_right(write_times, effect_time - lag) - 1]}
             continue
         expected, new = random.randrange(VALUES), random.randrange(VALUES)
         succeeds, times_out = f == "write" or expected == values[-1], random.random() < timeouts
         record |= {"in": new} if f == "write" else {"in": [expected, new], "out": succeeds}
         yield record | {"out": None, "return": None} if times_out else record
         if succeeds and (not times_out or random.random() < 0.5):
-            moments.append(moment)
+            write_times.append(effect_time)
             values.append(new)
 
 

@@ -1,4 +1,4 @@
-"""The figures as text."""
+"""Formats the measurements as text tables."""
 
 from collections.abc import Sequence
 
@@ -6,28 +6,28 @@ from .measure import RIVAL, Cell
 from .rows import Row, Series
 from .targets import Target
 
-GIVEN = {
-    "columns": "ranked columns to verified witness or no",
-    "times": "nanoseconds in any order to verified witness or no",
-    "history": "operations to verdict, with evidence",
+MEASURED_STEPS = {
+    "columns": "ranked columns to verdict, witness verified",
+    "times": "unsorted timestamps to verdict, witness verified",
+    "history": "operations to verdict, with counterexample",
     "file": "file to verdict",
     "command": "the whole process of `splitbrain check`",
 }
 
 
 def heading(series: Series, contenders: Sequence[str]) -> str:
-    """Title and head of a series' rows."""
+    """The title and column headings of a series."""
     columns = "".join(f"{each:>19}" for each in contenders)
     ratios = "".join(f"{each:>9}" for each in contenders if each != RIVAL)
     gap = " " * (len(columns) - 2)
     head = f"{series.varies:>14}{columns}    {ratios}  Go Porcupine"
-    return f"\n{series.title} ({GIVEN[series.given]})\n{'':14}{gap}  faster than porcupine-py\n{head}"
+    return f"\n{series.title} ({MEASURED_STEPS[series.input_kind]})\n{'':14}{gap}  faster than porcupine-py\n{head}"
 
 
 def line(row: Row, cells: dict[str, Cell]) -> str:
     """A row: time and memory of every contender, and how many times faster than porcupine-py it is."""
     columns = "".join(f"{_cell(cell):>19}" for cell in cells.values())
-    ratios = "".join(f"{_times(cells, each):>9}" for each in cells if each != RIVAL)
+    ratios = "".join(f"{_speedup(cells, each):>9}" for each in cells if each != RIVAL)
     return f"{row.x:>14,}{columns}    {ratios}  {row.series.published.get(row.x, '')}".rstrip()
 
 
@@ -46,7 +46,7 @@ def duration(seconds: float) -> str:
     return f"{seconds:.{1 if seconds >= 10 else 2}f} s"
 
 
-def _times(cells: dict[str, Cell], contender: str) -> str:
+def _speedup(cells: dict[str, Cell], contender: str) -> str:
     rival, own = cells.get(RIVAL), cells[contender].seconds
     if rival is None or rival.seconds is None or own is None:
         return "-"
@@ -54,13 +54,13 @@ def _times(cells: dict[str, Cell], contender: str) -> str:
     return f"{ratio:,.0f}x" if ratio >= 10 else f"{ratio:.1f}x"
 
 
-def verdicts(judged: Sequence[tuple[Target, float | None]]) -> str:
-    """The table of what must hold."""
-    lines = [f"\n{'what must hold':54}{'bar':>26}{'measured':>26}"]
-    for target, figure in judged:
-        bar = f"{'at most' if target.at_most else 'at least'} {_number(target.bar)} {target.unit}"
-        found = "none" if figure is None else f"{_number(figure)} {target.unit}"
-        lines.append(f"{target.title:54}{bar:>26}{found:>26}  {'met' if target.met(figure) else 'MISSED'}")
+def target_table(results: Sequence[tuple[Target, float | None]]) -> str:
+    """The table of targets."""
+    lines = [f"\n{'target':54}{'limit':>26}{'measured':>26}"]
+    for target, figure in results:
+        limit = f"{'at most' if target.at_most else 'at least'} {_number(target.limit)} {target.unit}"
+        measured = "none" if figure is None else f"{_number(figure)} {target.unit}"
+        lines.append(f"{target.title:54}{limit:>26}{measured:>26}  {'met' if target.met(figure) else 'MISSED'}")
     return "\n".join(lines)
 
 

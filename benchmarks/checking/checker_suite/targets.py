@@ -1,4 +1,4 @@
-"""What must hold, as rows of a second table: a figure of the first one, and its bar."""
+"""The performance targets, each computed from cells of the main table."""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -7,63 +7,63 @@ from typing import Final, TypeAlias
 from .measure import RIVAL, Cell
 
 Results: TypeAlias = Mapping[tuple[str, int, str], Cell]
-"""Cells by series, what varies, and contender."""
+"""Cells by series name, parameter value and contender."""
 
 Figure: TypeAlias = Callable[[Results], float | None]
-"""Worked out of the results; None where a cell has no figure."""
+"""Computes a target's figure, or None if a measurement is missing."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """Met if the figure is at least (or, with `at_most`, at most) the bar."""
+    """An upper limit for a figure, or a lower limit if `at_most` is false."""
 
     title: str
     needs: tuple[tuple[str, int, str], ...]
     figure: Figure
-    bar: float
+    limit: float
     unit: str
     at_most: bool = True
 
     def met(self, figure: float | None) -> bool:
-        """Whether the figure reaches the bar; none does not."""
-        return figure is not None and (figure <= self.bar if self.at_most else figure >= self.bar)
+        """Whether the figure is within the limit. A missing figure is not."""
+        return figure is not None and (figure <= self.limit if self.at_most else figure >= self.limit)
 
 
-def _seconds(title: str, series: str, x: int, bar: float, contender: str = "native") -> Target:
-    place = series, x, contender
-    return Target(title, (place,), lambda results: results[place].seconds, bar, "s")
+def _seconds(title: str, series: str, x: int, limit: float, contender: str = "native") -> Target:
+    key = series, x, contender
+    return Target(title, (key,), lambda results: results[key].seconds, limit, "s")
 
 
-def _memory(title: str, series: str, x: int, bar: float) -> Target:
-    place = series, x, "native"
-    return Target(title, (place,), lambda results: results[place].megabytes, bar, "MB")
+def _memory(title: str, series: str, x: int, limit: float) -> Target:
+    key = series, x, "native"
+    return Target(title, (key,), lambda results: results[key].megabytes, limit, "MB")
 
 
-def _rate(title: str, series: str, x: int, bar: float, contender: str = "native") -> Target:
-    place = series, x, contender
+def _rate(title: str, series: str, x: int, limit: float, contender: str = "native") -> Target:
+    key = series, x, contender
 
     def figure(results: Results) -> float | None:
-        seconds = results[place].seconds
+        seconds = results[key].seconds
         return None if seconds is None else x / seconds
 
-    return Target(title, (place,), figure, bar, "operations/s", at_most=False)
+    return Target(title, (key,), figure, limit, "operations/s", at_most=False)
 
 
 def _ratio(
     title: str,
     over: tuple[str, int, str],
     under: tuple[str, int, str],
-    bar: float,
-    each: float = 1,
+    limit: float,
+    size_ratio: float = 1,
     at_most: bool = True,
 ) -> Target:
-    """Time of the one over time of the other, where one has `each` times the operations of the other."""
+    """A target for the ratio of times per operation. `over` has `size_ratio` times as many operations as `under`."""
 
     def figure(results: Results) -> float | None:
         one, other = results[over].seconds, results[under].seconds
-        return None if one is None or other is None else one / other / each
+        return None if one is None or other is None else one / other / size_ratio
 
-    return Target(title, (over, under), figure, bar, "x", at_most)
+    return Target(title, (over, under), figure, limit, "x", at_most)
 
 
 def _slowest(results: Results) -> float | None:
@@ -91,7 +91,7 @@ def _container(model: str) -> Iterator[Target]:
 
 TARGETS: Final = (
     _rate("unique values, ranked columns, witness verified", "length", 1_000_000, 5e6),
-    _rate("unique values, nanoseconds in any order", "times", 1_000_000, 2e6),
+    _rate("unique values, unsorted timestamps", "times", 1_000_000, 2e6),
     _seconds("unique values, 10M operations on one key", "length", 10_000_000, 8),
     _memory("  the whole process", "length", 10_000_000, 2_000),
     _ratio(
@@ -102,9 +102,9 @@ TARGETS: Final = (
     _seconds("five values, compare-and-set, 20 clients, 100k", "five-20", 100_000, 1),
     _seconds("five values, compare-and-set, 50 clients, 10k", "five-clients", 50, 60),
     _ratio("stale read at 98 %, unique, over valid", ("stale", 1, "native"), ("stale", 0, "native"), 3),
-    _ratio("  with evidence", ("stale-evidence", 1, "native"), ("stale-evidence", 0, "native"), 3),
+    _ratio("  with counterexample", ("stale-evidence", 1, "native"), ("stale-evidence", 0, "native"), 3),
     _ratio("stale read at 98 %, five values, over valid", ("five-stale", 1, "native"), ("five-stale", 0, "native"), 3),
-    _ratio("  with evidence", ("five-stale-evidence", 1, "native"), ("five-stale-evidence", 0, "native"), 3),
+    _ratio("  with counterexample", ("five-stale-evidence", 1, "native"), ("five-stale-evidence", 0, "native"), 3),
     _seconds("30 crashed writes, stale read, 5 clients, 3k", "crashed-evidence", 30, 1),
     _seconds("  five values, compare-and-set", "five-crashed-evidence", 30, 1),
     _seconds("append strings, one key, 20 clients, 10k", "strings", 10_000, 0.5),
@@ -114,27 +114,27 @@ TARGETS: Final = (
     _memory("  the whole process", "file", 1_000_000, 1_500),
     _rate("pure Python: unique values", "length", 100_000, 5e5, "python"),
     _ratio(
-        "  porcupine-py over it: unique, 10 clients, 10k",
+        "  vs. porcupine-py: unique, 10 clients, 10k",
         ("length", 10_000, RIVAL),
         ("length", 10_000, "python"),
         100,
         at_most=False,
     ),
     _ratio(
-        "  porcupine-py over it: five values, 10 clients, 10k",
+        "  vs. porcupine-py: five values, 10 clients, 10k",
         ("five-length", 10_000, RIVAL),
         ("five-length", 10_000, "python"),
         5,
         at_most=False,
     ),
-    Target("  it over porcupine-py, the worst of all rows", (), _slowest, 2, "x"),
+    Target("  Python over porcupine-py, worst row", (), _slowest, 2, "x"),
 )
 
 
-def judged(results: Results) -> Iterator[tuple[Target, float | None]]:
-    """Every target whose cells there are, with its figure."""
+def evaluate(results: Results) -> Iterator[tuple[Target, float | None]]:
+    """Yield each target whose cells were measured, with its figure."""
     for target in TARGETS:
-        if all(place in results for place in target.needs):
+        if all(key in results for key in target.needs):
             figure = target.figure(results)
-            if target.needs or figure is not None:  # one without needs is about all cells
+            if target.needs or figure is not None:  # A target without `needs` covers all cells.
                 yield target, figure

@@ -1,4 +1,4 @@
-"""One beanstalkd that syncs each write (`-f0`). Its log files have 4 kB in place of 10 MB, so it compacts them often.
+"""One beanstalkd that syncs each write (`-f0`). Its log files have 4 kB instead of 10 MB, so it compacts them often.
 
 splitbrain run benchmarks/databases/servers/beanstalkd.py --mode simulated --until-failure
 """
@@ -22,7 +22,7 @@ class Client:
         return element
 
     def take(self) -> Value:
-        """The number in the next job. A damaged job gives a text, which nobody has enqueued."""
+        """Dequeue the next job's number. A corrupt job is returned as a string, which no client has enqueued."""
         response = self.request("reserve-with-timeout 0", "RESERVED", "TIMED_OUT")
         if response == ["TIMED_OUT"]:
             return None

@@ -5,7 +5,7 @@
 The server is `dqlite-benchmark` of go-dqlite, which without `--driver` is only a member of the cluster.
 
 dqlite does not promise that reads are fresh, because a leader answers them without asking its followers. The clients
-therefore put a write into each transaction, unless you give `-o reads=local`. With `-o log=long`, the servers begin
+therefore put a write into each transaction, unless you pass `-o reads=local`. With `-o log=long`, the servers begin
 with a snapshot.
 """
 
@@ -18,8 +18,8 @@ from typing import cast
 
 from splitbrain import Adapter, Invocation, Refused, Site, Unknown, Value, external
 
-LEADER, OPEN, EXECUTE, QUERY = 0, 3, 8, 9  # types of requests
-FAILURE = 0  # a type of answers
+LEADER, OPEN, EXECUTE, QUERY = 0, 3, 8, 9  # request types
+FAILURE = 0  # a response type
 BUSY = 5  # SQLite's error code if another transaction writes
 VERSION = 1
 WORD = 8
@@ -27,7 +27,7 @@ HEADER = struct.Struct("<IB3x")  # the number of words that follow, and the type
 
 VOTERS = 3
 ENTRIES_PER_SNAPSHOT = 1024
-PAUSES = (0.02, 0.05, 0.2)  # the most seconds between the tries of a transaction that finds the database busy
+BACKOFF_SECONDS = (0.02, 0.05, 0.2)  # the maximum backoff before each retry of a busy transaction
 
 Step = tuple[str, int, Value]
 
@@ -84,9 +84,9 @@ def leader_known_to(site: Site) -> Site | None:
 
 
 def find_leader(site: Site) -> Site:
-    for asked in (site, *site.others):
+    for server in (site, *site.others):
         with suppress(OSError):
-            if leader := leader_known_to(asked):
+            if leader := leader_known_to(server):
                 return leader
     raise Refused("no server knows a leader")
 
@@ -101,7 +101,7 @@ class Client(Link):
 
     def invoke(self, op: Invocation) -> Value:
         steps = cast(tuple[Step, ...], op.input)
-        for pause in PAUSES:
+        for pause in BACKOFF_SECONDS:
             with suppress(Refused):  # It is safe to repeat a transaction that certainly had no effect.
                 return self.transact(steps)
             time.sleep(random.uniform(0, pause))

@@ -24,7 +24,7 @@ COMPARE_AND_SET = """
 
 
 class Client:
-    """Asks its own server first, and then stays with the leader to which that server has sent it."""
+    """Connects to its own server first, and then follows redirects to the leader."""
 
     def __init__(self, site: Site) -> None:
         self.site = site

@@ -1,4 +1,4 @@
-"""Dramatiq delivers a message again whose worker sends no heartbeats. It looks for those in one of ten commands."""
+"""Dramatiq redelivers the messages of a worker whose heartbeats stop. One in ten commands checks for such workers."""
 
 import time
 

@@ -1,4 +1,4 @@
-"""RQ runs a job again that has failed, or whose worker has died."""
+"""RQ retries a job if it fails or its worker dies."""
 
 from redis import Redis
 from rq import Queue, Retry, Worker
