@@ -17,6 +17,7 @@ MAX_VARIABLES: Final = 6
 """Number of variables that are shown."""
 
 _NAMES: Final = re.compile(r"""(?:"[^"]*"|'[^']*'|#.*)|(?<![\w.])([A-Za-z_]\w*(?:\.\w+)*)""")
+"""Captures dotted names such as `self.log`. Strings and comments match with an empty group, which skips their words."""
 _MISSING: Final = object()
 
 

@@ -1,4 +1,8 @@
-"""Services as nodes of a simulation: a server that runs the program, and a client that runs a session with it."""
+"""Services as nodes of a simulation: a server that runs the program, and a client that runs a session with it.
+
+A service is an ordinary Python program with sockets and files. Its TCP and UDP packets are the simulator's messages:
+each `on_*` handler passes one to the node's network, then runs the threads that it has unblocked.
+"""
 
 import asyncio
 import contextvars
@@ -50,6 +54,7 @@ class Service(Node):
         self.scheduler.run()
 
     def _misaddressed(self, what: str) -> None:
+        """Record a failure to reach a loopback port, which suggests that the servers expect to share a machine."""
         self.cluster.misaddressed.setdefault(self.machine.name, f"{self.machine.name} {what}")
 
     def run(self) -> None:
@@ -126,6 +131,8 @@ class ServerNode(Service):
 
     def note_contact(self, ctx: Kernel, src: str) -> None:
         cluster = self.cluster
+        # `visitors` have reached one of this node's sockets. A client's first visit ends the setup, whose writes then
+        # become durable. A server's visit shows that the servers find each other, so `loopback_advice` is not needed.
         if src in self.network.visitors and src not in self.servers and not cluster.starting:
             cluster.directories.in_use = True
         cluster.linked = cluster.linked or (src in self.servers and src in self.network.visitors)
@@ -133,11 +140,11 @@ class ServerNode(Service):
             self._was_contacted = True
             seed = ctx.random.getrandbits(64)
             if cluster.varies_task_order:
-                self.scheduler.enable_stalls(seed)
+                self.scheduler.enable_stalls(seed)  # brief random suspensions, which make requests overlap
 
     def run(self) -> None:
         machine = self.machine
-        with outside():
+        with outside():  # with the real file functions
             machine.files = self.cluster.directories.boot(machine.name, machine.kernel.storage, lambda: machine.date)
         if self.cluster.assertions is not None:
             machine.assertions = AssertionFile(self.cluster.assertions.deliver_from(machine.name))
@@ -180,6 +187,7 @@ class SessionNode(Service, ClientNode):
         asyncio.set_event_loop(self.loop)
         service = self.cluster.service
         self.session_class = self.load(service.session)
+        # Only the first client waits, at its first boot. The simulator delays the workload while `starting` is set.
         if service.ready is not None and (self.machine.name, self.machine.epoch) == ("c0", 0):
             self.cluster.starting = True
             self.loop.run_until_complete(self._wait_until_ready(service.ready))
@@ -232,6 +240,7 @@ class SessionNode(Service, ClientNode):
     def _site(self, server: str = "") -> Site:
         """Return the `Site` of `server`, which defaults to this client's assigned server."""
         addresses = {name: self.machine.addresses.of(name) for name in self.servers}
+        # Clients are assigned round-robin: with three servers, c0 and c3 use the first.
         name = server or self.servers[int(self.machine.name[1:]) % len(self.servers)]
         ports = self.cluster.service.ports_of(self.servers)
         return Site(name, addresses, Path("/data"), {}, {}, _dial, 1.0, ports=ports)

@@ -34,7 +34,10 @@ from .scheduler import Scheduler
 
 
 class ServicePlatform:
-    """See `systems.system.Platform`. The patches (patches/) are installed while its context is entered."""
+    """The hooks that the simulator calls for nodes that are whole programs (`systems.system.Platform`).
+
+    The patches (patches/) are installed while its context is entered, which may be nested.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -56,7 +59,7 @@ class ServicePlatform:
         self._cluster.is_read = is_read
 
     def report_to(self, assertions: Collector) -> None:
-        """See `simulated.programs.Programs`."""
+        """Send the servers' assertions to this collector."""
         self._cluster.assertions = assertions
 
     def __enter__(self) -> None:
@@ -66,7 +69,7 @@ class ServicePlatform:
 
     def __exit__(self, *_: object) -> None:
         self._entered -= 1
-        bench_interpreter.activate()
+        bench_interpreter.activate()  # Swap the last node's modules for Splitbrain's own.
         if not self._entered:
             _PROCESS.restore()
 
@@ -84,6 +87,7 @@ class ServicePlatform:
         """Return a copy of the program's own data."""
         assert isinstance(node, Service)
         modules = node.machine.interpreter.modules()
+        # "<" makes a module without a file look like "<string>", which is not the user's.
         own = {
             name: module for name, module in modules.items() if self.is_own(getattr(module, "__file__", None) or "<")
         }
@@ -96,7 +100,7 @@ class ServicePlatform:
         return is_own(filename) or any(f"-packages/{name}{end}" in filename for name in packages for end in "/.")
 
     def at_line(self, node: Node, line: str) -> None:
-        """See `simulated.programs.Programs`, as for the next two methods."""
+        """Record the source line that runs next, such as `store.py:25`, to attribute file writes to it."""
         assert isinstance(node, Service)
         node.machine.is_line_traced = True
         if (files := node.machine.files) is not None:
@@ -104,11 +108,13 @@ class ServicePlatform:
             files.lines.at_line(line, files.open.values())
 
     def line_of_write(self, node: Node, key: str) -> str:
+        """Return the source line of the file operation with this storage key, or "" if it is unknown."""
         assert isinstance(node, Service)
         files = node.machine.files
         return "" if files is None or files.lines is None else files.lines.writes.get(key, "")
 
     def waits(self, node: Node) -> Sequence[str]:
+        """Return the locations in the program's own code at which its tasks wait."""
         assert isinstance(node, Service)
         locations = set()
         for frames in waiting_frames(node.machine):
@@ -124,6 +130,7 @@ class ServicePlatform:
         """Describe the file operation in a storage entry, such as `rename log.tmp to log`."""
         if not isinstance(value, Names):
             return "write"
+        # `Names` is an atomic directory update. A rename has two entries, and a removal points its entry to `GONE`.
         first, *others = (without_numbers(entry.name) for entry in value.entries)
         if others:
             return f"rename {first} to {others[0]}"

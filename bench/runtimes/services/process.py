@@ -2,6 +2,9 @@
 
 All servers share this machine and one port, and each has its own address. So a socket that binds all addresses gets
 only that one, and the names of servers resolve as in the simulator.
+
+Servers that were written for one machine have a port each instead, and address each other as `localhost:5002`. Such an
+address is translated to that of the port's owner.
 """
 
 import asyncio
@@ -30,7 +33,7 @@ ROLE_POLL_SECONDS: Final = 0.05
 
 
 class Server(msgspec.Struct, frozen=True):
-    """A server's configuration. `addresses` maps all server names to addresses; `ports` is as in `Declaration`."""
+    """A server's configuration. `leads` tells whether it is the leader. `ports` is empty unless each has its own."""
 
     main: ImportPath
     name: str
@@ -86,7 +89,7 @@ def assume_identity(server: Server) -> None:
             return address
         host = address[0]
         if host in LOCAL_HOSTS and address[1] in port_owners:
-            host = "" if is_bind else port_owners[address[1]]
+            host = "" if is_bind else port_owners[address[1]]  # `addresses` maps "" to this server.
         if host not in (*addresses, *port_owners.values()):
             return address
         if is_bind and host in WILDCARD_HOSTS:
@@ -108,6 +111,7 @@ def assume_identity(server: Server) -> None:
         return method
 
     def receive_from(sock: socket.socket, *args: Any) -> Any:
+        """Undo `translate`: a peer that was addressed as localhost also responds from there."""
         data, sender = REAL_RECVFROM(sock, *args)
         is_server = sock.family == socket.AF_INET and sender is not None and port_owners.get(sender[1]) == sender[0]
         return data, ("127.0.0.1", sender[1]) if is_server else sender

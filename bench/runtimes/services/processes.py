@@ -44,6 +44,8 @@ class ServiceProcesses(Adapter):
     def ready(self, site: Site) -> bool:
         service = self.service
         if service.ready is None:
+            # A UDP server writes its PID there once it listens. Without a live one, probe the TCP port, which raises
+            # while it is closed.
             marker = udp_marker(site.directory)
             if not (marker.exists() and os.path.exists(f"/proc/{marker.read_text()}/fd/0")):
                 site.connect(self._with_port(site).port).close()
@@ -123,4 +125,5 @@ def as_processes(system: System, service: Declaration) -> System:
 def _deploy(service: Declaration, servers: int, bug: str | None) -> Deployment:
     service.require_ports(servers)
     names = [f"s{number}" for number in range(1, servers + 1)]
+    # Only the names and groups matter. The node classes are placeholders, because the adapter starts the programs.
     return Deployment(servers=dict.fromkeys(names, Node), groups=dict.fromkeys(names, "server"), client=ClientNode)

@@ -2,6 +2,9 @@
 
 Code takes no simulated time, so each request would finish before the next one arrives. To make requests overlap,
 threads are stalled at seeded random points, as on a busy machine. The order of asyncio's callbacks is never changed.
+
+A *handler* is the node's reaction to one packet, timer or operation. `PowerCut` is the exception that unwinds the
+threads of a killed node.
 """
 
 import asyncio
@@ -59,8 +62,10 @@ class Scheduler:
         self._turns = 0
         """The turns until the next stall. At 0 or less, there are no stalls."""
         self._busy = self._empty_reads = 0
+        """The microseconds of polling, and the reads at EOF, in the current handler."""
         self._blocked_since: int | None = None
         self._power_cuts = 0
+        """How many more waits raise PowerCut. It is 0 until `end`."""
 
     # Called by the node
 
@@ -71,9 +76,9 @@ class Scheduler:
         """
         machine, main = self._machine, self.main
         clock = machine.clock = INITIAL_UPTIME_NS + machine.kernel.uptime
-        here.machine = machine
+        here.machine = machine  # From now on, patched functions act on this node.
         try:
-            machine.interpreter.activate()
+            machine.interpreter.activate()  # Swap in its copies of the program's modules.
             if machine.folder is not None:
                 machine.enter_folder()
             if machine.files is not None and machine.files.is_new:
@@ -90,6 +95,7 @@ class Scheduler:
                 if machine.files is not None and machine.files.open:
                     machine.files.log_writes()
                 machine.network.flush()
+                # An earlier timer can stay: it only causes a `run` that sets the next one.
                 if due is not None and (self._timer is None or due < self._timer):
                     self._timer = due
                     machine.kernel.set_timer(WAKE_TIMER, max(0, due - clock))
@@ -209,6 +215,7 @@ class Scheduler:
         if loop is None or self.running is not self.main:
             self.idle(due, condition)
             return
+        # All main threads share one real thread. So asyncio must not regard this task as running while other nodes run.
         task = asyncio.current_task(loop)
         if task is not None:
             asyncio.tasks._leave_task(loop, task)

@@ -36,7 +36,7 @@ class Thread:
     """Returns to the caller of `resume`."""
 
     def __init__(self) -> None:
-        self.due: int | None = 0
+        self.due: int | None = 0  # A new thread can run at once. None means no deadline.
         self.condition: Callable[[], object] = never
         self.ended = False
 
@@ -88,6 +88,7 @@ class StartedThread(Thread):
         self.thread = thread
         self.suspend = self._suspend
         self._machine = here.machine
+        # The locks serve as signals. Both start locked: one side releases a lock to wake the side that waits for it.
         self._resumed, self._suspended = threading.Lock(), threading.Lock()
         REAL_ACQUIRE(self._resumed)
         REAL_ACQUIRE(self._suspended)
@@ -130,7 +131,7 @@ class StartedThread(Thread):
         here.machine = self._machine
         try:
             run()
-        except PowerCut:
+        except PowerCut:  # The node was killed.
             pass
         except BaseException:
             self.thread._invoke_excepthook(self.thread)

@@ -1,4 +1,8 @@
-"""Finds the keys and elements that differ between two states of a node."""
+"""Finds the keys and elements that differ between two states of a node.
+
+For example, from `{"term": 1, "log": ("a",)}` to `{"term": 2, "log": ("a", "b")}`, there are two changes: `term` went
+from 1 to 2, and `log` had `("b",)` added. `stored` marks a change on the disk rather than in memory.
+"""
 
 from collections import UserDict, deque
 from collections.abc import Iterator
@@ -82,6 +86,7 @@ def _copy(value: Any, seen: set[int], depth: int) -> object:
 
 
 def _refers_back(copy: object) -> bool:
+    """Return whether a direct item of the snapshot was elided, which may indicate a cycle."""
     items = tuple(copy.values()) if isinstance(copy, dict) else copy
     return isinstance(items, tuple) and id(_ELIDED) in map(id, items)
 

@@ -1,4 +1,10 @@
-"""Reads a program's file operations from its disk (systems/file_log.py), when a run is explained."""
+"""Reads a program's file operations from its disk (systems/file_log.py), when a run is explained.
+
+That disk is a log of changes, whose keys sort by time. Files have inode-like numbers:
+
+    "000000000001 names": Names(…)  # a creation, removal or rename; void if a change that it `needs` was lost
+    "000000000002 7 0 3": b"abc"    # a write to file 7 at offset 0, which leaves it with 3 bytes
+"""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -55,7 +61,7 @@ class FileHistory:
         return FileWrite("write", name, offset=start, data=data)
 
     def _apply_entries(self, names: Names) -> FileWrite:
-        first, last = names.entries[0], names.entries[-1]
+        first, last = names.entries[0], names.entries[-1]  # A rename has two entries: the old name, then the new one.
         source = self._paths.get(last.number, first.name)
         replaced = self._tree.find(last.directory, last.name)
         self._tree.apply(names)

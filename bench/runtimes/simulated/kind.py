@@ -20,6 +20,7 @@ def _fit(system: System, test: Test) -> System:
 
 
 def _provenance(system: System, test: Test) -> Provenance:
+    # Only a service has `processes`, its real-mode variant, and only services run on the simulated kernel.
     return provenance(system.deploy.__module__, {}, 0 if system.processes is None else KERNEL_VERSION)
 
 
@@ -31,10 +32,10 @@ def _open(config: RuntimeConfig) -> Simulation:
         test.seed,
         model=system.fault_model,
         monitors=system.monitors,
-        trace=config.trace,
+        trace=config.trace,  # whether to retain the event log
         beyond_tolerance=test.beyond_tolerance,
         observed=config.observed,
-        moves=test.trace,
+        moves=test.trace,  # a model checker's counterexample to follow
     )
 
 

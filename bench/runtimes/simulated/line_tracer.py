@@ -24,7 +24,7 @@ _NORMAL_EXIT_OPCODES: Final = ("RETURN_VALUE", "RETURN_CONST", "YIELD_VALUE", "R
 
 
 class TracedCode(NamedTuple):
-    """The code that one handler ran; `Step` describes the fields."""
+    """The functions that one handler ran, all their exceptions, and the first exception that ended a task."""
 
     calls: tuple[Call, ...] = ()
     errors: tuple[str, ...] = ()
@@ -93,6 +93,7 @@ class LineTracer:
             handler.last_error = ""
             if issubclass(kind, Exception) and not issubclass(kind, _CONTROL_FLOW_EXCEPTIONS):
                 description = f"{_format_error(error)} at {_line(frame)}"
+                # An exception is reported in each frame that it passes. Keep the first line, where it arose.
                 handler.last_error = handler.errors.setdefault((kind, id(error)), description)
         elif event == "return" and handler.last_error and not handler.uncaught and self._ends_task(frame):
             handler.uncaught = f"{handler.last_error}, which ends {code.co_name}"

@@ -37,7 +37,7 @@ class LivelockDetector:
 
         `waiting` is the number of queued events.
         """
-        elapsed = chunk[-1][0] - chunk[0][0]
+        elapsed = chunk[-1][0] - chunk[0][0]  # A record is (time, kind, node, sender, subject, send time).
         suspects = self._excessive_events(chunk, elapsed)
         if not suspects:
             self._overloaded_chunks = 0
@@ -53,6 +53,7 @@ class LivelockDetector:
 
     def _excessive_events(self, chunk: Sequence[Record], elapsed: int) -> Sequence[Record]:
         """Return the timer events if one timer exceeds its limit, all events if one node does, and otherwise none."""
+        # `count * MILLISECOND > limit` compares rates without dividing by `elapsed`, which may be 0.
         limit = self._max_rate * elapsed
         if len(chunk) * MILLISECOND <= limit:
             return ()

@@ -12,6 +12,10 @@ the writes that a sync covers.
 
 A handler does not act directly. It appends *outputs* to its host: messages, timers and completed operations. `_settle`
 then emits them, or holds them until the handler's sync is done.
+
+A `Host` (../nodes/host.py) holds one node's state. Its `parts` are the node and its nested nodes, and are empty while
+it is down. It is `blocked` while down or paused. Its `mark` is None unless the current handler has requested a sync,
+and its `epoch` counts restarts. A *trigger* starts a fault at an event, so any `_fire` may kill or pause the host.
 """
 
 import heapq
@@ -78,7 +82,7 @@ class Loop:
     )  # fmt: skip
 
     _native = NATIVE
-    _held = Held
+    _held = Held  # for the native code
 
     def __init__(
         self,
@@ -103,6 +107,7 @@ class Loop:
         """The sequence number of the last event. It orders simultaneous events deterministically."""
         self._log = log
         self._pending = log.pending
+        """The log entries that have not been hashed yet."""
         self._root = root
         """The seed of all keyed random draws."""
         self._delays = log_uniform(network.fastest, network.slowest)
@@ -111,14 +116,15 @@ class Loop:
         self._pickle_nodes = pickle_nodes
         self._watched = pickle_nodes or bool(monitors)
         self._platform = platform
+        """Set if the nodes are whole programs (../services/)."""
         self._hooks: list[Callable[[Host, object], None]] = []
         """Hooks that inspect each server handler to time a fault, before its outputs are released."""
 
     def attach(self, faults: FaultInjector) -> None:
         """Connect the injector that receives trigger events."""
         self._faults = faults
-        self._armed = faults.armed
-        self._triggers = faults.armed_events
+        self._armed = faults.armed  # the faults that wait for a trigger; the injector updates both in place
+        self._triggers = faults.armed_events  # the types of event that they wait for
         clients = sum(host.is_client for host in self._hosts.values())
         self._livelock = LivelockDetector(len(self._hosts) - clients, clients)
 
@@ -191,11 +197,11 @@ class Loop:
         self._settle(host, name)
 
     def _synced(self, host: Host, epoch: int, mark: int) -> None:
-        if host.epoch != epoch or not host.parts:
+        if host.epoch != epoch or not host.parts:  # It was killed after the sync began.
             return
         host.disk.finish(mark)
         self._log_event("sync", host, mark)
-        for entry in host.held:
+        for entry in host.held:  # Syncs finish in order, so this one belongs to the first waiting entry.
             if entry.waiting:
                 break
         entry.waiting = False
@@ -224,10 +230,11 @@ class Loop:
             self._emit(host, host.outputs)
 
     def _watch(self, host: Host, event: object) -> None:
+        """Run the monitors and hooks after a handler, and report a change of the node's role."""
         if not host.parts:
             return
         if self._pickle_nodes:
-            host.restore()
+            host.restore()  # replaces the node by its pickled copy
         if host.is_client:
             return
         self._monitors.notify(host, event)
@@ -247,10 +254,11 @@ class Loop:
             kind = output[0]
             if kind == SEND:
                 _, link, message, path, key = output
-                identity, n = key
+                identity, n = key  # a hash of the link and the message class, and the number of such messages so far
                 key[1] = n + 1
                 # A keyed draw: removing a fault does not change the delays of the remaining messages.
                 draw = hash((identity, n, root))
+                # The low 12 bits select one of 4,096 delays. The next bits add up to a microsecond, to avoid ties.
                 due = now + delays[draw & QUANTILE_MASK] + (draw >> 12 & JITTER_MASK)
                 if self.codec is not None:
                     message = self._copied(host, message)
@@ -261,7 +269,7 @@ class Loop:
                     self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, now))
             elif kind == SET_TIMER:
                 _, name, ticket, delay = output
-                if host.wrong is not None:
+                if host.wrong is not None:  # Its clock is faulty, so convert the delay to true time.
                     delay = host.wrong.takes(delay)
                 self._sequence += 1
                 self._heappush(self._heap, (now + delay, self._sequence, TIMER, host, name, ticket))
@@ -346,7 +354,7 @@ class Loop:
             return None  # Already completed, or abandoned by the runner.
         host.open = None
         self._log_event("complete", host, (op.operation, outcome, output, error))
-        if op.operation < 0:
+        if op.operation < 0:  # The injector's own operations have negative ids.
             return self._faults.record_admin_outcome(op, outcome, output, error)
         self.reports.append(Completed(op.operation, outcome, output, error))
         if self._armed:

@@ -1,4 +1,7 @@
-"""The invariants that are watched during a simulated run."""
+"""The invariants that are watched during a simulated run.
+
+A monitor is a fold over the servers' events: `observe(state, event, node, name)` returns the next state, or `Broken`.
+"""
 
 from collections.abc import Callable, Sequence
 from copy import deepcopy
@@ -36,7 +39,7 @@ class Monitors:
         watches = self._watches.get(type(event))
         if watches is None:
             return
-        node = host.parts[""].instance
+        node = host.parts[""].instance  # the node itself, not a nested one
         name = host.name
         for watch in watches:
             state = watch.state

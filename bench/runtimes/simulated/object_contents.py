@@ -53,7 +53,7 @@ def _items(value: Any) -> Iterator[object]:
 def _attributes(value: Any) -> Iterator[object]:
     kind: Any = type(value)
     for name, attribute in getattr(value, "__dict__", {}).items():
-        if not isinstance(getattr(kind, name, None), functools.cached_property):
+        if not isinstance(getattr(kind, name, None), functools.cached_property):  # Filling a cache is no change.
             yield attribute
     yield from (getattr(value, name) for name in _slots(kind) if hasattr(value, name))
 

@@ -2,6 +2,10 @@
 
 This takes time and memory, so only the rerun that explains a failure is observed. The observer does not change the run
 or the hash of its event log.
+
+The overrides hook into loop.py: `_deliver` and `_handle` run a handler, and `_settle` follows it. A node is either a
+state machine with key-value storage or, if `_programs` is set, a whole *program* (a service), whose storage is a log of
+file operations. A program calls `let_go` before each sync, so one handler may reach `_settle` several times.
 """
 
 from collections import defaultdict
@@ -38,16 +42,16 @@ Window = tuple[float, float]
 
 
 class Observation(msgspec.Struct, frozen=True, gc=False):
-    """The effects of a handler that the event log does not record."""
+    """The effects of a handler that the event log does not record. reports/trace/steps.py describes the fields."""
 
     role: str = ""
     changes: tuple[Change, ...] = ()
     outputs: tuple[tuple[Any, ...], ...] = ()
-    synced: bool = False
-    after_sync: tuple[str, ...] = ()
-    syncs: tuple[FileWrite, ...] = ()
+    synced: bool = False  # whether a state machine requested a sync
+    after_sync: tuple[str, ...] = ()  # the keys that it wrote after that
+    syncs: tuple[FileWrite, ...] = ()  # the file operations that a program began to sync
     files: tuple[FileWrite, ...] = ()
-    output_lines: tuple[str, ...] = ()
+    output_lines: tuple[str, ...] = ()  # the source line of each output
     logged: tuple[str, ...] = ()
     code: TracedCode = TracedCode()
 
@@ -74,6 +78,7 @@ class ObservedSimulator(Simulator):
         """The state of each node after its last handler in the current window. A kill leaves the memory here."""
         self._snapshots: dict[Window, dict[str, State]] = {}
         self._positions: dict[tuple[str, object], int] = {}
+        """The log positions of events outside the log, keyed like ("start", fault id) or ("invariant", name)."""
         self._files: defaultdict[str, dict[object, FileWrite]] = defaultdict(dict)
         """For each program, the file operations that were observed, by the keys of its storage."""
         self._histories: defaultdict[str, FileHistory] = defaultdict(FileHistory)
@@ -125,6 +130,7 @@ class ObservedSimulator(Simulator):
             disk = self._last_states[name].disk
             self._last_states[name] = replace(self._last_states[name], disk=disk_after)
 
+        # The file operations that were neither lost nor torn.
         intact = {
             key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))
         }
@@ -159,7 +165,7 @@ class ObservedSimulator(Simulator):
     def _settle(self, host: Host, event: object) -> None:
         position = self._handler_positions.pop(host.name, len(self._log) - 1)
         with self._tracer.suspended():
-            if host.parts:
+            if host.parts:  # It is up.
                 self._observe(host, position, "" if host.is_client else host.believes())
             if not self._is_mid_handler:
                 self._take_lines(host, position)
@@ -211,7 +217,7 @@ class ObservedSimulator(Simulator):
         changes = self._changes(host, has_new_files=bool(files)) if is_watching else ()
         logged = host.lines[self._log_line_counts[host.name] :] if is_watching else []
         self._log_line_counts[host.name] = len(host.lines)
-        has_synced = host.mark is not None and self._programs is None
+        has_synced = host.mark is not None and self._programs is None  # `mark` is set by a request to sync.
         self.observations[position] = Observation(
             role=role,
             changes=before.changes + changes,
@@ -304,6 +310,7 @@ def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]
         observation = observations.get(position, NOTHING)
         cause = None
         if isinstance(subject, Message) and src is not None:
+            # One message object may be sent repeatedly, so take the last step that is not after its send time.
             sending = senders.get((id(subject), src, node), ())
             cause = next((index for index in reversed(sending) if steps[index].time <= sent), None)
         elif kind == "timer":

@@ -2,6 +2,9 @@
 
 A server that has just requested votes or promises is vulnerable to stale responses. `messages.duplicate` uses a short
 delay, so it rarely hits that window. Sometimes the rare message is dropped, so that only stale responses arrive.
+
+The simulator calls `after` following each server handler, with the seed `root`. `chance` hashes its arguments to a
+fraction in [0, 1), and `effect.count` tells the report how many messages were redelivered.
 """
 
 from collections import defaultdict
@@ -64,7 +67,7 @@ class OldMessages:
         for output in host.outputs:
             if output[0] != SEND:
                 continue
-            _, link, message, _, (identity, sent_count) = output
+            _, link, message, _, (identity, sent_count) = output  # both are per link and message class
             if sent_count < RARE_THRESHOLD and (link.dst, host.name) in self.links:
                 self._pending_requests[host.name, link.dst] = type(message)
                 return self._choose(host, output, partial(chance, identity, sent_count, root, self._fault.unit))
@@ -93,6 +96,7 @@ class OldMessages:
         response = self._response_classes.get(type(request))
         kind = response if response in classes and draw(1) < 0.5 else [*classes][int(draw(2) * len(classes))]
         paths = [path for path, part in host.parts.items() if kind in part.handlers]
+        # The receiving nested node must be unambiguous. The fault's `type` may limit it to one message class.
         if len(paths) != 1 or self._fault.type not in ("", kind.__name__):
             return None
 
@@ -132,7 +136,7 @@ class OldDatagrams:
             earlier = self._received[link.dst, host.name]
             draw = partial(chance, *key, root)
             if earlier and draw(self._fault.unit, 0) < ECHO_PROBABILITY * self._fault.rate:
-                age = int((len(earlier) + 1) ** draw(self._fault.unit, 1))
+                age = int((len(earlier) + 1) ** draw(self._fault.unit, 1))  # log-uniform; 1 is the latest
                 replays.append((earlier[-age], int(draw(self._fault.unit, 2) * MAX_DELAY_NS)))
         self._effect.count += len(replays)
         return Replay("", replays, None) if replays else None

@@ -5,6 +5,8 @@ entries reaches the new majority, and the leader receives their entries without 
 
 Redelivering everything would simply heal the partition. So each phase takes only the messages that were sent in one
 role, such as follower, and only some of their classes.
+
+The simulator runs a *round* every `fault.delay` nanoseconds. `fault.type` may limit the fault to one message class.
 """
 
 import zlib
@@ -101,4 +103,5 @@ class Redelivery:
         return is_response
 
     def _draw(self, root: int, name: str, *numbers: int) -> float:
+        """Hash the arguments and the fault id to a fraction in [0, 1). `root` is the seed."""
         return chance(zlib.crc32(name.encode()), *numbers, root, self._fault.unit)

@@ -1,4 +1,10 @@
-"""The simulated runtime. See ../actions.py for its interface."""
+"""The simulated runtime. See ../actions.py for its interface.
+
+This module connects the hosts, the event loop (simulator.py) and the fault injector. Services have a *platform*, which
+replaces Python's clock, sockets and files. Other nodes run under a `Guard`, which rejects nondeterministic calls.
+
+"Trace" has two meanings here: `trace` is the event log, and `moves` is a trace that the model checker found.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -67,6 +73,7 @@ class Simulation(BaseRuntime[FaultInjector]):
     """
 
     restart = 0
+    """The nanoseconds that a server takes to restart."""
 
     def __init__(
         self,
@@ -88,7 +95,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._platform = deployment.platform
         self._remarks = Remarks()
         self._guard: AbstractContextManager[object] = self._platform or Guard()
-        self._collections = rare_collections()
+        self._collections = rare_collections()  # a context in which the garbage collector runs less often
 
         self._hosts: dict[str, Host] = {}
         kinds = (SteeredSimulator, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
@@ -104,7 +111,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         if isinstance(self._platform, Programs):
             self._assertions = Collector(lambda: simulator.now)
             self._platform.report_to(self._assertions)
-        simulator.loses_unsent = model.sockets
+        simulator.loses_unsent = model.sockets  # `sockets` is set for services.
 
         factories: dict[str, Callable[[], Node]] = dict(deployment.servers)
         threads = [f"c{thread}" for thread in range(clients)]
@@ -144,6 +151,7 @@ class Simulation(BaseRuntime[FaultInjector]):
 
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
         self._shared = SharedState(factories.values(), nodes, trusted=[_SPLITBRAIN_PACKAGE])
+        # The more shared objects a check must compare, the more calls of `advance` pass between checks.
         self._check_every = min(4 + self._shared.size // 16, 50)
         self._steps_since_check = 0
 

@@ -152,6 +152,7 @@ class SharedState:
 
 
 def _declared(kind: type) -> Contents:
+    """Return a class's attribute names, to notice when a node adds one."""
     return tuple(name for name in vars(kind) if not name.startswith("__"))
 
 

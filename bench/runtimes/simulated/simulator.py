@@ -1,6 +1,8 @@
 """The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause.
 
-loop.py describes the layout of the event tuples.
+Read loop.py first, which defines the inherited state. In short, `_heap` has events as (time, sequence, kind, host or
+link, …), `_hooks` run after each server handler, and `_pending[-1]` is the latest log entry. `_platform` is set only
+for services. `unit` is a fault id, and `chance` and `pick` hash their arguments to a random value.
 """
 
 from collections.abc import Callable, Mapping
@@ -72,7 +74,7 @@ class Simulator(Loop):
     def invoke(self, host: Host, op: Invocation) -> None:
         """Hand an operation to a client."""
         host.open = op.operation
-        if self._armed and op.operation >= 0:
+        if self._armed and op.operation >= 0:  # The injector's own operations have negative ids, and trigger nothing.
             self._faults.fire("invoke", op.f, host)
         self._log_event("invoke", host, op)
         node = host.node
@@ -118,6 +120,7 @@ class Simulator(Loop):
         clock = host.use_faulty_clock()
         others = [event for event in self._heap if event[3] is not host or event[2] != TIMER]
         timers = [event for event in self._heap if event[3] is host and event[2] == TIMER]
+        # Convert each timer's remaining time to the node's clock at the old rate, and back at the new rate.
         remaining = [clock.passes(event[0] - self.now) for event in timers]
         clock.set_drift(gain)
         self._heap.clear()
@@ -137,6 +140,7 @@ class Simulator(Loop):
         self._hosts[src].links[dst].cut(effect)
 
     def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        """Start a message fault on a link. `old-messages` has two forms: periodic, or in reaction to a send."""
         if fault.family != "old-messages":
             self._hosts[src].links[dst].disturb(fault, effect)
             return
@@ -159,7 +163,7 @@ class Simulator(Loop):
             self._hooks.remove(redelivery.note_responses)
 
         link = self._hosts[src].links[dst]
-        if link.ordered and unit in link.held and link.latest >= self.now:
+        if link.ordered and unit in link.held and link.latest >= self.now:  # a FIFO link with messages in flight
             self._recall_overtakers(link, link.held[unit])
         if not (parcels := link.restore(unit)):
             return
@@ -168,7 +172,7 @@ class Simulator(Loop):
         due = self.now
         for number, (sequence, message, path, sent) in enumerate(parcels):
             if link.cuts and link.reliable:
-                link.drop((sequence, message, path, sent))
+                link.drop((sequence, message, path, sent))  # Another fault still cuts the link.
                 continue
             identity, _ = link.keys[type(message)]
             delay = pick(self._delays, identity, unit, number, self._root)
@@ -222,6 +226,7 @@ class Simulator(Loop):
 
     def _damage_disk(self, host: Host, family: Family) -> None:
         draw = partial(chance, host.key, host.epoch, self._root)
+        # The kill was triggered between two writes of this host's handler, so exactly the later ones are lost.
         if self._writes is not None and self._writes.host is host and family == "kill":
             host.disk.crash(host.disk.unsynced - self._writes.lost(draw))
         else:
@@ -239,9 +244,10 @@ class Simulator(Loop):
 
     def _count_message(self, count: PacketCount, host: Host, event: object) -> None:
         sends = {output[1].dst: output[2] for output in host.outputs if output[0] == SEND}
-        if not sends.keys() <= count.servers.keys():
+        if not sends.keys() <= count.servers.keys():  # It sends to a client.
             count.responder = host.name
         _, _, _, src, subject, sent = self._pending[-1]
+        # Count only handlers of a message from another server.
         if subject is not event or src is None or src == host.name or src not in count.servers:
             return
         if sends.keys() == {src} and (reply := type(sends[src]).__name__) not in count.replies:
@@ -260,7 +266,7 @@ class Simulator(Loop):
             if replay.lost is not None:
                 _, link, message, _, key = replay.lost
                 host.outputs.remove(replay.lost)
-                key[1] += 1
+                key[1] += 1  # Count it as sent, because that count selects the delays of later messages.
                 self._pending.append((self.now, "drop", link.dst, link.src, message, self.now))
 
     def _start_redelivery(self, link: Link, fault: Fault, effect: Effect) -> None:

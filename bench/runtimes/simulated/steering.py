@@ -1,4 +1,11 @@
-"""A simulator in which a trace, or a search, decides which message arrives and which timer fires next."""
+"""A simulator in which a trace, or a search, decides which message arrives and which timer fires next.
+
+A trace is a list of *moves*, such as `s2 receives Vote from s1`. Each move is one *step*, and runs one handler. If it
+`stalls`, that handler's sync stays unfinished, so that a restart can lose its writes.
+
+The search (bench/model_checking/) calls `take_over`, then `begin` and `receive` or `fire` for each step. A replay calls
+`follow`, and continues as an ordinary simulation after the last move.
+"""
 
 import random
 from collections import defaultdict
@@ -86,7 +93,7 @@ class SteeredSimulator(Simulator):
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self._armed = []
+        self._armed = []  # A search attaches no fault injector, which would set these two.
         self._triggers = set()
         self.clock = SteeredClock()
         self.draws = ScriptedRandom()
@@ -97,7 +104,8 @@ class SteeredSimulator(Simulator):
         self.alarms: dict[tuple[str, str], tuple[int, int]] = {}
         """The delay and the deadline of each timer, by node and name."""
         self._by_origin: defaultdict[tuple[int, str, str, str], list[Envelope]] = defaultdict(list)
-        self._move = Move("", "invokes")
+        """The sent messages by (step, sender, receiver, class name), which is how a move refers to them."""
+        self._move = Move("", "invokes")  # a placeholder for step 0, in which the nodes start
         self._steered = True
 
     def take_over(self) -> None:
@@ -148,7 +156,7 @@ class SteeredSimulator(Simulator):
     def may_fire(self, host: Host) -> list[str]:
         """Return the timers that may fire next. A timer cannot overtake an earlier one with the same or less delay."""
         names: list[str] = []
-        for name in sorted(host.timers, key=lambda name: host.timers[name][0]):
+        for name in sorted(host.timers, key=lambda name: host.timers[name][0]):  # in the order in which they were set
             if not names or self.alarms[host.name, name][0] < self.alarms[host.name, names[-1]][0]:
                 names.append(name)
         return names
@@ -235,7 +243,7 @@ class SteeredSimulator(Simulator):
                 self._push(envelope.link, envelope.message, envelope.path, self.now, envelope.time)
         for host in self._hosts.values():
             host.clock = self
-            del host.random
+            del host.random  # a cached property, so the node gets a seeded generator again
             for name, (ticket, *_) in host.timers.items():
                 self._sequence += 1
                 due = self.now + self.alarms[host.name, name][0]

@@ -17,6 +17,7 @@ class WriteLines:
         """The number and the line of the last write of each key."""
         self._outputs: list[str] = []
         self._running = ""
+        """The line that is running, such as `store.py:25`. `_writes` is the disk's write count when it began."""
         self._writes = 0
 
     def at_line(self, host: Host, line: str) -> None:

@@ -53,6 +53,7 @@ class Writes:
         Half of the kills target a boundary between two kinds of writes, which long runs of one kind would make
         unlikely.
         """
+        # A cut is the number of writes that survive. For put, put, delete, the only boundary is 2.
         cuts: Sequence[int] = [index for index, (one, two) in enumerate(pairwise(self._kinds), 1) if one != two]
         if not cuts or draw(0) < 0.5:
             cuts = range(1, len(self._kinds))

@@ -5,6 +5,10 @@
 It runs in the directory that it was uploaded to, reads commands as JSON Lines from stdin, and replies on stdout. When
 the connection ends, it kills all servers and removes the directory. It is a single file in Python 3.7 syntax, so that
 it can report missing requirements even on an old host.
+
+agent_connection.py is the other side. `{"do": "pause", "id": "a", "n": 7}` calls `do_pause(id="a")`, and gets the
+response `{"n": 7, "value": null}`. A command without `n` gets none. `CODE` holds Splitbrain, and `BUNDLE` the user's
+project.
 """
 
 from __future__ import annotations
@@ -69,7 +73,7 @@ class Agent:
         """Serve commands until stdin closes or stays silent for too long."""
         while time.monotonic() - self.last_input_at < IDLE_TIMEOUT_SECONDS:
             for key, events in self.selector.select(1.0):
-                if key.data is None:
+                if key.data is None:  # stdin; a child's socket has its name here
                     data = os.read(0, MAX_READ_BYTES)
                     if not data:
                         return
@@ -124,7 +128,7 @@ class Agent:
         except BlockingIOError:
             sent = 0
         except OSError:
-            sent = len(child.unsent)
+            sent = len(child.unsent)  # The child is gone, so discard its input.
         del child.unsent[:sent]
         events = selectors.EVENT_READ | (selectors.EVENT_WRITE if child.unsent else 0)
         self.selector.modify(child.line, events, name)
@@ -146,6 +150,7 @@ class Agent:
         """Unpack the bundle with this hash, which was uploaded now or is cached. False if there is none."""
         cached = os.path.join(bundle_cache(), digest + ".zip")
         if os.path.exists(BUNDLE_ARCHIVE):
+            # A move may be a copy. The rename after it is atomic, so other agents never see half a file.
             os.replace(shutil.move(BUNDLE_ARCHIVE, f"{cached}.{os.getpid()}"), cached)
         if not os.path.exists(cached):
             return False
@@ -155,6 +160,7 @@ class Agent:
                 return False
             with zipfile.ZipFile(file) as archive:
                 for entry in archive.infolist():
+                    # its Unix permissions
                     os.chmod(archive.extract(entry, BUNDLE), (entry.external_attr >> 16) & 0o777)
 
         with contextlib.suppress(OSError):  # Another agent may be removing them too.
@@ -200,6 +206,7 @@ class Agent:
         child = self.children.get(id)
         if child is not None:
             child.process.send_signal(signal.SIGSTOP)
+            # Wait until it has stopped. WNOWAIT leaves an exit status for `kill_group` to collect.
             os.waitid(os.P_PID, child.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def do_resume(self, id: str) -> None:
@@ -208,6 +215,7 @@ class Agent:
             child.process.send_signal(signal.SIGCONT)
 
     def do_firewall(self) -> None:
+        # SSH_CONNECTION is "client-address client-port server-address server-port".
         self.firewall = Firewall(os.environ["SSH_CONNECTION"].split()[3])
 
     def do_cut(self, cuts: list[list[str]]) -> None:
@@ -245,7 +253,7 @@ class Firewall:
         )
         self.send(f"add table {self.table} {{ flags owner; }}")
         self.send(f"add chain {self.table} cuts {{ type filter hook input priority -10; policy accept; }}")
-        self.counts()
+        self.counts()  # waits for nft, and raises its errors
 
     def cut(self, cuts: list[list[str]]) -> None:
         """Replace the rules with one for each [fault id, source address] in `cuts`."""
@@ -278,7 +286,7 @@ class Firewall:
         if errors:
             raise OSError(f"nft: {errors[0]}")
         counters = [entry["counter"] for entry in json.loads(line.decode())["nftables"] if "counter" in entry]
-        return {entry["name"][1:]: entry["packets"] for entry in counters}
+        return {entry["name"][1:]: entry["packets"] for entry in counters}  # Counter "u3" belongs to fault 3.
 
     def send(self, command: str) -> None:
         assert self.nft.stdin is not None
@@ -362,7 +370,7 @@ def main() -> None:
         if reason:
             send({"lacks": reason})
             return
-        fcntl.flock(lock, fcntl.LOCK_EX)
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tells other agents that this directory is in use
         remove_stale_directories(directory)
         with zipfile.ZipFile(ARCHIVE) as archive:
             archive.extractall(CODE)

@@ -1,4 +1,8 @@
-"""The bench's side of an agent (agent.py): one host, one connection, JSON Lines."""
+"""The bench's side of an agent (agent.py): one host, one connection, JSON Lines.
+
+The agent starts servers on its host. All their traffic with the bench shares this connection, and a *line* is the
+socket-like object for one server's part. A reader thread passes incoming messages to the lines and to waiting requests.
+"""
 
 import base64
 import io
@@ -207,7 +211,7 @@ class RemoteAgent:
         if not self.lost:
             with suppress(OSError, EOFError, paramiko.SSHException):
                 self._channel.shutdown_write()
-                self._threads[0].join(RESPONSE_TIMEOUT_SECONDS)
+                self._threads[0].join(RESPONSE_TIMEOUT_SECONDS)  # The reader ends when the agent exits.
         self._closing.set()
         self._client.close()
         for thread in (*self._threads, self._transport):
@@ -254,6 +258,7 @@ class RemoteAgent:
             "import_path": manifest.import_path,
         }
         self.idle_timeout = RESPONSE_TIMEOUT_SECONDS  # The agent is silent while it unpacks.
+        # The response is True, False if the host has no intact copy, or {"error": reason}.
         response = self.request("unpack", bool | dict[str, str], **arguments)
         if response is False:
             try:
@@ -270,20 +275,20 @@ class RemoteAgent:
 
     def _receive_greeting(self, remote: Remote) -> AgentMessage:
         """Wait for the agent's first message. Raises UsageError if the agent cannot run."""
-        lines: list[AgentMessage] | None = []
+        messages: list[AgentMessage] | None = []
         try:
-            while lines is not None and not lines:
-                lines = self._receive_messages()
+            while messages is not None and not messages:
+                messages = self._receive_messages()
         except InvalidFrameError as error:
             raise UsageError(f"{self.host}: {error}: the user's shell startup files must print nothing") from None
-        if lines is None:
+        if messages is None:
             stderr_lines = self._channel.recv_stderr(MAX_READ_BYTES).decode(errors="replace").strip().splitlines()
             self._remove()
             reason = stderr_lines[-1] if stderr_lines else f"it exited with code {self._channel.recv_exit_status()}"
             raise UsageError(f"{self.host}: {remote.python} does not run: {reason}: see --remote-python")
-        if lines[0].lacks:
-            raise UsageError(f"{self.host}: {lines[0].lacks}")
-        return lines[0]
+        if messages[0].lacks:
+            raise UsageError(f"{self.host}: {messages[0].lacks}")
+        return messages[0]
 
     def _remove(self) -> None:
         """Remove what was uploaded for an agent that does not run."""
@@ -311,14 +316,14 @@ class RemoteAgent:
         reason = "the connection was closed"
         while not self.lost:
             try:
-                lines = self._receive_messages()
+                messages = self._receive_messages()
             except (OSError, EOFError, InvalidFrameError) as error:
                 reason = str(error) or reason
                 break
-            if lines is None:
+            if messages is None:
                 break
             self._last_message_at = time.monotonic()
-            for message in lines:
+            for message in messages:
                 self._dispatch(message)
         self._mark_lost(reason)
 

@@ -1,4 +1,7 @@
-"""The network between remote hosts. Partitions use the hosts' firewalls."""
+"""The network between remote hosts. Partitions use the hosts' firewalls.
+
+Both classes implement `Network` (processes/networks/network.py). `unit` is a fault id.
+"""
 
 import socket
 from collections.abc import Iterator, Mapping, Sequence
@@ -15,9 +18,9 @@ _RESPONSE_TYPE = dict[str, int | str] | None
 
 
 class HostNetwork:
-    """The network that the hosts are in, as it is. Faults between nodes act in the nodes, on messages.
+    """The hosts' existing network, without packet faults. The nodes apply link faults to their own messages instead.
 
-    With `inner`, servers use the addresses that their hosts have, and not those at which the bench reaches them.
+    With `inner`, servers use their hosts' own addresses. Behind NAT, those differ from the ones that the bench uses.
     """
 
     packet_faults: frozenset[Family] = frozenset()
@@ -28,6 +31,7 @@ class HostNetwork:
         self._addresses = {node: agent.listen_address if inner else agent.address for node, agent in agents.items()}
 
     def prefix(self, node: str) -> Sequence[str]:
+        """Return no command prefix, because there is no network namespace to enter."""
         return ()
 
     def address(self, node: str) -> str:
@@ -37,6 +41,7 @@ class HostNetwork:
         return new_socket(kind)
 
     def carries(self, src: str, dst: str) -> bool:
+        """Return whether this network applies its `packet_faults` between the two nodes."""
         return False
 
     def cut(self, src: str, dst: str, unit: int) -> None:
@@ -97,6 +102,7 @@ class Firewalls(HostNetwork):
             self._update_rules(dst)
 
     def take_counts(self) -> Mapping[int, int]:
+        # The packets that each fault has dropped since the last call. The hosts report running totals.
         counts: dict[int, int] = {}
         for server in sorted(self._servers_with_counters):
             for unit, packets in self._request(server, "counts").items():

@@ -1,4 +1,7 @@
-"""Decides by known_hosts files whether the key of a host is trusted: keys, certificate authorities and revoked keys."""
+"""Decides by known_hosts files whether the key of a host is trusted: keys, certificate authorities and revoked keys.
+
+Paramiko is given no host keys, so it calls `missing_host_key` for every host.
+"""
 
 import time
 from base64 import b64decode, b64encode
@@ -52,7 +55,7 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
     def transport(self, *arguments: Any, **options: Any) -> paramiko.Transport:
         """A transport that asks first for the types of keys that can be verified."""
         kinds = set(self._keys[""].values())
-        if "ssh-rsa" in kinds:
+        if "ssh-rsa" in kinds:  # The same RSA key also serves these signature algorithms.
             kinds |= {"rsa-sha2-512", "rsa-sha2-256"}
         certified = bool(self._keys[AUTHORITY])
 
@@ -60,7 +63,7 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
             @property
             def preferred_keys(self) -> tuple[str, ...]:
                 def rank(kind: str) -> tuple[bool, bool]:
-                    return not (certified and kind.endswith(CERTIFICATE)), kind not in kinds
+                    return not (certified and kind.endswith(CERTIFICATE)), kind not in kinds  # False sorts first.
 
                 return tuple(sorted(super().preferred_keys, key=rank))
 
@@ -106,7 +109,7 @@ def _entries(name: str, lines: Iterable[str]) -> Iterator[tuple[str, str, bytes]
 def _matches_host(hosts: str, name: str) -> bool:
     if not hosts.startswith("|1|"):
         return matches(name.lower(), hosts.lower().split(","))
-    salt, hashed = map(b64decode, hosts.split("|")[2:])
+    salt, hashed = map(b64decode, hosts.split("|")[2:])  # HashKnownHosts writes |1|salt|hash.
     return digest(salt, name.encode(), "sha1") == hashed
 
 

@@ -15,6 +15,7 @@ class ServerConnection:
         self._buffer = bytearray()
         self._ended = False
         self._event_fd = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
+        """Readable while there is data or the stream has ended, so that `select` works as for a socket."""
 
     def put(self, data: bytes) -> None:
         """Add incoming data, without blocking. Empty data marks the end of the stream."""
@@ -35,7 +36,7 @@ class ServerConnection:
             self._buffer.clear()
             if data or not self._ended:
                 os.eventfd_read(self._event_fd)
-            if data and self._ended:
+            if data and self._ended:  # The next call must still report the end.
                 os.eventfd_write(self._event_fd, 1)
             return data
 

@@ -44,7 +44,10 @@ class Connection(paramiko.SSHClient):
 
 
 def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int = 0) -> Connection:
-    """A connection to a host, through `jumps` or as `~/.ssh/config` says. Raises UsageError."""
+    """A connection to a host, through `jumps` or as `~/.ssh/config` says. Raises UsageError.
+
+    The last jump host is connected recursively, through the ones before it. `depth` is 0 for the final destination.
+    """
     route = route_to(host)
     client = Connection()
     known = _host_key_policy(remote, route) if remote.check else None
@@ -61,6 +64,7 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
         through = f" through {jumps[-1]}" if jumps else ""
         raise UsageError(f"{host}: cannot be reached{through}: {reason}") from None
 
+    # With --identity, the destination is not offered the other keys of ssh-agent. Jump hosts still are.
     login: Any = Login(route, remote.identity, only_identities=remote.identity is not None and depth == 0)
     try:
         client.connect(
@@ -86,6 +90,7 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
 
 
 def _open(route: Route, client: Connection) -> socket.socket | paramiko.Channel:
+    """Open the byte stream that SSH runs over: a jump host's channel, a TCP connection, or a ProxyCommand."""
     if client.jump is not None and (transport := client.jump.get_transport()):
         return transport.open_channel(
             "direct-tcpip", (route.name, route.port), ("127.0.0.1", 0), timeout=CONNECT_TIMEOUT_SECONDS

@@ -59,6 +59,7 @@ class Route:
 def route_to(host: Host) -> Route:
     """The host's entry in the configuration. A user or a port in `host` comes first. Raises UsageError."""
     settings = _from_ssh(host) if shutil.which("ssh") else _from_file(host)
+    # As in ssh, a keyword's first value wins, and "none" turns it off.
     first = {keyword: values[0] for keyword, values in settings.items() if values[0] != "none"}
     name = first.get("hostname", "%h").replace("%h", host.name).lower()
     port = first.get("port", str(SSH_PORT))
@@ -66,6 +67,7 @@ def route_to(host: Host) -> Route:
     if not port.isdecimal():
         raise UsageError(f"{CONFIG} cannot be used: the port of {host.name} is {port!r}, not a number")
 
+    # The values of %h, %p and so on (TOKENS in ssh_config(5)).
     tokens = {"h": name, "p": port, "r": user, "n": host.name, "k": first.get("hostkeyalias", host.name)}
     tokens |= _local_tokens(tokens)
     known_hosts_files = first.get("userknownhostsfile", "~/.ssh/known_hosts"), first.get("globalknownhostsfile", "")
@@ -77,6 +79,7 @@ def route_to(host: Host) -> Route:
         port=int(port),
         user=user,
         identities=[path for path in identities if os.path.isfile(path)],
+        # Paths may contain spaces, so split only where a new path seems to begin.
         known_hosts=_paths(re.split(r" (?=[/~%$])", " ".join(known_hosts_files).strip()), tokens),
         key_alias=first.get("hostkeyalias"),
         jumps=[_jump_host(entry.strip().removeprefix("ssh://")) for entry in jumps if entry],

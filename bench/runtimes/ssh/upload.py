@@ -43,6 +43,7 @@ def upload_for(test: Test, tested: System) -> Upload:
 
     # An absolute path or a bare name in --binary means a program on the host.
     local_binaries = tuple((name, path) for name, path in test.binaries if os.sep in path and not os.path.isabs(path))
+    # Split each path into import root and name: /app/src/store/server.py is store/server.py in /app/src.
     files = [UserFile(path.parents[name.count("/")], name) for name, path in user_sources if path.match(name)]
     return Upload(buffer.getvalue(), bundle_of([replace(test, binaries=local_binaries)], files))
 
@@ -51,6 +52,7 @@ def _user_packages(test: Test, system: System) -> list[str]:
     """Return the top-level packages, other than Splitbrain, that define the system or its adapter."""
     modules = [system.deploy.__module__]
     if system.database is not None:
+        # "adapters/mydb.py:system" is declared in the module "mydb".
         declaring_module = os.path.basename(test.system.rpartition(":")[0]).removesuffix(".py")
         modules += [declaring_module, type(system.database).__module__]
     return sorted({name.partition(".")[0] for name in modules} - {PACKAGE, ""})

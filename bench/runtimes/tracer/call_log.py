@@ -23,7 +23,9 @@ HASHED_BYTES: Final = 1 << 20
 """The number of leading bytes hashed per file. They include a library's build id."""
 
 _ENTRY: Final = Struct("=qIHHi")
+"""The time since the previous entry, the data hash, and the numbers of the machine, the system call and the thread."""
 _SERVER_PREFIX: Final = "+"
+"""Marks the paths in `.paths` that a server used, rather than the adapter."""
 _SIMULATED_PATHS: Final = ("/sys/", "/proc/", "/dev/", "/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf")
 _SYSCALL_TABLE: Final = """
     1=write 7=poll 20=writev 23=select 24=sched_yield 26=msync 34=pause 35=nanosleep 36=getitimer 37=alarm
@@ -121,6 +123,7 @@ class CallLog:
             head = msgspec.json.decode(line, type=Head)
         except (OSError, EOFError, zlib.error, msgspec.DecodeError):
             return None
+        # Drop an incomplete last entry.
         return cls(head, entries[: len(entries) - len(entries) % _ENTRY.size]) if head.format == FORMAT else None
 
     def calls(self) -> Iterator[Call]:

@@ -66,13 +66,13 @@ class PacketCapture:
     def connect(self, dialler: tuple[int, bytes, int], listener: tuple[int, bytes, int]) -> None:
         """Register a new connection. Each end is a (number, packed address, port) tuple."""
         # Wireshark uses initial sequence numbers to distinguish connections that reuse a port.
-        first = len(self._sides) * 0x9E3779B1 % _SEQUENCE_MODULUS
+        first = len(self._sides) * 0x9E3779B1 % _SEQUENCE_MODULUS  # The factor spreads them over the range.
         near, far = _Side(*dialler[1:], first), _Side(*listener[1:], first)
         self._sides |= {dialler[0]: (far, near), listener[0]: (near, far)}
 
     def segment(self, packet: Packet) -> None:
         sender, receiver = self._sides[packet.receiver]
-        for start in range(0, len(packet.data) or 1, _MAX_PAYLOAD_BYTES):
+        for start in range(0, len(packet.data) or 1, _MAX_PAYLOAD_BYTES):  # A packet without data is one segment.
             self._segment(sender, receiver, packet.flag, packet.data[start : start + _MAX_PAYLOAD_BYTES])
         if packet.flag == Flag.SYN_ACK:  # The simulator's handshake has only two packets.
             self._segment(receiver, sender, Flag.ACK, b"")
@@ -91,12 +91,14 @@ class PacketCapture:
 
     def _segment(self, sender: _Side, receiver: _Side, flag: int, data: bytes) -> None:
         bits = _TCP_FLAGS[flag]
+        # A keepalive probe repeats the last sequence number.
         number = (sender.next - (flag == Flag.PROBE)) % _SEQUENCE_MODULUS
         acknowledged = receiver.next % _SEQUENCE_MODULUS if bits & _ACK else 0
+        # The header has five 32-bit words, and advertises the largest window.
         head = _TCP_HEADER.pack(sender.port, receiver.port, number, acknowledged, 5 << 4, bits, 0xFFFF)
         pseudo_header = struct.pack("!4s4sHH", sender.address, receiver.address, socket.IPPROTO_TCP, 20 + len(data))
         checksum = _checksum(pseudo_header + head + data)
-        sender.next += len(data) + bool(bits & (_SYN | _FIN))
+        sender.next += len(data) + bool(bits & (_SYN | _FIN))  # SYN and FIN each take a sequence number.
         self._add_frame(
             sender.address, receiver.address, socket.IPPROTO_TCP, head + struct.pack("!H2x", checksum) + data
         )
@@ -122,4 +124,5 @@ class PacketCapture:
 
 def _checksum(data: bytes) -> int:
     """Return the Internet checksum (RFC 1071)."""
+    # 2**16 is 1 modulo 0xFFFF, so the remainder of the whole number equals that of the sum of its 16-bit words.
     return -int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF

@@ -31,6 +31,7 @@ class Contacts:
         self._loop = loop
         self._hosts = hosts
         self._last_datagrams: defaultdict[str, dict[Route, int]] = defaultdict(dict)
+        """All routes of each node, with the time of their last datagram or -1. The native loop tracks TCP traffic."""
 
     def record_attempt(self, node: str, route: Route) -> None:
         self._last_datagrams[node].setdefault(route, -1)

@@ -34,8 +34,9 @@ def renumber_threads(core: Path, process: StoppedProcess) -> None:
 
 def _notes(data: mmap.mmap) -> Iterator[tuple[int, int]]:
     """Yield the type and content offset of each ELF note (elf(5))."""
-    table, row_size, rows = struct.unpack_from("=32xQ14xHH", data)
+    table, row_size, rows = struct.unpack_from("=32xQ14xHH", data)  # e_phoff, e_phentsize, e_phnum
     for row in range(rows):
+        # p_type, p_offset, p_filesz
         segment, start, size = struct.unpack_from("=I4xQ16xQ", data, table + row * row_size)
         end = start + size
         while segment == _PT_NOTE and start < end:

@@ -1,4 +1,14 @@
-"""The disk of a traced machine: a real directory, and the tracer's record of the changes in it that are not synced."""
+"""The disk of a traced machine: a real directory, and the tracer's record of the changes in it that are not synced.
+
+Programs write to the directory at once, and the tracer records how to undo each change. For a power failure:
+
+    disk.mount()                 # when the server starts
+    disk.stall()                 # when the fault begins; nothing becomes durable from now on
+    disk.lose_unsynced("power")  # after the kill; edits the directory (power_cut.py)
+
+Maelstrom nodes also lose data in other faults, such as "kill" and "disk.torn", with the simpler disk model of services.
+`simulation.is_legacy` is set to replay runs that were recorded before write-back was simulated.
+"""
 
 from pathlib import Path
 from random import Random
@@ -33,13 +43,15 @@ class TracedDisk:
         self._number = number
         self._name = name
         self.naming = naming
+        """Which creations, renames and removals a sync makes durable. File systems differ in this."""
         self.leaves_zeros = not simulation.is_legacy
-        """See `Tolerance.zeros`."""
+        """Whether a lost append may leave zeros at the end of the file, as on ext4 (`Tolerance.zeros`)."""
         self._stalled_at: int | None = None
         """The machine time at which the disk stalled, if it has."""
         self._mount_count = 0
         self._turn = self._seed("turn")
-        """Selects the next loss pattern. It starts at a seeded number, and counts faults that found unsynced changes.
+        """The position in a cycle of loss patterns, such as "keep all renames, but lose all data". It starts at a
+        seeded number, so that runs begin with different patterns.
         """
         self._is_mounted = False
         self._failure_rates = (0.0, 0.0)
@@ -61,13 +73,18 @@ class TracedDisk:
         self._tracer.block_syncs(self._number)
 
     def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None:
-        """Fail a fraction `rate` of syncs (EIO) and writes (ENOSPC). The value "well" exempts that type of call."""
+        """Fail a fraction `rate` of syncs (EIO) and writes (ENOSPC). "well" means that this type of call works.
+
+        `set(syncs="fail", rate=0.5)` fails half of the syncs, and `set()` ends the fault. The signature is that of real
+        mode's disk; here, all values other than "well" act alike.
+        """
         self._failure_rates = (0.0 if syncs == "well" else rate, 0.0 if writes == "well" else rate)
         self._tracer.set_failure_rates(self._number, *self._failure_rates)
 
     @property
     def count(self) -> int:
         """How many calls have failed so far."""
+        # The tracer reports the count only in response to this request. Repeating the same rates changes nothing.
         return self._tracer.set_failure_rates(self._number, *self._failure_rates)
 
     def lose_unsynced(self, family: Family) -> list[Loss]:
@@ -75,16 +92,19 @@ class TracedDisk:
         if not self._is_mounted:
             return []
         self._is_mounted = False
+        # Some memory-mapped files cannot lose writes, so the run warns about them, unless the whole disk is wiped.
         if family != "disk.loss":
             self._simulation.mapped.update(self._mapped_files())
         now = self._simulation.loop.time_of(self._number)
         is_legacy = self._simulation.is_legacy
+        # Older changes are durable even without a sync. A stalled disk has written nothing back since it stalled.
         written_back_until = 0 if is_legacy else (self._stalled_at or now) - WRITE_BACK_NS
         changes = self._tracer.unsynced(self._number, since=written_back_until)
         removed = self._simulation.workspace / REMOVED_FOLDER
+        # A fault may request, for this one failure, the pattern that loses all unsynced data and keeps all names.
         turn = ONLY_NAMES_TURN if self._name in self._simulation.losing_all else self._turn
         self._simulation.losing_all.discard(self._name)
-        self._turn += bool(changes)
+        self._turn += bool(changes)  # A fault that had nothing to lose does not use up a pattern.
 
         def choose(unsynced: Unsynced) -> Survivors:
             if family == "power":
@@ -94,9 +114,11 @@ class TracedDisk:
             return unsynced.after_kill(family, self._random_fraction)
 
         losses = cut_power(self.directory, removed, changes, self.naming, choose, now)
+        # `what` has details such as "torn: 3 of 40 sectors". The other faults report only which files lost changes.
         return losses if family == "power" else [replace(loss, what="") for loss in losses]
 
     def _mapped_files(self) -> list[str]:
+        """Return the memory-mapped files whose writes the tracer cannot track."""
         inodes = self._tracer.mapped(self._number)
         paths = self.directory.rglob("*") if inodes else ()
         return [str(path.relative_to(self.directory)) for path in paths if path.lstat().st_ino in inodes]
@@ -105,4 +127,5 @@ class TracedDisk:
         return derive(self._simulation.seed, "disk", self._name, *map(str, (self._mount_count, *names)))
 
     def _random_fraction(self, *numbers: int) -> float:
+        """Return a fraction in [0, 1) that is fixed for this mount and `numbers`: the top 53 of a seed's 64 bits."""
         return (self._seed("loss", *numbers) >> 11) / (1 << 53)

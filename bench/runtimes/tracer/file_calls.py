@@ -1,4 +1,9 @@
-"""Records a traced machine's file changes and syncs for the failure report."""
+"""Records a traced machine's file changes and syncs for the failure report.
+
+A machine runs in *slices*, and one ends whenever a sync starts or finishes. So a sync is reported three times: `add`
+gets its path, `end_slice("sync_start")` replaces that entry by one with the start time, and `end_slice("sync_done")`
+adds the duration. A call `is_stopped` if a fault began just before it; such an entry is never replaced.
+"""
 
 from itertools import count
 

@@ -1,4 +1,8 @@
-"""A simulated machine that runs a Python function inside the bench, with sockets on the simulated TCP network."""
+"""A simulated machine that runs a Python function inside the bench, with sockets on the simulated TCP network.
+
+inline_workers.py runs clients on it. The *loop* is the tracer's native event loop, which numbers the two *ends* of each
+connection. A *slice* runs the function until it next waits.
+"""
 
 import errno
 import os
@@ -61,7 +65,7 @@ class InlineMachine:
     def close(self) -> None:
         """Unwind the program. A greenlet belongs to one thread, so only the main thread may call this."""
         self._is_killed = True
-        if self._greenlet:
+        if self._greenlet:  # true only if it has started and not ended
             self._greenlet.parent = getcurrent()
             self._greenlet.throw()
         for sock in [*self.sockets.values()]:
@@ -176,7 +180,7 @@ class InlineSocket:
         return data
 
     def _wait(self, deadline: int, next_attempt: int = NEVER) -> None:
-        if not self._timeout:
+        if not self._timeout:  # As for a real socket, a timeout of 0 means non-blocking.
             raise BlockingIOError
         if self._machine.now() >= deadline:
             raise TimeoutError("timed out")

@@ -1,6 +1,9 @@
 """Runs the workers of a declared store inside the bench, which saves each run the start of a traced Python.
 
 This is safe only for an adapter whose sole I/O is `site.dial` (`is_sans_io`). workers.py runs all others.
+
+A declared store is a system defined with `store()`. A worker runs its client code, and gets two types of request: a
+`Call` of an adapter function such as `ready`, or an operation. A `Site` describes a server and how to connect to it.
 """
 
 import pickle
@@ -52,6 +55,7 @@ class InlineWorker:
         self._adapter = adapter
         self._clock = clock
         self._alarm: Callable[[], None] | None = None
+        """Wakes the thread that waits in `poll`, if any."""
         self._requests: deque[bytes] = deque()
         self._messages: deque[object] = deque()
 
@@ -106,7 +110,7 @@ class InlineWorker:
         request = pickle.loads(data)
         if isinstance(request, Call):
             return Call(request.function, self._with_own_dial(request.sites))
-        invocation, site, renew = request
+        invocation, site, renew = request  # `renew` asks for a new connection first.
         return invocation, site and self._with_own_dial(site), renew
 
     def _with_own_dial(self, sites: Any) -> Any:

@@ -2,6 +2,10 @@
 
 It only does what a network can do to TCP: later bytes queue behind a delayed request, and a dropped request resets its
 connection.
+
+The relay calls `passes` for each data packet. A *wire* is one direction of a link, and an *end* is the number of one
+side of a connection. A message's *kind* is its request type, which a fault selects by the prefix `fault.type`. A *plain
+delay* delays a single message, on any link, by a fixed time.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -107,6 +111,7 @@ class Interceptor:
 
     def _apply_faults(self, wire: Wire, end: int, messages: Collection[InFlightMessage]) -> bool:
         call, is_response = self._ends[end]
+        # Data that queues behind a held message cannot be caught again.
         kinds = [] if wire.is_holding(end) else [message.kind for message in messages]
         now = self._simulation.now
         eligible = (
@@ -128,7 +133,7 @@ class Interceptor:
         wire.hold(end)
         if active.fault.is_plain_delay:
             self._next_delay_time = now + min(MAX_EXCLUSIVE_DELAY_NS, active.fault.delay)
-        if active.fault.delay:
+        if active.fault.delay:  # Without a delay, it is held until the fault ends.
             self._simulation.timers.call(active.fault.delay, self._release, active, end)
         return True
 

@@ -8,7 +8,10 @@ from pathlib import Path
 
 
 class LogTimes:
-    """Tracks a log file's size after each slice in which it grew."""
+    """Tracks a log file's size after each slice (a stretch of the server's execution) in which it grew.
+
+    With sizes [0, 40, 90] and times [0, 5, 8], a line that starts at byte 40 to 89 was written at time 8.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = str(path)

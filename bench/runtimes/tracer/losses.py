@@ -1,4 +1,8 @@
-"""Describes each file's loss in a fault, including its age and whether ext4 would have prevented it."""
+"""Describes each file's loss in a fault, including its age and whether ext4 would have prevented it.
+
+An `Overwrite` changes a file's data. A `Relink` points a directory entry from inode `before` to `after`, where 0 means
+none. Changes are numbered in order. `survivors` has the tree after the fault, and the lost data of each inode.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -36,6 +40,7 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
             file_relinks = relinks[after.get(path) or before[path]]
             name = path.rpartition("/")[2]
             lost_changes += [relink.number for relink in file_relinks if relink.name == name][-1:]
+            # ext4 commits directory changes in order. If the file's last one is old enough, it has them all.
             newest = relinks[before.get(path) or after[path]][-1:]
             ext4_keeps = any(ages[relink.number] > EXT4_COMMIT_NS for relink in newest)
 

@@ -53,6 +53,7 @@ class Machine:
         self._on_slice = on_slice
         self._address = address
         self._namers: dict[str, Namer] = {}
+        """For each kind of crash point, the object that turns the tracer's details into a named point."""
 
     def start(
         self, commands: Sequence[Sequence[str]], directory: str, log: Path, environment: Mapping[str, str] = {}
@@ -144,18 +145,23 @@ class Machine:
         self._run()
 
     def end_stall(self, unit: int) -> None:
+        """End the thread suspension with fault id `unit`."""
         if self.up and self._tracer.end_stall(self.number, unit):
             self.wake()
 
     def on_query(self, query: bytes, time: int, delay: int) -> bytes:
-        """Reply to a tracer query. This method and the next two implement `MachineHooks`."""
+        """Reply to a tracer query. This method and the next two implement `MachineHooks`.
+
+        A query is a kind, a zero byte and details. It was made at `time` on the machine's clock, or `delay`
+        nanoseconds after the loop's `now`. At a crash point, the reply b"1" stops the machine for a fault.
+        """
         prefix, _, details = query.partition(b"\0")
         kind = prefix.decode()
         if self.lines is not None and kind.startswith("lines."):
             return self.lines.on_query(kind, details, self._loop.now() + delay)
         if self.lines is not None and kind == FILE:
             self.lines.note_file_call(self._loop.now() + delay)
-        if kind not in self._namers:
+        if kind not in self._namers:  # a thread suspension query: where to set breakpoints, or whether to suspend
             stalls = self._simulation.suspension_handlers
             return (stalls.breakpoints if kind == "code" else stalls.visit)(self.name, details)
         stops = self._simulation.at_point(self.name, self._namers[kind].point_of(details, time))

@@ -30,6 +30,7 @@ class NameServer:
         """Return the response to a query as an IP packet. The kernel fills in its length and checksum."""
         reply = self._reply(node, packet[_HEADER_BYTES:])
         sender, receiver, own_port, port = struct.unpack_from("!4s4sHH", packet, 12)
+        # IPv4 with a 20-byte header and TTL 64. The UDP header that follows has 8 bytes.
         header = struct.pack("!B7xBB2x4s4s", 0x45, 64, socket.IPPROTO_UDP, receiver, sender)
         return header + struct.pack("!HHH2x", port, own_port, 8 + len(reply)) + reply
 
@@ -40,6 +41,7 @@ class NameServer:
         addresses = self._random.sample(known, len(known)) if question.endswith(_A_RECORD) else []
         if not known and question.endswith(_A_RECORD):
             self.unknown[node] = name
+        # The query's id, the flags, and the numbers of questions and answers.
         header = query[:2] + struct.pack("!HHH4x", _FOUND if known else _NO_SUCH_NAME, 1, len(addresses))
         # 0xC0 points to the name in the question.
         record = struct.pack("!BB4sIH", 0xC0, _NAME_OFFSET, _A_RECORD, _TTL_SECONDS, 4)

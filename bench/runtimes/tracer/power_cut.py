@@ -5,6 +5,9 @@
 3. Reapply the surviving changes.
 
 Only the affected bytes and directory entries are touched, so the cost does not depend on file sizes.
+
+An `Overwrite` changes a file's data, and a `Relink` a directory entry. A `Tree` models the entries, by inode. `naming`
+says which entries a sync makes durable.
 """
 
 import os

@@ -1,4 +1,9 @@
-"""The simulated network, which routes the connections and datagrams that the tracer hands over."""
+"""The simulated network, which routes the connections and datagrams that the tracer hands over.
+
+When a program connects, the tracer sends a *handover* with two sockets. The native loop then copies data between them
+in virtual time. These *ends* are numbered: `near` is the caller's, and `far` the listener's. A `Wire` is one direction
+between two nodes, and applies latency and faults. `unit` is a fault id.
+"""
 
 import hashlib
 import os
@@ -31,7 +36,10 @@ _LOOPBACK_OCTET: Final = 127
 
 
 class _Handover(NamedTuple):
-    """A message of the tracer. _native/handover.hpp describes its kinds and fields."""
+    """A message of the tracer (_native/handover.hpp), about traffic from `host:own_port` to `address:port`.
+
+    `size` counts the bytes that follow or, for a connection, the filler that blocks its socket until the handshake.
+    """
 
     kind: bytes
     host: bytes
@@ -128,10 +136,11 @@ class Relay:
         return handover.end
 
     def listen(self, src: str, dst: str, listener: Callable[[int], None] | None) -> None:
-        """See `Wire.listen`."""
+        """Call `listener` with the send time of each data packet that is delivered."""
         self._wire(src, dst).listen(listener)
 
     def listen_to_sends(self, src: str, dst: str, listener: Callable[[int], None]) -> None:
+        """Like `listen`, but as each packet is sent."""
         self._wire(src, dst).listen_to_sends(listener)
 
     def cut(self, src: str, dst: str, unit: int) -> None:
@@ -167,6 +176,7 @@ class Relay:
                     wire.set_power(True)
 
     def take_counts(self) -> Mapping[int, int]:
+        """Return how many packets each fault has affected since the last call."""
         return sum((wire.take_counts() for wire in self._wires.values()), Counter[int]())
 
     def close(self) -> None:
@@ -189,7 +199,7 @@ class Relay:
         handover = _Handover(*_HANDOVER.unpack(message))
         if handover.kind == _CONNECTION:
             self._connect(handover, descriptors, machine, sent)
-        elif handover.kind == _PORT_QUERY:
+        elif handover.kind == _PORT_QUERY:  # Does a connection still use `own_port`? Any byte means yes.
             if self._loop.is_in_use(int.from_bytes(handover.host), int.from_bytes(handover.own_port)):
                 os.write(descriptors[0], b"!")
             os.close(descriptors[0])

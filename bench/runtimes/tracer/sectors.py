@@ -58,6 +58,7 @@ def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Ite
         size = write.size
     start, end = write.start, write.start + len(write.data)
     while start < end:
+        # A piece also ends at the old end of the file, so that it either overwrites or appends.
         stop = min(end, start - start % SECTOR_BYTES + SECTOR_BYTES, size if start < size else end)
         first, last = start - write.start, stop - write.start
         data = write.data[first:last]
@@ -83,7 +84,7 @@ def choose_survivors(
             for size, pieces in files
             for piece in _enforce_rules(size, pieces, _random_selection(pieces, grain, random))
         ]
-        if 0 < len(survivors) < total + may_keep_all:
+        if 0 < len(survivors) < total + may_keep_all:  # `may_keep_all` turns < into <=.
             return survivors
     return []
 
@@ -98,6 +99,7 @@ def choose_trailing_zeros(
     write-back, which is much rarer.
     """
     start, lost = _lost_sizes(size, pieces, survivors)
+    # `start + -start % PAGE_BYTES` rounds up to the end of the block.
     reach = ANY_SIZE if random.random() < NEW_BLOCK_PROBABILITY else start + -start % PAGE_BYTES
     appends = takewhile(lambda piece: piece.write.data and piece.end <= reach, lost)
     ends = {piece.change: piece.end for piece in appends}
@@ -163,6 +165,7 @@ def _enforce_rules(size: int, pieces: Sequence[SectorChange], chosen: Sequence[b
             size = end
             eligible.append((piece, True))
         elif piece.resizes:
+            # A lost append affects all from the old size, and a lost truncation all from the sector where it cuts.
             reach = min(reach, size if end >= size else end - end % SECTOR_BYTES)
         elif write.start < reach:
             inside = write._replace(data=write.data[: reach - write.start])

@@ -40,9 +40,9 @@ def isolation_unavailable_reason(isolation: Isolation) -> str:
     try:
         with tempfile.TemporaryDirectory() as folder, closing(Tracer(Path(folder), isolation)) as tracer:
             tracer.start(0, _ECHO, ".", Path(folder, "log"), seed=0)
-            last = tracer.advance(0, 0, 0, _LINE)
+            last = tracer.advance(0, 0, 0, _LINE)  # Run node 0 at time 0, with the line as input.
             output = last.output
-            while last.next is not None:
+            while last.next is not None:  # the time at which it needs to run again
                 last = tracer.advance(0, last.next, 0)
                 output += last.output
     except (UsageError, BenchError) as error:

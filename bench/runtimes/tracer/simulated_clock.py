@@ -21,6 +21,7 @@ class SimulatedClock:
 
     def __init__(self, simulation: Simulation) -> None:
         self.origin = UPTIME_NS
+        """The monotonic time from which `now` counts, in nanoseconds."""
         self._simulation = simulation
         self._tasks: dict[int | None, _Task] = {}
         """The spawned tasks, keyed by thread id."""
@@ -56,6 +57,7 @@ class SimulatedClock:
         task.suspend()
 
     def spawn(self, function: Callable[[], None]) -> Callable[[], bool]:
+        """Run `function` in a new thread. Return a function that tells whether it is still running."""
         task = _Task(function)
         self._tasks[task.thread.ident] = task
         self._simulation.timers.call(0, task.resume, task.turn)
@@ -69,7 +71,7 @@ class SimulatedClock:
         simulation = self._simulation
         delay = None if seconds is None else round(seconds * SECOND)
         task = self._tasks.get(threading.get_ident())
-        if task is None:
+        if task is None:  # the main thread
             until = None if delay is None else self._now() + delay
             while not done() and simulation.step(until):
                 pass

@@ -1,4 +1,8 @@
-"""The virtual time of a run with traced programs, and the tracer that all its machines share."""
+"""The virtual time of a run with traced programs, and the tracer that all its machines share.
+
+At a *point*, such as a file call, the tracer asks the bench whether to start a fault. A *stall* here is the suspension
+of one thread. A *remark* is the tracer's warning about behavior that it could not simulate.
+"""
 
 import os
 import re
@@ -132,7 +136,7 @@ class Simulation:
         )
         self.loop = self.tracer.loop
         self.timers = VirtualTimers(self.tracer)
-        self.step = self.loop.step
+        self.step = self.loop.step  # advances the simulation
 
     @property
     def now(self) -> int:
@@ -208,7 +212,7 @@ class Simulation:
     def close(self) -> None:
         """End all programs."""
         self.tracer.close()
-        if not self._log.entries:
+        if not self._log.entries:  # A second call must not replace the log, whose files are gone.
             self._log = TracerFiles.take(self.workspace)
 
     def call_log(self, origin: int = 0) -> bytes:

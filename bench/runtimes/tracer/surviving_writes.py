@@ -1,6 +1,10 @@
 """Randomly chooses which of a disk's unsynced changes survive a fault, without performing I/O.
 
 tests/bench/runtimes/tracer/test_real_file_systems.py compares the results with ext4, XFS and Btrfs.
+
+An `Overwrite` changes a file's data. A `Relink` points a directory entry (a *name*) from inode `before` to `after`,
+where 0 means none. `turn` counts power failures, and selects a pattern: `turn % 3` keeps none, all or some of the
+directory changes, and a multiple of 4 loses all data.
 """
 
 from collections import defaultdict
@@ -71,7 +75,7 @@ class Unsynced:
         Successive values of `turn` select different loss patterns, so that a few power failures cover them all.
         `is_legacy` reproduces the choices of earlier releases.
         """
-        reorders = self.naming == SyncScope.FILE
+        reorders = self.naming == SyncScope.FILE  # like Btrfs, where changes may persist out of order
         tree, has_lost_names = self._surviving_tree(random, turn, reorders=reorders and not is_legacy)
 
         files = self._pieces(holes=reorders and random.random() < HOLE_PROBABILITY)
@@ -90,6 +94,7 @@ class Unsynced:
                 writes += truncated_block_writes(size, pieces, file_survivors, random)
                 zeros = choose_trailing_zeros(size, pieces, file_survivors, random)
             if zeros:
+                # An empty write there pads the file with zeros.
                 writes.append(Write(file, zeros.stop, b"", zeros.stop))
             if file_survivors != pieces:
                 lost[file] = _lost_data(pieces, file_survivors, len(zeros))
@@ -129,7 +134,7 @@ class Unsynced:
         log = _log_of(disk)
         log.name(*self.durable.entries())
         log.synced_all()
-        disk.finish(disk.mark())
+        disk.finish(disk.mark())  # `mark` starts a sync, and `finish` completes it.
 
         forgotten = self._removed_files() if self.naming == SyncScope.FILE else ()
         for number, group in groupby(self.changes, lambda change: change.number):
@@ -161,5 +166,5 @@ def _lost_data(pieces: Sequence[SectorChange], survivors: Sequence[SectorChange]
     if survivors:
         description = f"torn: {lost_sectors:,} of {description}"
     if zeros:
-        description += f"; {pluralize(zeros, 'zero')} at its end"
+        description += f"; {pluralize(zeros, 'zero')} at its end"  # adapters/traced_server.py looks for "zero".
     return LostData(description if lost_sectors else "its size", sorted({piece.change for piece in lost}))

@@ -58,7 +58,7 @@ class _Command(IntEnum):
     ADVANCE = 1
     KILL = 2
     LISTENING = 3
-    STALL = 4
+    STALL = 4  # blocks a disk's syncs
     NAME_HOSTS = 6
     TERMINATE = 7
     MOUNT = 8
@@ -71,7 +71,7 @@ class _Command(IntEnum):
     CLEAR_MEMORY = 16
     RELEASE = 17
     ASK_AT = 18
-    END_STALL = 19
+    END_STALL = 19  # ends a thread suspension; unrelated to STALL
     ROUTE_LOCALHOST = 20
     DIAL = 21
     OTHER_SOCKETS = 22
@@ -121,6 +121,8 @@ class Tracer:
 
     Programs see `workspace` at a fixed path. They exit with the tracer, and the tracer exits with this process. Raises
     UsageError if there is no tracer for this platform. Requests raise BenchError if the tracer fails.
+
+    The keyword arguments come from `CompatFlags`, and select the behavior with which a stored run was recorded.
     """
 
     def __init__(
@@ -233,6 +235,7 @@ class Tracer:
         for line in self._request(_Command.RELEASE, node).output.splitlines():
             process_id, thread_id, virtual_id = map(int, line.split())
             threads.setdefault(process_id, {})[thread_id] = virtual_id
+        # The tracer reports ids in its PID namespace, but a debugger needs this machine's.
         namespace = os.readlink(f"/proc/{self._process.pid}/ns/pid_for_children")
         host_pids = {}
         for process in Path("/proc").glob("[0-9]*"):
@@ -286,7 +289,7 @@ class Tracer:
 
     def set_failure_rates(self, node: int, syncs: float, writes: float) -> int:
         """Fail these fractions of the node's syncs and writes. Return how many calls have failed so far."""
-        shares = _null_terminated(str(round(share * 1e6)) for share in (syncs, writes))
+        shares = _null_terminated(str(round(share * 1e6)) for share in (syncs, writes))  # in parts per million
         return int(self._request(_Command.FAIL, node, data=shares).output)
 
     def deliver(self, host: bytes, packet: bytes) -> bool:
@@ -323,6 +326,7 @@ class Tracer:
         return Slice.of(self.loop.query(command, node, time, wall, seed, data))
 
     def _fail(self) -> NoReturn:
+        """Raise the tracer's last error line. The native loop calls this when the process has ended."""
         error_lines = self._errors.read().decode(errors="replace").strip().splitlines()
         if error_lines and self._process.wait() == _NAMESPACES_REQUIRED_EXIT_CODE:
             self._failure = namespaces_required(f"{error_lines[-1]}, which")

@@ -1,4 +1,14 @@
-"""Replaces file functions, to record changes in the node's directory and reject changes elsewhere."""
+"""Replaces file functions, to record changes in the node's directory and reject changes elsewhere.
+
+Calls act on real files. `machine.files`, which clients lack, also logs each change, so that a kill can lose the
+unsynced ones. It identifies a file by an inode-like *file number*. install.py installs the tables at the end.
+
+- `require_writable` returns the absolute path of a *tracked* file, one in the node's directory. It returns "" for a
+  temporary file or /dev/null, and raises for other paths.
+- Descriptors above `DESCRIPTOR_BASE` are simulated, such as those of sockets.
+- `machine.raw_descriptors` are closed at a kill. A descriptor leaves that set once a file object owns it.
+- `machine.assertions` is the file to which the Antithesis SDK writes.
+"""
 
 import builtins
 import fcntl
@@ -50,7 +60,7 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
     machine.raw_descriptors.discard(opened.fileno())
     files = machine.files
     if files is not None and (path or files.number_of(opened.fileno()) is not None):
-        file = files.synchronous(opened.fileno())
+        file = files.synchronous(opened.fileno())  # its file number, if it was opened with O_SYNC or O_DSYNC
         if file is not None:
             opened = buffered(partial(synchronous, machine, file, opened), mode, *args, **kwargs)
         files.opened(path, opened.fileno(), opened)
@@ -129,7 +139,7 @@ def _wrap_write(real: Callable[..., Any]) -> Callable[..., Any]:
         result = real(fd, data, *args)
         files = machine.files
         if files is not None:
-            has_sync_flag = len(args) > 1 and args[1] & SYNC_WRITE_FLAGS
+            has_sync_flag = len(args) > 1 and args[1] & SYNC_WRITE_FLAGS  # pwritev(fd, buffers, offset, flags)
             file = files.number_of(fd) if has_sync_flag else files.synchronous(fd)
             if file is not None:
                 machine.sync(file)

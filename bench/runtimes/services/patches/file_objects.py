@@ -24,7 +24,7 @@ class SynchronousFile(io.FileIO):
 def synchronous(machine: Machine, file: int, opened: Any, mode: str, closefd: bool) -> SynchronousFile:
     """Move the descriptor of `opened` to a new SynchronousFile. `file` is its file number in the node's `Files`."""
     descriptor = opened.fileno()
-    spare = dup(descriptor)
+    spare = dup(descriptor)  # Closing `opened` may close the descriptor, so restore it from a copy.
     opened.close()
     dup2(spare, descriptor, inheritable=False)
     close(spare)

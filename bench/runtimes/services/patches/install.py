@@ -69,11 +69,12 @@ class Patches:
             for (kind, name), replacement in getattr(table, "METHODS", {}).items():
                 self._add_method(kind, name, replacement)
         self._add_method(SourceFileLoader, "exec_module", self._execute)
+        # Code such as `shutil` tests `os.stat in os.supports_fd`, which must hold for the wrapper too.
         for functions in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
             functions.update([self._wrappers_by_id[id(real)] for real in functions if id(real) in self._wrappers_by_id])
 
     def install(self) -> None:
-        """Patch all shared modules and classes."""
+        """Patch the modules that all nodes share: the standard library and installed packages."""
         self._search(sys.modules.keys() - self._searched)
         self._replace()
         socket.socket.__new__ = _new_socket  # type: ignore[method-assign,assignment]
@@ -94,7 +95,7 @@ class Patches:
 
     def _add_functions(self, module: ModuleType, functions: dict[str, Replacement]) -> None:
         for path, simulated in functions.items():
-            name, _, method = path.partition(".")
+            name, _, method = path.partition(".")  # "run", or "Loop.__init__"
             real = vars(module).get(name)
             if real is not None and method:
                 self._add_method(real, method, simulated)
@@ -105,6 +106,7 @@ class Patches:
     def _add_method(self, kind: type, name: str, simulated: Replacement) -> None:
         real = next(vars(base)[name] for base in kind.__mro__ if name in vars(base))
         make = _wrap_class_method if isinstance(real, ClassMethodDescriptorType) else _wrap
+        # For an inherited method, the real value is None, which makes `remove` delete the wrapper.
         self._attributes.append((kind, name, vars(kind).get(name), make(real, simulated)))
 
     def _search(self, names: set[str]) -> None:

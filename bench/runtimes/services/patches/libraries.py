@@ -1,4 +1,9 @@
-"""Replacements for imports, and for installed libraries whose native code would use the real network."""
+"""Replacements for imports, and for installed libraries whose native code would use the real network.
+
+Each node has its own copy of the program's modules and of the Antithesis SDK, which keeps per-process state. All nodes
+share the other libraries. To *number* a module is to give its objects sequential hashes instead of address-based ones,
+so that the order of sets is deterministic (machine/hashes.py).
+"""
 
 import asyncio
 import builtins
@@ -36,7 +41,7 @@ LIBRARIES: Final[dict[str, dict[str, Any]]] = {
 def _import(
     machine: Machine, name: str, globals: Any = None, locals: Any = None, fromlist: Any = (), level: int = 0
 ) -> Any:
-    if not level:
+    if not level:  # an absolute import
         machine.imports.add(name)
     if (
         machine.is_importing_library
@@ -72,7 +77,7 @@ def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
         REAL_EXEC_MODULE(loader, module)
         number_objects(module)
         return
-    if module.__name__ == "sqlite3.dbapi2":
+    if module.__name__ == "sqlite3.dbapi2":  # SQLite was not loaded when the run began, so it is still unpatched.
         import_module("_sqlite3")
         SQLITE.install()
 

@@ -50,7 +50,7 @@ def _raise(machine: Machine, number: int = signal.SIGINT) -> None:
     """Run the handler at once, in the thread that sends the signal."""
     handler = _handler(machine, number)
     signals = machine.signals
-    signals.interrupted |= number == signal.SIGINT
+    signals.interrupted |= number == signal.SIGINT  # so that its KeyboardInterrupt is not taken for Ctrl-C
     if callable(handler):
         if signals.wakeup >= 0:
             os.write(signals.wakeup, bytes([number]))
@@ -58,13 +58,13 @@ def _raise(machine: Machine, number: int = signal.SIGINT) -> None:
     elif handler == signal.SIG_DFL and SIGNAL_NAMES.get(number) not in NON_FATAL_SIGNALS:
         sentence = f"{line_of(sys._getframe())} ended the program with {SIGNAL_NAMES.get(number, number)}"
         machine.fail(CrashError(sentence, Origin(CRASH, error=exit_name(-number))))
-        raise PowerCut
+        raise PowerCut  # unwinds the program, as after a kill
 
 
 def _kill(machine: Machine, process: int, number: int) -> None:
     if process != os.getpid():
         raise unsupported_error("os.kill of another process", SINGLE_PROCESS_HINT)
-    if number:
+    if number:  # Signal 0 only tests whether the process exists.
         _raise(machine, number)
 
 

@@ -199,6 +199,7 @@ class SimulatedVfs:
             _copy_struct(patched, address)
             patched.close = _CloseCallback(self._on_close)
             patched.sync = _IntCallback(self._on_sync)
+            # Store it under both addresses, because `_real_methods` finds the patched one in the file.
             self._method_tables[address] = self._method_tables[ctypes.addressof(patched)] = patched, original
         patched, _ = self._method_tables[address]
         table_pointer[0] = ctypes.addressof(patched)
@@ -236,7 +237,7 @@ class SimulatedVfs:
         if machine is None or machine.files is None or not machine.files.owns(path) or not os.path.exists(path):
             return int(self._default_vfs.delete(vfs, name, syncs_directory))
         number, directory = machine.files.track_native(path)
-        result = int(self._default_vfs.delete(vfs, name, 0))
+        result = int(self._default_vfs.delete(vfs, name, 0))  # 0: the directory's sync is simulated below
         if result == OK:
             machine.files.removed(path)
             if syncs_directory or (machine, number) in self._synced_journals:

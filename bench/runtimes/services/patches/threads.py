@@ -1,6 +1,10 @@
 """Replacements that make threads, locks and queues wait in simulated time.
 
 Events, conditions, semaphores, futures and thread pools are built on these, and are Python's own code.
+
+A node runs one thread at a time, so a real blocking call would stop the whole simulation. Instead,
+`scheduler.wait(seconds, condition)` runs the other threads until the call would succeed. `scheduler.poll()` counts a
+microsecond of busy waiting, so that a spin loop lets time pass. Within `outside()`, the real functions apply.
 """
 
 import _thread
@@ -43,7 +47,7 @@ def _join(machine: Machine, thread: threading.Thread, timeout: float | None = No
 
 def _wrap_acquire(real: Callable[..., bool], is_free: Callable[[Any], bool]) -> Callable[..., bool]:
     def acquire(machine: Machine, lock: Any, blocking: bool = True, timeout: float | None = None) -> bool:
-        if machine.scheduler.started:
+        if machine.scheduler.started:  # There are threads besides the main one.
             machine.scheduler.poll()  # the thread may be spinning on a queue or an event
         if real(lock, False):
             return True
@@ -76,7 +80,7 @@ def _get(machine: Machine, items: queue.SimpleQueue[Any], block: bool = True, ti
 
 def _new_pool(machine: Machine, pool: Any, *args: Any, **kwargs: Any) -> None:
     REAL_POOL_INIT(pool, *args, **kwargs)
-    machine.pools[pool] = pool
+    machine.pools[pool] = pool  # The node has created it, so `_submit` needs no substitute.
 
 
 def _submit(machine: Machine, pool: Any, /, *args: Any, **kwargs: Any) -> Any:

@@ -1,4 +1,8 @@
-"""Replacements for time and randomness, which a node takes from the simulation."""
+"""Replacements for time and randomness, which a node takes from the simulation.
+
+`machine.clock` is the monotonic clock and `machine.date` the wall clock, in nanoseconds. Both stand still while code
+runs. install.py installs the tables at the end.
+"""
 
 import datetime
 import os
@@ -48,7 +52,7 @@ STRUCT_TIME_FUNCTIONS: Final = time.strftime, time.asctime
 
 def _clock_ns(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
     """Read a clock in nanoseconds. Successive wall-clock readings differ, because programs order writes by them."""
-    machine.scheduler.poll()
+    machine.scheduler.poll()  # A loop that only reads the clock must eventually let time pass.
     if clock not in (time.CLOCK_REALTIME, CLOCK_REALTIME_COARSE, PERF_COUNTER):
         return machine.clock
     value = machine.last_clock_value = max(machine.last_clock_value + 1000, machine.clock)
@@ -69,7 +73,7 @@ def _sleep(machine: Machine, seconds: float) -> None:
     if seconds:
         machine.scheduler.wait(seconds)
     else:
-        machine.scheduler.turn()
+        machine.scheduler.turn()  # `sleep(0)` yields to the other threads.
 
 
 CLOCKS: Final = ("clock_gettime", "monotonic", "process_time", "thread_time")
@@ -96,6 +100,7 @@ TIME: Final[dict[str, Replacement]] = {
 def _wrap_random(name: str) -> Replacement:
     def replacement(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         if name in ("seed", "setstate"):
+            # Detach it from `machine.random`, so that seeding does not affect `os.urandom`. The call replaces the 0.
             machine.generator = random.Random(0)
         return getattr(machine.generator, name)(*args, **kwargs)
 
@@ -116,7 +121,7 @@ def _uuid1(machine: Machine, node: int | None = None, clock_seq: int | None = No
 
 def _mac_address(machine: Machine) -> int:
     """Return the node's MAC address, which is derived from its IP address."""
-    return int.from_bytes(socket.inet_aton(machine.address)) | 0x02_00 << 32
+    return int.from_bytes(socket.inet_aton(machine.address)) | 0x02_00 << 32  # 02:00, then the four bytes
 
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Replacement]]] = {

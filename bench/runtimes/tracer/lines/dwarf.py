@@ -45,7 +45,7 @@ def statements(path: str, includes_file: Callable[[str], bool], check_time: Call
         for address, file, line, is_statement in rows:
             if is_statement and line and file in files:
                 yield Statement(address, files[file], line)
-        if language not in _GO | _C:
+        if language not in _GO | _C:  # mainly C++ and Rust
             instructions = {address for address, *_ in rows}
             yield from (call for call in _inlined_calls(unit, files, check_time) if call.address in instructions)
 
@@ -73,7 +73,7 @@ def _rows(header: Any, code: bytes) -> Iterator[tuple[int, int, int, bool]]:
     sequence = []
     stream = iter(code)
     for opcode in stream:
-        if opcode >= opcode_base:
+        if opcode >= opcode_base:  # A special opcode advances both the address and the line.
             address += (opcode - opcode_base) // line_range
             line += line_base + (opcode - opcode_base) % line_range
             sequence.append((address, file, line, is_statement))
@@ -102,7 +102,7 @@ def _rows(header: Any, code: bytes) -> Iterator[tuple[int, int, int, bool]]:
                 address, file, line, is_statement = initial
                 sequence = []
         else:
-            for _ in range(header["standard_opcode_lengths"][opcode - 1]):
+            for _ in range(header["standard_opcode_lengths"][opcode - 1]):  # Skip the operands of other opcodes.
                 _leb128(stream)
 
 

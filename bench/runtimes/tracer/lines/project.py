@@ -57,9 +57,11 @@ class Project:
         if program not in self._directories:
             self._directories[program] = {folder: _go_module(folder) for folder in self._search_path(Path(program))}
         is_import_path = path.suffix == ".go" and not path.is_absolute()
+        # For /build/src/kv.c, look for build/src/kv.c, then src/kv.c, then kv.c in each directory.
         for prefix in reversed(path.parents):
             matches = []
             for directory, module in self._directories[program].items():
+                # A Go path must start with this directory's module, or with what Go records for files without one.
                 if is_import_path and str(prefix) not in (module, ".", "command-line-arguments"):
                     continue
                 if os.path.isfile(candidate := directory / path.relative_to(prefix)):

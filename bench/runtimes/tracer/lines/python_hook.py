@@ -12,10 +12,12 @@ import sys
 BUFFER_BYTES = 1 << 18
 SIZE_BYTES = 8
 BUFFER_DESCRIPTOR = 0x5B5B5B5B
+"""An invalid descriptor. A `readv` on it tells the tracer the buffer's address."""
 MONITORING_TOOL = 4
 
 buffer = memoryview(bytearray(BUFFER_BYTES))
 used = buffer[:SIZE_BYTES].cast("Q")
+"""The buffer starts with the number of bytes in use, followed by `file:line` entries."""
 buffered = set()
 
 
@@ -40,7 +42,7 @@ def is_library(file):
 
 
 def record(file, line):
-    if not used[0]:
+    if not used[0]:  # The tracer has drained the buffer.
         buffered.clear()
     entry = f"{file}:{line}\n".encode(errors="surrogateescape")
     start = SIZE_BYTES + used[0]
@@ -72,5 +74,5 @@ def start_traced_thread(function, arguments, keywords=None, start=_thread.start_
     return start(run, ())
 
 
-if __name__ == "splitbrain_hook":
+if __name__ == "splitbrain_hook":  # recorder.py runs this source under that name.
     install()

@@ -1,4 +1,13 @@
-"""Tells the tracer where and when to record lines (_native/lines/), and converts its records to steps."""
+"""Tells the tracer where and when to record lines (_native/lines/), and converts its records to steps.
+
+Breakpoints are slow, so a failure's replay records only within time *windows*: around key events, around their context,
+and after restarts. A server runs in *slices*, and the tracer sends these queries:
+
+    lines.table  a program was loaded   returns a table number and the file offsets for breakpoints
+    lines.hook   Python is starting     returns the source of python_hook.py
+    lines.begin  a slice begins         returns the type of window, or nothing outside all windows
+    lines.end    a slice has ended      carries its records
+"""
 
 import os
 import struct
@@ -23,6 +32,7 @@ MAX_KEY_HITS: Final = 200_000
 RESTART_WINDOW_NS: Final = 200 * MILLISECOND
 
 _RECORD: Final = struct.Struct("<iiqQ")
+"""Kind, subject, value and task. LINE has a table number and an offset; READ has a connection end and a byte count."""
 
 
 class _RecordKind(IntEnum):
@@ -72,6 +82,7 @@ class Recorder:
         self._located: dict[str, str] = {}
         self._bytes_read: Counter[int] = Counter()
         self._file_times: deque[int] = deque()
+        """The times of the file calls whose FILE records have not been parsed yet."""
         self._file_numbers = count(1)
         self._slice_start = 0
         self._restarted: int | None = None

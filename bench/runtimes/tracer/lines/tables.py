@@ -1,4 +1,7 @@
-"""Maps the file offsets of a program to the project's source lines."""
+"""Maps the file offsets of a program to the project's source lines.
+
+recorder.py sets a breakpoint at each offset. For Go, `scheduler` adds the offsets where goroutines switch or exit.
+"""
 
 import os
 import re
@@ -77,6 +80,7 @@ class LineTables:
         for start, file, number, is_inlined_call in dwarf.statements(path, is_project_file, self._check_time):
             address = _after_padding(elf, start) if is_inlined_call else start
             source = self.project.source(file, path)
+            # Skip addresses outside the file, and those that already hold a breakpoint instruction.
             if source is not None and elf.read(address, 1) not in (b"", _INT3):
                 lines[elf.offset_of(address)].append(Line(source, number))
         if not lines:

@@ -15,11 +15,14 @@ from . import names, source
 from .code import PAUSE, Code, CodePoint
 
 _HEADER = struct.Struct("<7q")
+"""The file's number, whether it is an interpreter, and the five values of `_go_runtime`."""
 _BREAKPOINT = struct.Struct("<Ic?xx")
+"""The file offset, the original byte, and whether it is a spin loop's `pause` instruction."""
 _QUERY = struct.Struct("<qii")
 _DECISION = struct.Struct("<4q")
 _WITHOUT_GO: Final = (0,) * 5
 _SYSCALL_POINT: Final = -1
+"""Replaces the file number in a query about a system call."""
 _SYSCALL_NAMES: Final = {
     0: "read", 1: "write", 2: "open", 3: "close", 18: "pwrite", 19: "readv", 20: "writev", 44: "sendto", 45: "recvfrom",
     46: "sendmsg", 47: "recvmsg", 73: "flock", 74: "fsync", 75: "fdatasync", 77: "ftruncate", 82: "rename",
@@ -84,6 +87,10 @@ def _analyze(path: Path, version: object) -> tuple[Code, tuple[int, ...], bytes]
 
 
 def _go_runtime(code: Code) -> tuple[int, ...]:
+    """Return what the tracer needs to make a goroutine sleep, through Go's protocol for debugger calls.
+
+    These are three function offsets, whether arguments are passed in registers, and the offset of a thread's `locks`.
+    """
     symbols = ("runtime.debugCallV1", "runtime.debugCallV2", "time.Sleep", "syscall.Syscall")
     old_call, call, sleep, system_call = map(code.offset_of, symbols)
     if not ((old_call or call) and (sleep or system_call)):

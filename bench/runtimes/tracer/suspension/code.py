@@ -5,6 +5,9 @@ Points are placed:
 - before and after an atomic instruction, or a call to a lock, channel or file operation;
 - before a call to a function that contains one of these, because programs wrap their locks;
 - before any other call, in a small program. Such a point is *plain*, and is tried less often.
+
+The tracer may suspend a thread at a point, to expose a race. A *step* is a call, an atomic instruction or a `pause`.
+names.py classifies symbols: `STANDARD` is the C++ or Rust standard library, and `PRIMITIVE` its locks and atomics.
 """
 
 from collections import Counter
@@ -151,6 +154,7 @@ class Code:
         return wrappers
 
     def _points(self, function: Function, steps: Sequence[_Step]) -> list[CodePoint]:
+        """Filter the candidates. A primitive's callers get its points, and Go cannot suspend in its unsafe ranges."""
         points = list(self._candidates(function, steps))
         if names.STANDARD.match(function.name) and names.PRIMITIVE.search(function.name[: names.NAME_PREFIX_LENGTH]):
             return [point for point in points if point.step == PAUSE]
@@ -169,5 +173,5 @@ class Code:
             if not names.GO_INTERNAL.match(name):
                 yield CodePoint(address, function, name, seen[name], is_after=False, is_plain=is_plain)
             synchronizes = is_lock or (not is_plain and names.STANDARD.match(name))
-            if synchronizes and 0 < end < function.end:
+            if synchronizes and 0 < end < function.end:  # Nothing follows a tail call, or the last instruction.
                 yield CodePoint(end, function, name, seen[name], is_after=True, is_plain=False)

@@ -35,6 +35,7 @@ class Elf:
         elf = ELFFile(cast("IO[bytes]", self._bytes))
         self._sections = list(elf.iter_sections())
         self.sections = {section.name: section for section in self._sections}
+        # Executable segments come first.
         loaded = sorted(elf.iter_segments("PT_LOAD"), key=lambda each: not each["p_flags"] & P_FLAGS.PF_X)
         self._segments: list[tuple[int, int, int]] = [(s["p_vaddr"], s["p_filesz"], s["p_offset"]) for s in loaded]
 
@@ -54,7 +55,7 @@ class Elf:
         symbol_tables = [section for section in self._sections if section["sh_type"] in ("SHT_DYNSYM", "SHT_SYMTAB")]
         for table in symbol_tables:
             for name, kind, start, size in _SYMBOL.iter_unpack(table.data()):
-                if kind & 15 == _STT_FUNC and start and size:
+                if kind & 15 == _STT_FUNC and start and size:  # The low four bits of `st_info` are the type.
                     end = by_start[start].end if start in by_start else start + size
                     by_start[start] = Function(start, end, self._name(table, name))
         return sorted(by_start.values())
@@ -69,7 +70,7 @@ class Elf:
             for slot, kind, symbol, addend in _RELOCATION.iter_unpack(section.data()):
                 if symbol:
                     name, _, address, size = _SYMBOL.unpack_from(symbols, symbol * _SYMBOL.size)
-                    targets[slot] = address if size else self._name(table, name)
+                    targets[slot] = address if size else self._name(table, name)  # An undefined symbol has no size.
                 elif kind == _R_X86_64_RELATIVE:
                     targets[slot] = addend
         return targets
@@ -84,7 +85,8 @@ class Elf:
         offset = 0
         while offset + _FRAME.size <= len(data):
             length, parent, distance, size = _FRAME.unpack_from(data, offset)
-            start = table["sh_addr"] + offset + 8 + distance
+            start = table["sh_addr"] + offset + 8 + distance  # relative to its own field, at byte 8
+            # An entry without a length ends the table, and one without a parent is a CIE, not a function.
             if length and parent and text["sh_addr"] <= start <= text["sh_addr"] + text["sh_size"] - size:
                 yield start, size
             offset += 4 + length

@@ -11,6 +11,7 @@ _VERSIONS: Final = {0xFFFFFFFA: 16, 0xFFFFFFF0: 18, 0xFFFFFFF1: 20}
 _FILES, _LINES, _PCDATA_COUNT, _UNIT = 16, 20, 24, 28
 """Field offsets in a function record, relative to its name field."""
 _MODULE_TEXT_OFFSET: Final = 176
+"""The offset of `text` in Go's `moduledata`."""
 _SAFE_POINT: Final = -1
 
 
@@ -25,10 +26,13 @@ class GoTable:
         section = elf.sections.get(".gopclntab") or elf.sections[".data.rel.ro.gopclntab"]
         self._data: bytes = section.data()
         self._version = _VERSIONS[self._uint32(0)]
+        # The header has the numbers of functions and files, the address of the code (since 1.18), and five offsets: of
+        # function names, each compilation unit's files, file names, per-address values and the function index.
         count, _, *parts = struct.unpack_from("<8Q", self._data, 8)
         origin = 0 if self._version == 16 else parts.pop(0) or _start_of_text(elf, section["sh_addr"])
         names, self._units, self._files, self._values, index = parts[:5]
         word = "Q" if self._version == 16 else "I"
+        # The index alternates function starts and record offsets, and ends with the last function's end.
         entries = struct.unpack_from(f"<{2 * count + 1}{word}", self._data, index)
         self._records: dict[Function, int] = {}
         for start, offset, end in zip(entries[::2], entries[1::2], entries[2::2], strict=False):
@@ -53,6 +57,7 @@ class GoTable:
         """Return the address ranges in which the runtime refuses a debugger call. It checks the preceding byte."""
         if not self._uint32(self._records[function] + _PCDATA_COUNT):
             return []
+        # The first `pcdata` table marks unsafe points. Go 1.20 added a four-byte field before it.
         first_table = 40 if self._version == 20 else 36
         return [
             range(start, end + 1) for start, end, kind in self._ranges(function, first_table) if kind != _SAFE_POINT

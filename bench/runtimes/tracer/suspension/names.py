@@ -38,6 +38,7 @@ SYNCHRONIZES: Final = re.compile(
     r"|_ZNSt(3__1)?\d+(\w*mutex|condition_variable|_Sp_locker)"
     r"|runtime\.(chansend|chanrecv|select|closechan|newproc)|sync\.\(\*(?!Pool)|sync/atomic\."
 )
+"""Lock, condition variable, atomic and channel operations. Its lines cover C, mangled C++ and Go."""
 
 INPUT_OUTPUT: Final = re.compile(
     r"(p?read|p?write|recv|send|f?open|f?close|rename|unlink|f\w*sync|fflush|ftruncate)(v|at|from|to|msg)?(64)?$"

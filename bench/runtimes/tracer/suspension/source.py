@@ -45,6 +45,7 @@ def describe_point(code: Code, point: CodePoint) -> str:
 @cache
 def _source(code: Code, point: CodePoint) -> tuple[str, str, str]:
     """Return the point's function, its `file:line`, and the standard library function inlined there, if any."""
+    # A point after a step is at the next instruction, which may belong to another line. So go back one byte.
     address = point.address - point.is_after
     symbol = symbol_of(code, point)
     if code.go:
@@ -53,6 +54,7 @@ def _source(code: Code, point: CodePoint) -> tuple[str, str, str]:
     has_lines = not code.elf.sections.keys().isdisjoint((".debug_line", ".gnu_debuglink"))
     frames = _binutils("addr2line", "-fie", str(code.path), hex(address)) if has_lines else []
     inlined = ""
+    # addr2line prints a function and a location for each inlined frame, innermost first.
     for function, line in zip(frames[::2], frames[1::2], strict=False):
         if (match := re.match(r".*:[1-9]\d*", line)) and not _LIBRARY_FILE.search(line):
             return _demangle(function), PurePath(match[0]).name, _demangle(inlined)
@@ -66,6 +68,7 @@ def _demangle(symbol: str) -> str:
     if not symbol.startswith(("_Z", "_R")):
         return re.sub(r"^[\w./-]*/", "", symbol)
     is_rust = "$" in symbol  # c++filt recognizes a Rust symbol by its hash suffix.
+    # The real hash may have been removed, so add a dummy.
     whole = without_hash(symbol).removesuffix("E") + "17h0123456789abcdefE" if is_rust else without_hash(symbol)
     name = "".join(_binutils("c++filt", "-pi", whole)) or symbol
     while (shorter := re.sub(r"(?<=\w)(::)?<[^<>]*>|\[abi:\w+\]|\(anonymous namespace\)::", "", name)) != name:
