@@ -210,6 +210,12 @@ async def connections_of_multiprocessing(port: int, directory: Path) -> Any:
 
 
 @program
+async def process_lock_by_keyword(port: int, directory: Path) -> Any:
+    lock = multiprocessing.Lock()
+    return lock.acquire(block=False), lock.acquire(block=False), lock.acquire(block=True, timeout=0.01)
+
+
+@program
 async def locked_file(port: int, directory: Path) -> Any:
     with open(directory / "lock", "w") as one, open(directory / "lock") as other:
         fcntl.flock(one, fcntl.LOCK_EX)

@@ -23,6 +23,7 @@ LOCK: Final[Any] = type(threading.Lock())
 RLOCK: Final[Any] = type(threading.RLock())
 SEMAPHORE: Final[Any] = vars(synchronize)["_multiprocessing"].SemLock
 REAL_SEMAPHORE_INIT: Final[Any] = synchronize.SemLock.__init__
+REAL_SEMAPHORE_ACQUIRE: Final = SEMAPHORE.acquire
 REAL_ACQUIRE_RESTORE: Final = RLOCK._acquire_restore
 REAL_POOL_INIT: Final = ThreadPoolExecutor.__init__
 REAL_SUBMIT: Final = ThreadPoolExecutor.submit
@@ -55,6 +56,12 @@ def _wrap_acquire(real: Callable[..., bool], is_free: Callable[[Any], bool]) -> 
         return bool(blocking) and machine.scheduler.wait(seconds, lambda: is_free(lock)) and real(lock)
 
     return acquire
+
+
+def _acquire_semaphore(machine: Machine, semaphore: Any, block: bool = True, timeout: float | None = None) -> bool:
+    """Acquire a `multiprocessing` lock, whose parameter is named `block` instead of `blocking`."""
+    acquire = _wrap_acquire(REAL_SEMAPHORE_ACQUIRE, SEMAPHORE._get_value)
+    return acquire(machine, semaphore, block, timeout)
 
 
 def _is_unowned(lock: Any) -> bool:
@@ -113,7 +120,7 @@ METHODS: Final[dict[tuple[Any, str], Any]] = {
     (threading.Thread, "is_alive"): _is_alive,
     **{(LOCK, name): _wrap_acquire(LOCK.acquire, lambda lock: not lock.locked()) for name in ("acquire", "__enter__")},
     **{(RLOCK, name): _wrap_acquire(RLOCK.acquire, _is_unowned) for name in ("acquire", "__enter__")},
-    **{(SEMAPHORE, name): _wrap_acquire(SEMAPHORE.acquire, SEMAPHORE._get_value) for name in ("acquire", "__enter__")},
+    **{(SEMAPHORE, name): _acquire_semaphore for name in ("acquire", "__enter__")},
     (synchronize.SemLock, "__init__"): _new_semaphore,
     (RLOCK, "_acquire_restore"): _restore,
     (queue.SimpleQueue, "get"): _get,
