@@ -16,6 +16,9 @@ This module does no I/O. A runtime logs a program's file operations, and builds 
     disk.finish(disk.mark(log.to_sync(file)))
     disk = after_kill(disk, "kill", draw)  # nemesis/injection/disk_after_kill.py
     found = FileLog(NodeStorage(disk, "", sync=lambda: None))  # `tree` may lack the name: ROOT was not synced
+
+Each change has one storage key. A write's key, such as `000000000002 5 0 3`, holds the sequence number, the file, the
+offset and the new size. A directory update has a key such as `000000000001 names`.
 """
 
 from collections import defaultdict
@@ -90,6 +93,7 @@ class FileLog:
 
     def name(self, *entries: Entry, after: str = "") -> str:
         """Log an atomic update of directory entries, ordered after the change with key `after`. Return its key."""
+        # Only unsynced updates are in `_needs`, so this drops synced ones, and the "" that stands for no change.
         needs = tuple(sorted({key for key in (*self._earlier(entries), after) if key in self._needs}))
         names = Names(entries, needs)
         key = self._put("names", names)
@@ -112,7 +116,7 @@ class FileLog:
         keys = self._unsynced.pop(number, set())
         if with_path:
             keys |= self._names_of.pop(number, set())
-        pending = [*keys]
+        pending = [*keys]  # Add the updates that these depend on, transitively.
         while pending:
             needs = self._needs.pop(pending.pop(), ())
             keys.update(needs)
@@ -134,9 +138,9 @@ class FileLog:
         for entry in entries:
             yield self._latest[entry.directory].get(entry.name, "")
             replaced = self.tree.find(entry.directory, entry.name)
-            if all(replaced != other.number for other in entries):
+            if all(replaced != other.number for other in entries):  # It is removed, not just renamed.
                 yield from self._latest.get(replaced, {}).values()
-            if is_move and entry.number != GONE:
+            if is_move and entry.number != GONE:  # The destination of the move. GONE marks the name that it removes.
                 yield from (self._latest[above].get(name, "") for above, name in self.tree.path_to(entry.directory))
 
     def _put(self, label: str, change: Names | bytes) -> str:
@@ -155,7 +159,7 @@ class FileLog:
             if isinstance(change, Names):
                 for entry in change.entries:
                     self._newest = max(self._newest, entry.directory, entry.number)
-                if applied.issuperset(change.needs):
+                if applied.issuperset(change.needs):  # An update is lost if one that it depends on was lost.
                     applied.add(key)
                     self.tree.apply(change)
             elif isinstance(change, bytes):

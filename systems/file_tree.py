@@ -1,4 +1,8 @@
-"""A node's directory tree, built from directory updates that a power failure may keep or lose."""
+"""A node's directory tree, built from directory updates that a power failure may keep or lose.
+
+Files and directories have inode-like numbers. Renaming file 5 from "a" to "b" in the root directory is the update
+`Names((Entry(ROOT, "a", GONE), Entry(ROOT, "b", 5)))`. file_log.py stores each update under a key.
+"""
 
 from collections import Counter
 from collections.abc import Iterator

@@ -1,4 +1,8 @@
-"""Finds the adapter for a server. A group may have a separate adapter, which overrides the system's."""
+"""Finds the adapter for a server. A group may have a separate adapter, which overrides the system's.
+
+A group is a set of servers with the same role. With `groups = {"cache": Group(1, database="redis"), "api": Group(2)}`,
+the bundled Redis adapter starts cache1. The system's adapter, called `database` here, starts api1 and api2.
+"""
 
 from dataclasses import replace
 
@@ -40,6 +44,6 @@ def is_application(database: Adapter, failover: object) -> bool:
     All groups must have fixed sizes. In addition, the adapter must either define `checks`, or have several groups
     including a single-server one, with no failover and no `role`.
     """
-    sizes = [group.servers for group in database.groups.values()]
+    sizes = [group.servers for group in database.groups.values()]  # None if `--servers` sets the size.
     has_lone_service = len(sizes) > 1 and 1 in sizes and not failover and not defines(database, "role")
     return bool(sizes) and all(sizes) and (defines(database, "checks") or has_lone_service)

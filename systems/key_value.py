@@ -86,7 +86,7 @@ class Store:
                     return False
                 self.data[key] = value
                 return True
-            case "get":
+            case "get":  # "get", "put" and "append" work on strings, so a missing key reads as "".
                 return self.data.get(key, "")
             case "put":
                 self.data[key] = value
@@ -119,7 +119,7 @@ class KeyValueServer(Node):
     def on_Request(self, ctx: Context, src: str, msg: Request) -> None:
         reply = self.store.replies.get(src)
         if reply is not None and reply.number >= msg.number:
-            if reply.number == msg.number:
+            if reply.number == msg.number:  # A retry. For an older request, the client no longer waits.
                 ctx.send(src, reply)
         elif not self.agree(ctx, command_of(src, msg)):
             ctx.send(src, NotLeader(msg.number, self.replica.leader))

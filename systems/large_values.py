@@ -38,6 +38,6 @@ def small_value(output: Value) -> Value:
 
 
 def _padded(value: Value) -> Value:
-    if isinstance(value, tuple):
+    if isinstance(value, tuple):  # The (expected, new) of a compare-and-set.
         return tuple(map(_padded, value))
     return value if value is None else f"{value} {shake_128(str(value).encode()).hexdigest(PADDING_CHARACTERS // 2)}"

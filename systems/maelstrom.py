@@ -58,7 +58,7 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "latency": Times(("5ms", "0ms", "100ms")),
     "topology": ("grid", "line", "tree", "tree2", "tree3", "tree4", "total"),
     "availability": Shares(("0", "0.99", "total")),
-    "consistency": EVERY[::-1],
+    "consistency": EVERY[::-1],  # All isolation levels, strongest first.
     "settle": Times(("10s", "0s", "30s")),
     "startup": Times(("30s", "10s", "120s")),
     "flood": Counts(("10000", "100000")),
@@ -119,9 +119,10 @@ system = System(
         liveness=None,
         note="links between nodes may fail, but links to clients and services are reliable; to kill and pause nodes, "
         "use maelstrom_restarts",
-        swarm=("partition",),
+        swarm=("partition",),  # The default fault types.
+        # The weights with which partition shapes are chosen.
         shapes={"with-one": 2, "random-halves": 1, "isolate": 1, "majorities-ring": 1},
-        interval=10 * SECOND,
+        interval=10 * SECOND,  # The mean duration of a fault, and of the gap after it.
     ),
     workloads=(*WORKLOADS.values(), *TRANSACTIONAL),
     servers=5,

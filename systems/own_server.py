@@ -36,13 +36,14 @@ class Client(ClientNode):
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers
         self.op: Invocation | None = None
-        self.asked: tuple[str, Ask] | None = None
+        self.asked: tuple[str, Ask] | None = None  # The pending request and its server.
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         self.op = op
+        # Clients are named c0, c1, …, and are spread over the servers by that number.
         server = str(op.input) if op.input in self.servers else self.servers[int(ctx.id[1:]) % len(self.servers)]
         self.asked = server, Ask(op.operation, op.f, cast("Data", op.key), cast("Data", op.input))
-        self.on_timer_retry(ctx)
+        self.on_timer_retry(ctx)  # Sends the first attempt too.
 
     def on_timer_retry(self, ctx: Context) -> None:
         if self.asked is not None:

@@ -1,4 +1,7 @@
-"""A node's durable store as a pure data structure, which separates synced from unsynced writes."""
+"""A node's durable store as a pure data structure, which separates synced from unsynced writes.
+
+For example, after `put("a", 1)`, `sync = mark()`, `put("b", 2)` and `finish(sync)`, a kill can lose only "b".
+"""
 
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -84,12 +87,12 @@ class Disk:
     def finish(self, mark: int) -> None:
         """Complete a sync, which makes the writes that it covers durable."""
         keys = self._syncs.pop(mark, None)
-        if keys is None and mark == self._last:
+        if keys is None and mark == self._last:  # A full sync with no later write: everything is durable.
             self._apply(self._unsynced.values())
             self._unsynced.clear()
             self._syncs.clear()
             return
-        if keys is None:
+        if keys is None:  # A full sync also completes all earlier ones.
             self._syncs = {later: its_keys for later, its_keys in self._syncs.items() if later > mark}
         self._apply(map(self._unsynced.pop, self._covered(mark, keys)))
 

@@ -60,6 +60,7 @@ class TemporaryDirectory:
 
 def abandoned() -> list[Path]:
     """The directories on which no process holds a lock."""
+    # Waits for processes that have created a directory, but not yet locked it.
     with _locked(root(), shared=False) as parent:
         return [path for path in sorted(parent.iterdir()) if path.name.partition("-")[0].isdecimal() and _is_free(path)]
 

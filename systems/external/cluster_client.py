@@ -1,4 +1,7 @@
-"""The client interface for existing clusters, which Splitbrain does not start."""
+"""The client interface for existing clusters, which Splitbrain does not start.
+
+Each database's attached.py has a subclass. A `Site` holds one server's address and the connection settings.
+"""
 
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
@@ -56,11 +59,12 @@ class ClusterClient:
     """For each setting, the flags and environment variables that set it in the official and Bitnami images."""
     image_ports = ""
     """The flags and environment variables of these images whose value ends in the client port."""
-    negotiates_tls = False
-    removes = True
+    negotiates_tls = False  # Whether a connection starts unencrypted and then upgrades, which allows `tls=prefer`.
+    removes = True  # Whether `remove` deletes anything. A user's client class may lack that method.
 
     @property
     def database(self) -> Adapter:
+        """The adapter that starts bundled servers of this database. Its client-side methods are reused here."""
         assert self.system.database is not None
         return self.system.database
 

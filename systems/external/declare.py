@@ -78,8 +78,10 @@ def external(
         list(workloads) if isinstance(workloads, Iterable) and not isinstance(workloads, str) else [workloads]
     )
     failover = database.failover if failover is None else failover
+    # An application consists of interdependent services, such as an API and its database, instead of replicas.
     application = is_application(database, failover)
     if application and defines(database, "checks"):
+        # Each group has a fixed size, so this number does not change the deployment.
         servers = max(group.servers or 1 for group in database.groups.values())
     return System(
         name=name,
@@ -90,7 +92,7 @@ def external(
             liveness=liveness,  # type: ignore[arg-type]
             note=note,
             leaders=True,
-            foreign=True,
+            foreign=True,  # The servers are external programs, whose messages and state are not visible.
             tempo=tempo,
             failover=failover,  # type: ignore[arg-type]
             application=application,
@@ -102,7 +104,7 @@ def external(
         options=options,
         isolation=isolation,
         defaults={**DEFAULTS, **defaults},
-        world="local" if mode == "real" else mode,
+        world="local" if mode == "real" else mode,  # `System` stores the mode under its former names.
     )
 
 
@@ -113,6 +115,7 @@ def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingP
         for name, group in (groups or {SERVER: Group()}).items()
         for number in range(1, (group.servers or servers) + 1)
     }
+    # `Node` and `ClientNode` are placeholders, because the adapter starts the servers and the clients.
     return Deployment(servers=dict.fromkeys(names, Node), groups=names, client=ClientNode)
 
 
@@ -188,6 +191,7 @@ def _require_checks(subject: str, checks: object) -> None:
 
 def find_writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
     """Return the first server that accepts writes, starting with `site`. Raise OSError if there is none."""
+    # With several servers, an unresponsive one must not use up the operation's whole timeout.
     timeout = max(MIN_PROBE_TIMEOUT_SECONDS, site.timeout / 10) if site.others else site.timeout
     problem = ""
     for server in (site, *site.others):

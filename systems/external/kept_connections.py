@@ -34,8 +34,8 @@ def query_on_cached_connection(site: Site, port: int, connect: Callable[[], C], 
     if key in _idle:
         try:
             return query_and_cache(_idle.pop(key))
-        except TimeoutError:
+        except TimeoutError:  # The server is unresponsive, and a new connection would double the wait.
             raise
-        except (OSError, Unknown):
+        except (OSError, Unknown):  # The connection may date from before a restart of the server.
             pass
     return query_and_cache(connect())

@@ -29,9 +29,10 @@ SCHEMA = {
     },
 }
 for table in SCHEMA["tables"].values():  # type: ignore[attr-defined]
-    table["isRoot"] = True
+    table["isRoot"] = True  # OVSDB deletes unreferenced rows from tables that are not roots.
 DUPLICATE_ERROR = "constraint violation"
 """The error for a transaction that would violate a unique index."""
+# A tick is a dummy row. Replacing it turns a read into a write, which must go through Raft.
 INSERT_TICK = {"op": "insert", "table": "tick", "row": {"number": 1}}
 DELETE_TICKS = {"op": "delete", "table": "tick", "where": []}
 
@@ -109,7 +110,7 @@ class Session:
     def invoke(self, op: Invocation) -> Value:
         where = [["key", "==", str(op.key)]]
         match op.f, op.input:
-            case "read", _ if op.key is None:
+            case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return tuple(sorted(row["number"] for row in self._read("element", [], ["number"])))
             case "read", _:
                 return next((row["value"] for row in self._read("register", where, ["value"])), None)
@@ -166,6 +167,7 @@ class Session:
         put: dict[str, Any] = {"op": "insert", "table": "register", "row": {"key": key, "value": new}}
         if old is not None:
             put = {"op": "update", "table": "register", "where": where, "row": {"value": new}}
+        # A `wait` with timeout 0 is an assertion: it aborts the transaction with "timed out" if the rows differ.
         results = self._once(number, {**wait, "timeout": 0}, put)
         if any(result and result.get("error") == "timed out" for result in results):
             # The comparison failed on this server's local state, which may be stale. Confirm it through Raft.
@@ -173,9 +175,10 @@ class Session:
             attempts, current, *_ = self._transact(
                 earlier, _select("register", where, ["value"]), DELETE_TICKS, INSERT_TICK
             )
+            # The value is `old` after all, so False would be wrong.
             if not attempts["rows"] and current["rows"] == rows:
                 raise Refused("another value, as this server sees it")
-            return bool(attempts["rows"])
+            return bool(attempts["rows"])  # True if the comparison failed only in the server's retry of a commit.
         _require_success(results)
         return True
 

@@ -116,7 +116,7 @@ system = external(
     ),
     workloads=("register", "bank", "set"),
     options={"replication": ("sync", "async"), "isolation": tuple(ISOLATION), **DRIVER_OPTION},
-    tempo=40.0,
-    liveness=90 * SECOND,
+    tempo=40.0,  # A multiplier for fault durations.
+    liveness=90 * SECOND,  # Clients must be served again this soon after the faults.
     defaults={"timeout": 5 * SECOND, "time": 180 * SECOND, "rate": 50},
 )

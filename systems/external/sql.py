@@ -1,4 +1,8 @@
-"""The parts of an SQL client that do not depend on the dialect or the driver."""
+"""The parts of an SQL client that do not depend on the dialect or the driver.
+
+A `txn` operation is a sequence of steps (f, key, value), such as `(("r", 1, None), ("append", 2, 7))`. Raising
+`Refused` records that an operation definitely had no effect.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
@@ -14,7 +18,7 @@ from ..database import Refused
 class SqlClient(ABC):
     """Executes operations on the tables `registers`, `elements` and `accounts`."""
 
-    _product: str
+    _product: str  # The database's name, for error messages.
     _tables: str
     """The prefix of the table names."""
     _select_elements: str
@@ -23,7 +27,7 @@ class SqlClient(ABC):
 
     def _carry_out(self, op: Invocation) -> Value:
         match op.f, op.input:
-            case "read", None if op.key is None:
+            case "read", None if op.key is None:  # The `set` workload reads its whole set.
                 return tuple(element for (element,) in self._execute(self._select_elements))
             case "read", None:
                 return self._step("r", op.key, None)
@@ -38,7 +42,7 @@ class SqlClient(ABC):
             case "add", int() as element:
                 self._execute(f"insert into {self._tables}elements values (%s)", element)
                 return None
-            case "read", tuple():
+            case "read", tuple():  # The `bank` workload. Its input lists all accounts.
                 rows = self._execute(f"select balance from {self._tables}accounts order by number")
                 return tuple(balance for (balance,) in rows)
             case "transfer", (int() as source, int() as target, int() as amount):
@@ -101,6 +105,7 @@ def run_steps(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value
         if f != "w-if-empty":
             results.append((f, key, step(f, key, value)))
             continue
+        # "w-if-empty" writes only if the latest scan found no rows. The step is listed in the result either way.
         scans = [rows for name, _, rows in results if name == "scan"]
         if not scans[-1]:
             step("w", key, value)

@@ -40,6 +40,8 @@ def sites_of(
     cluster: RunningCluster, prefix: str, timeout: float, options: Mapping[str, str], keys: Sequence[str] = ()
 ) -> list[Site]:
     """Return a `Site` for each server. Raise UsageError if the TLS files are unusable."""
+    # A `Site` is a client's view of one server. `prefix` begins the names of the run's data, and `keys` are the keys to
+    # compare or remove. `others` copies the site for each other server.
     first = Site(
         name=next(iter(cluster.nodes)),
         addresses={name: address.host for name, address in cluster.nodes.items()},

@@ -26,6 +26,7 @@ def project_of(path: Path, containers: Sequence[Container], name: str) -> list[C
         raise UsageError(
             f"none of this file's containers are running: start them with `docker compose -f {path.name} up -d`"
         )
+    # Either the requested project is not running, or none was requested ("") and several are.
     if name not in running and (name or len(running) > 1):
         projects = f"the project{'s' * (len(running) > 1)} {' and '.join(running)}{name and f', not as {name}'}"
         raise UsageError(f"it runs as {projects}: choose one, as in COMPOSE_PROJECT_NAME={running[-1]}")

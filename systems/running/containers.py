@@ -2,6 +2,10 @@
 
 A *recipe* is the command that controls the servers, such as `docker compose`. A node's *target* is its service or
 container name.
+
+There are three entry points: `of_compose_file`, `of_recipe` for a cluster file with a plain Docker or Podman recipe,
+and `through_shell` for one such as `ssh db1 docker`. The *extension* is a compose file's `x-splitbrain` section. An
+`Occupied` is a running container with its processes, and a `Member` is a container's id, name and client ports.
 """
 
 import json
@@ -40,13 +44,13 @@ _CACHE: Final[dict[object, tuple["Found", float]]] = {}
 class Found:
     """The result of discovery. `keys` are cluster file keys, and `nodes` are the addresses if no file lists them."""
 
-    containers: Containers | None
-    refusals: Mapping[str, str]
+    containers: Containers | None  # None if discovery failed, or went through a shell.
+    refusals: Mapping[str, str]  # Why a fault cannot be injected, keyed by one of VERBS.
     keys: Mapping[str, Any] = field(default_factory=dict, repr=False)
     nodes: Mapping[str, Address] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
-    placements: Mapping[str, Placement] = field(default_factory=dict)
-    kill_risk: Risk | None = None
+    placements: Mapping[str, Placement] = field(default_factory=dict)  # Each node's container and engine.
+    kill_risk: Risk | None = None  # Why a kill is not known to be safe.
 
 
 def of_compose_file(path: Path, choice: str) -> Found:
@@ -108,6 +112,7 @@ def target_of(template: str, node: str) -> str:
 
 @lru_cache(8)
 def _extension(path: Path, mtime: int, environment: object) -> Mapping[str, Any]:
+    """Read the extension of this file alone. `mtime` and `environment` serve only as cache keys."""
     try:
         return extension_of(Engine(), [path])
     except UsageError:  # The file may depend on the project's other files. `_keys` rereads it with them.
@@ -122,6 +127,7 @@ def _keys(engine: Engine, path: Path, containers: Mapping[str, Container], alone
 
 
 def _of_project(engine: Engine, containers: Mapping[str, Container], keys: dict[str, Any], choice: str) -> Found:
+    """Choose the client and the servers of a compose project. `keys` override the login found in containers."""
     services = keys.pop("services", None)
     occupied = _occupied(engine, containers)
     chosen = _of_services(occupied, services) if services else occupied
@@ -161,6 +167,7 @@ def _of_programs(
     """Describe a cluster whose addresses come from the ports on which the servers listen."""
 
     def ports(each: Occupied) -> tuple[int, ...]:
+        """Return a server's client port, all ports of a possible proxy, and none for other containers."""
         if each in servers.values():
             return (port_of(engine, each, client),)
         if each.container.on_host or not may_be_proxy(each, client_named(client).port):
@@ -256,5 +263,6 @@ def _occupied(engine: Engine, containers: Mapping[str, Container]) -> dict[str, 
 
 
 def _at_once(function: Callable[[T], R], items: Mapping[K, T]) -> dict[K, R]:
+    """Apply the function to each value, in parallel."""
     with ThreadPoolExecutor(8) as pool:
         return dict(zip(items, pool.map(function, items.values()), strict=True))

@@ -1,4 +1,9 @@
-"""Builds a system under test for an existing cluster, from a URL, a cluster file or a compose file."""
+"""Builds a system under test for an existing cluster, from a URL, a cluster file or a compose file.
+
+All three are converted to the keys of a cluster file, from which `_cluster` builds the description. A *recipe* is the
+tool that controls the servers, such as `docker compose`, and a *target* is a node's name in that tool. `refusals` say
+why a fault cannot be injected. `kill_risk` is None only if kills were shown to be safe.
+"""
 
 import json
 import os
@@ -64,13 +69,13 @@ def system_of(name: str) -> System:
         options[option] = tuple(dict.fromkeys((value, *options[option])))  # the first value is the default
     return replace(
         client.system,
-        name=public(name),
+        name=public(name),  # Without passwords.
         deploy=deploy,
         fault_model=FaultModel(
             groups={"server": Tolerance(kill=one_or_minority, pause=one_or_minority)},
             liveness=cluster.recovery_time,
             note=client.system.fault_model.note,
-            foreign=True,
+            foreign=True,  # The servers are external programs, whose messages and state are not visible.
             interval=cluster.fault_time,
             failover=cluster.failover_time,
         ),
@@ -91,6 +96,7 @@ def cluster_of(name: str) -> RunningCluster:
             return _cluster(name, Path.cwd(), _url(name))
         except UsageError as error:  # the URL is not quoted, because a password may be in the wrong place
             raise UsageError(f"invalid URL: {error}") from None
+    # A suffix chooses the client, as in `compose.yaml#etcd`.
     file, _, choice = (name, "", "") if name.lower().endswith((".toml", ".yaml", ".yml")) else name.rpartition("#")
     text, path = read_text(Path(file)), Path(os.path.abspath(file))
     try:
@@ -117,7 +123,7 @@ def _toml(text: str) -> dict[str, Any]:
     data = tomllib.loads(text)
     if "client" not in data or not data.get("nodes"):
         raise UsageError('a cluster file needs client = "NAME" and [nodes] with name = "host:port"')
-    shell = ("commands", "recipe", "target")
+    shell = ("commands", "recipe", "target")  # A shell expands the variables in these when it runs them.
     return {key: value if key in shell else interpolated(value, os.environ) for key, value in data.items()}
 
 
@@ -127,6 +133,7 @@ def _url(url: str) -> dict[str, Any]:
     rest, _, query = rest.partition("?")
     user, _, rest = rest.rpartition("@")
     hosts, _, path = rest.partition("/")
+    # `rediss+sentinel` gives the scheme "rediss", the client "redis" with TLS, and the extras ["sentinel"].
     scheme, *extras = re.sub(r"^redis[-+]cluster", "redis_cluster", scheme.lower()).replace("-", "+").split("+")
     client = scheme if scheme in ALIASES else scheme.removesuffix("s")
     if client not in ALIASES or scheme not in (client, *client_named(client).tls_schemes):
@@ -138,6 +145,7 @@ def _url(url: str) -> dict[str, Any]:
     )
     addresses = [str(parse_address(host, port)) for host in hosts.split(",")]
     settings = {"user": user, "database": path, "tls": "on" if scheme != client or "tls" in extras else ""}
+    # For Redis, the path is a database number, or the primary's name as in `/mymaster/0`.
     if "master" in cluster_client.settings and not path.isdecimal():
         settings["master"], _, settings["database"] = path.partition("/")
     settings |= dict(pair.partition("=")[::2] for pair in query.split("&") if pair)
@@ -168,6 +176,7 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         kill_risk=Risk(UNSEEN),
         **times,
     )
+    # True unless the recipe is a plain Docker or Podman command and `{node}` is the target's only placeholder.
     needs_shell = not engine_of(file.recipe) or "{" in target_of(file.target, "")
     if file.recipe and needs_shell:
         cluster = _by_other_tool(cluster, file, found)
@@ -215,7 +224,7 @@ def _by_other_tool(cluster: RunningCluster, file: _File, found: Found | None) ->
 
 def _in_containers(cluster: RunningCluster, found: Found, custom: Mapping[str, str]) -> RunningCluster:
     """Add commands that act on the containers. Faults with `custom` commands are the user's responsibility."""
-    replaced = {*custom, *["kill"] * ("start" in custom)}
+    replaced = {*custom, *["kill"] * ("start" in custom)}  # A custom `start` makes the kill fault custom too.
     refusals = {verb: reason for verb, reason in found.refusals.items() if verb not in replaced}
     if custom.get("cut") == "":
         refusals["cut"] = 'the file has cut = ""'
@@ -235,6 +244,7 @@ def _in_containers(cluster: RunningCluster, found: Found, custom: Mapping[str, s
 def _nodes(addresses: Mapping[str, str], client: ClusterClient) -> dict[str, Address]:
     nodes: dict[str, Address] = {}
     for name, text in addresses.items():
+        # In TOML, a setting that is written below the [nodes] header becomes a node.
         if name in (*COMMON, *_File.__struct_fields__) or is_secret(name):
             raise UsageError(f"{name} is in the [nodes] table: move it above that table")
         try:

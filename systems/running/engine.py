@@ -21,7 +21,8 @@ from ..cluster import Address
 TIMEOUT_SECONDS: Final = 120
 """The timeout of an engine command, in seconds."""
 SHELL: Final = ("/bin/sh", "-c")
-_LISTENING: Final = "0A"
+_LISTENING: Final = "0A"  # The state LISTEN in /proc/net/tcp.
+# A port that is published on a wildcard address is reached through loopback.
 _EVERYWHERE: Final = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
 _CHOOSES_ENGINE: Final = re.compile(r"docker\s(.*\s)?(-c|--context|-H\S*|--host)[\s=]")
 _SIGNS_OF_CONTAINER: Final = ("/.dockerenv", "/run/.containerenv")
@@ -188,6 +189,7 @@ class Engine:
         with suppress(UsageError):
             tables = self.ask("exec", container.id, "cat", "/proc/net/tcp", "/proc/net/tcp6", ignored_error="tcp6")
             rows = [line.split() for line in tables.decode().splitlines()]
+        # A row begins with its number, the local address, the remote address and the state: `0: 00000000:18EB … 0A`.
         endpoints = [row[1].split(":") for row in rows if row[3:4] == [_LISTENING]]
         # Addresses are little-endian, so 127.x.x.x ends with 7F.
         return sorted({int(port, 16) for host, port in endpoints if not host.endswith("7F")})
@@ -204,6 +206,7 @@ class Engine:
     def has_on_disk(self, container: Container, path: str) -> bool:
         """Return whether `cp` finds this path. Docker's `cp` sees volumes and image layers, but not tmpfs mounts."""
         copy = f"{self.line} {shlex.join(self._copy(container, path))}"
+        # The first tar header is enough, so a large folder is not copied.
         start = output_of((*SHELL, f"{copy} | head -c 512"), env=self.environment, cwd=self.shell_in or None)
         return bool(start)
 
@@ -222,6 +225,7 @@ class Engine:
             return True
         if not self.ask("context", "inspect", "--format", "{{.Endpoints.docker.Host}}").startswith(b"unix:"):
             return False
+        # If the bridge docker0 is visible, this process shares the engine's network.
         if sys.platform != "linux" or "docker0" in (name for _, name in socket.if_nameindex()):
             return True
         kind = self.ask("info", "--format", "{{.OperatingSystem}}{{.SecurityOptions}}")

@@ -20,14 +20,17 @@ def port_of(engine: Engine, server: Occupied, client: str) -> int:
     """Return the client port inside the container."""
     container, cluster_client = server.container, client_named(client)
     values = values_of(container)
+    # Redis shows its address in its process title: `redis-server *:6379`.
     configured = [
         match[1] for line in server.processes if (match := re.match(r"\S*(?:redis|valkey)-\w+ \S+:(\d+)", line))
     ]
     for name in cluster_client.image_ports.split():
+        # Finds the ports in `5432` and in `http://a:2379,http://b:2379/`.
         configured += re.findall(r"(?:^|[:,])(\d+)/?(?=,|$)", values.get(name, ""))
     if configured:
         return int(configured[0])
     default = SENTINEL_PORT if server.runs(SENTINEL) else cluster_client.port
+    # On the host's network, the listening ports would include those of other programs.
     if container.on_host or default in container.published:
         return default
     listening = [port for port in engine.listening(container) if port not in NOT_FOR_CLIENTS]
@@ -41,6 +44,7 @@ def login_of(engine: Engine, servers: Sequence[Container], client: str) -> dict[
     values = ChainMap(*(server_values for _, server_values in values_by_server))
 
     def value_of(names: str) -> str:
+        """Return the first value that is set for these space-separated flags and variables, or ""."""
         for name in names.split():
             if values.get(name):
                 return values[name]
@@ -53,6 +57,7 @@ def login_of(engine: Engine, servers: Sequence[Container], client: str) -> dict[
     root = value_of("MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD") if client == "mariadb" else ""
     if root and not login.keys() >= {"user", "password", "database"}:
         return {**login, "user": "root", "password": root}  # any other user has rights only in the database
+    # The etcd image has a variable only for root's password.
     return {"user": "root", **login} if client == "etcd" and login else login
 
 
@@ -61,6 +66,7 @@ def values_of(container: Container) -> dict[str, str]:
     values = container.variables
     for flag, value in {**flags_of(container.command), **flags_of(_words(values.get("REDIS_ARGS", "")))}.items():
         if not value.startswith("$("):  # only the container's shell knows the output of a command
+            # Resolve a flag that refers to a variable, as in `--requirepass ${PASS}`.
             values[flag] = values.get(value.strip("${}"), value) if value.startswith("$") else value
     return values
 

@@ -1,4 +1,8 @@
-"""Expands environment variables (`${NAME}`) in the values of a cluster file, as a shell does."""
+"""Expands environment variables (`${NAME}`) in the values of a cluster file, as a shell does.
+
+`${A-word}` gives `word` if A is unset, and `${A+word}` if it is set. `${A}` and `${A?word}` require A. With a colon, as
+in `${A:-word}`, an empty value counts as unset. `$A` without braces is not expanded.
+"""
 
 import re
 from collections.abc import Mapping
@@ -16,7 +20,7 @@ def interpolated(data: Any, variables: Mapping[str, str]) -> Any:
 
     def value_of(match: re.Match[str]) -> str:
         name, sign = match["name"], match["sign"]
-        if name is None:
+        if name is None:  # `$$` stays as it is, and its second `$` cannot start a variable.
             return match[0]
         is_set = bool(variables.get(name)) if match["colon"] else name in variables
         if sign == ("+" if is_set else "-"):

@@ -40,7 +40,7 @@ def risks_of(
     if storage.risk:
         yield storage.risk
     if server.runs:
-        for path in storage.witnesses:
+        for path in storage.witnesses:  # Paths that the server has certainly created.
             if not engine.has_on_disk(server, path):
                 yield Risk(f"has no {path} on a disk, so a kill may erase its data")
     yield from map(Risk, _changes(server, running))
@@ -64,6 +64,7 @@ def _lost_containers(server: Container, running: Sequence[Container]) -> Iterato
 
 
 def _lost_files(server: Container, data: Sequence[str], in_memory: Sequence[str]) -> Iterator[str]:
+    """Describe each tmpfs that may hold data. `data` lists the server's known data folders."""
     settings = " ".join((*server.command, *map("=".join, server.variables.items())))
     data_paths = [*data, *_DATA_SETTING.findall(settings), server.config["WorkingDir"] or "/"]
     mounted = [
@@ -81,6 +82,7 @@ def _changes(server: Container, running: Sequence[Container]) -> Iterator[str]:
         if server.is_called(other.owner("IpcMode")):
             yield f"shares its memory with {other.name}, and a kill would break that sharing"
     bindings = [each for some in (server.host.get("PortBindings") or {}).values() for each in some or ()]
+    # The engine chooses the port if `HostPort` is empty, 0 or a range such as 8000-8010.
     if server.host.get("PublishAllPorts") or any(not each["HostPort"].lstrip("0").isdecimal() for each in bindings):
         yield "would restart on a different port, because the engine chooses it"
     for name, network in server.networks.items():
@@ -98,7 +100,7 @@ def _is_first_free(network: Mapping[str, str], running: Sequence[Container]) -> 
     """Return whether all lower addresses are taken. Docker assigns a starting container the first free one."""
     own = int(ip_address(network["IPAddress"]))
     size = 1 << (32 - int(network.get("IPPrefixLen") or 24))
-    gateway = own - own % size + 1
+    gateway = own - own % size + 1  # The subnet's first host address, such as 172.18.0.1.
     taken = {int(ip_address(address)) for each in running for address in each.addresses}
     return all(address in taken for address in range(gateway + 1, own))
 

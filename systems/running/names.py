@@ -8,9 +8,11 @@ from splitbrain.errors import UsageError
 
 from ..cluster import is_secret
 
+# Matches `cluster.toml`, and `compose.yaml#etcd`, whose suffix chooses the client.
 _FILE: Final = re.compile(r"[^:]*\.(toml|ya?ml)(#[\w-]+)?", re.IGNORECASE)
+# The login ends at the last `@` before a query (`?name=`), so a password may contain `@`, `/` or `?`.
 _URL: Final = re.compile(r"(?P<scheme>[^/]*)://(?:(?P<login>(?:(?!\?\w+=).)*)@)?(?P<rest>.*)", re.DOTALL)
-_TAKEN: Final[dict[str, dict[str, str]]] = {}
+_TAKEN: Final[dict[str, dict[str, str]]] = {}  # The stripped secrets, by the URL that `public` returned.
 
 
 def is_cluster(name: str) -> bool:

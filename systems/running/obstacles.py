@@ -11,6 +11,7 @@ def refusals_of(servers: Mapping[str, Container]) -> dict[str, str]:
     if not cut and len(servers) < 2:
         cut = "there is only one server"
     with_ipv6 = [name for name, each in servers.items() if any(":" in address for address in each.addresses)]
+    # Anything that prevents a cut (a partition) also prevents a delay.
     delay = cut or next((f"{name} has an IPv6 address, and only IPv4 can be delayed" for name in with_ipv6), "")
     return {verb: reason for verb, reason in (("cut", cut), ("delay", delay)) if reason}
 

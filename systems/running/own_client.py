@@ -36,6 +36,8 @@ class OwnClient(ClusterClient):
             raise UsageError(f"client {name} has no method connect(site): see docs/reference/clusters.md")
         self.removes = hasattr(self._own, "remove")
         self._made_from = name, directory
+        # This adapter starts no servers. It only carries the class's declarations: which exceptions mean a definite
+        # failure (`refused`) or an unknown outcome, and whether clients run as threads (`shares_memory`).
         database = Adapter()
         for declared in ("refused", "unknown", "shares_memory"):
             setattr(database, declared, getattr(self._own, declared, getattr(database, declared)))
@@ -53,6 +55,7 @@ class OwnClient(ClusterClient):
                 try:
                     connection.invoke(read)
                 except Exception as error:
+                    # A definite failure, such as "not the leader", does not count as an outage.
                     if not isinstance(self.database.translated(error), Refused):
                         raise
                 yield Status(self._own.role(site) if hasattr(self._own, "role") else "")
@@ -66,6 +69,8 @@ class OwnClient(ClusterClient):
 
 
 class _Prefixed:
+    """Prefixes each key, and forwards the optional attributes of the user's `Connection`."""
+
     def __init__(self, connection: Connection, prefix: str) -> None:
         self._connection = connection
         self._prefix = prefix

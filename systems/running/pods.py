@@ -1,4 +1,7 @@
-"""Queries kubectl for its context, and for whether deleted pods would be recreated. Nothing here changes a pod."""
+"""Queries kubectl for its context, and for whether deleted pods would be recreated. Nothing here changes a pod.
+
+A *recipe* is the user's kubectl command, such as `kubectl -n shop`, and a *target* names a node's pod.
+"""
 
 import json
 import re
@@ -12,6 +15,7 @@ from .engine import SHELL, output_of
 
 def pinning_options(recipe: str, directory: Path) -> str:
     """Return the options that pin the recipe to its current context and namespace. Raises UsageError."""
+    # The second argument is an error to ignore: kubectl fails if no current context is set.
     output = output_of((*SHELL, f"{recipe} config view --minify --output=json"), "current-context", cwd=directory)
     contexts = json.loads(output or "{}").get("contexts")
     if not contexts:  # as inside a pod
@@ -19,6 +23,7 @@ def pinning_options(recipe: str, directory: Path) -> str:
     options = []
     if not re.search(r"\s--context[\s=]", recipe):
         options.append(f"--context={contexts[0]['name']}")
+    # Look only after `kubectl`, because `sudo -n` and `ssh -n` mean something else.
     if not re.search(r"\s(-n|--namespace)", recipe.rpartition("kubectl")[2]):
         options.append(f"--namespace={contexts[0]['context'].get('namespace', 'default')}")
     return shlex.join(options)

@@ -2,6 +2,9 @@
 
 A *verb* names a command, such as `kill` or `start`. A *recipe* is a tool invocation, such as `docker compose -p shop`,
 from which the commands are derived. The user's custom commands (`own`) override them.
+
+A *target* is a node's name in the tool. The recipe `sudo systemctl` with the target `db@{node}` gives the `start`
+command `sudo systemctl start db@{node}`. `filled` replaces the remaining placeholders when the command runs.
 """
 
 import re
@@ -55,11 +58,14 @@ CONTAINER: Final = "container"
 ENGINE: Final = "engine"
 """The placeholder for the command that reaches that container's engine."""
 GRACEFUL: Final = "a graceful stop, not a crash: a deleted pod gets SIGTERM, on which a leader may hand over"
+# A tool's name as a whole word or at the end of a path: `docker`, `./bin/docker`, `docker-compose`.
 _TOOL: Final = re.compile(rf"(?<![^\s/])({'|'.join(RECIPES)})(-compose)?(?!\S)")
+# Text that ends where an option's value begins, as `docker --context ` does. An option right after sudo is exempt.
 _OPTION: Final = re.compile(r"(?<!sudo)\s--?\w[\w-]*\s+\S*$")
-_OF_LINKS: Final = ("from", "from_host", "from_port")
+_OF_LINKS: Final = ("from", "from_host", "from_port")  # The placeholders for the other end of a link.
+# The placeholders that only some verbs may use.
 _FURTHER: Final = {"cut": _OF_LINKS, "mend": _OF_LINKS, "logs": ("since", "since_epoch")}
-_PLACEHOLDER: Final = re.compile(r"(?<![${%])\{(\w+)\}")
+_PLACEHOLDER: Final = re.compile(r"(?<![${%])\{(\w+)\}")  # `{node}`, but not `${HOME}`, `{{end}}` or `%{http_code}`.
 
 
 def commands_of(recipe: str, target: str, own: Mapping[str, str]) -> dict[str, str]:
@@ -103,6 +109,7 @@ def local_engine_of(recipe: str) -> tuple[str, ...]:
     before = re.match(r"(env )?(\w+=[\w./:@-]* )*(sudo( -u [\w-]+| -\w+)* )?", recipe)
     words = before[0].split() if before else []
     engine = engine_of(" ".join(recipe.split()[len(words) :]))
+    # No shell runs the result, so a leading `NAME=value` needs `env`.
     return (*["env"] * ("=" in "".join(words[:1])), *words, *engine) if engine else ()
 
 
@@ -134,6 +141,7 @@ def _with_own(
     if unknown := sorted(own.keys() - VERBS):
         raise UsageError(f"unknown command {unknown[0]!r}: choose from {', '.join(VERBS)}")
     commands = {**recipe_commands, **{verb: text.strip() for verb, text in own.items()}}
+    # An empty command disables its verb, except that an empty `start` means an automatic restart.
     commands = {verb: text for verb, text in commands.items() if text or verb == "start"}
     if "start" not in commands and "kill" not in own:
         commands.pop("kill", None)  # a pid file does not say how its server is started

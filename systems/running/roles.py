@@ -1,4 +1,7 @@
-"""Distinguishes database servers from proxies and other containers by the programs that they run."""
+"""Distinguishes database servers from proxies and other containers by the programs that they run.
+
+A `client` is the name of a bundled database client, such as "etcd", or a user's `module:Class`.
+"""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -44,6 +47,7 @@ class Occupied:
         return any(re.match(rf"(\S*/)?({program})([\s:]|$)", line) for line in self.processes)
 
     def has_image_of(self, client: str) -> bool:
+        # `docker.io/bitnami/etcd:3.5` gives `etcd`.
         image = re.split("[:@]", self.container.config["Image"].rpartition("/")[2])[0]
         return not missing_driver(client) and re.fullmatch(client_named(client).images, image) is not None
 

@@ -21,6 +21,7 @@ COMMON: Final = {
     "key": "private key file for the client certificate",
 }
 SYNONYMS: Final = {"sslmode": "tls", "sslrootcert": "ca", "sslcert": "cert", "sslkey": "key", "dbname": "database"}
+# Maps each accepted spelling, including libpq's `sslmode` values, to a value of `tls`.
 TLS_MODES: Final = {
     **{mode: mode for mode in ("off", "on", "ca", "unverified", "prefer")},
     "false": "off",
@@ -76,6 +77,7 @@ def tls_context(settings: Mapping[str, str]) -> ssl.SSLContext | None:
         else:
             context.load_default_certs()
         if "cert" in settings:
+            # The empty password keeps OpenSSL from prompting for one.
             context.load_cert_chain(settings["cert"], settings.get("key"), password="")
     except OSError as error:
         files = ", ".join(f"{name}={settings[name]}" for name in ("ca", "cert", "key") if name in settings)
@@ -97,7 +99,7 @@ def _from_environment(client: ClusterClient) -> dict[str, str]:
     settings = {
         name: os.environ[variable]
         for name in (*COMMON, *client.settings)
-        for variable in reversed(variables_of(client, name))
+        for variable in reversed(variables_of(client, name))  # The last one wins, so the preferred one goes last.
         if os.environ.get(variable)
     }
     if ":" in settings.get("user", ""):  # etcdctl accepts user:password.

@@ -2,6 +2,9 @@
 
 A kill counts as safe only for a known server that the container starts directly. A startup script might empty a folder
 or create a new cluster each time that it runs.
+
+A risk that `is_certain` destroys data or a server. Any other risk only means that a kill is not known to be safe.
+`flags_of` gives every flag two dashes, so `-D` appears as `--D`. `values_of` adds the environment variables.
 """
 
 import posixpath
@@ -44,6 +47,7 @@ class Storage:
 
 
 def storage_of(engine: Engine, server: Container) -> Storage:
+    """Find a known server program in the container's command, and apply its function from `_SERVERS`."""
     words = _without_entry_point(server)
     index = next((index for index, word in enumerate(words) if PurePosixPath(word).name in _SERVERS), None)
     storage = Storage() if index is None else _SERVERS[PurePosixPath(words[index]).name](engine, server, words[index:])
@@ -51,6 +55,7 @@ def storage_of(engine: Engine, server: Container) -> Storage:
     is_conditional = re.search(r"\b(if|case) |\|\|", " ".join(server.command))  # A script may bootstrap only once.
     if _NEW_GALERA.search(settings) and not is_conditional:
         return Storage(storage.folders, _founds_galera())
+    # At index 0 the server is started directly. Behind a script, only a certain, unconditional risk still holds.
     if index == 0 or (storage.risk and storage.risk.is_certain and not is_conditional):
         return storage
     starter = PurePosixPath(server.command[0]).name
@@ -61,18 +66,20 @@ def _without_entry_point(server: Container) -> list[str]:
     """Return the container's command, without an official entry point or an `sh -c` around a single command."""
     words = server.command
     script, official = PurePosixPath(words[0]).name, _OFFICIAL.fullmatch(server.config.get("Image", ""))
+    # A mount may hide the image's script behind the user's own.
     is_replaced = any(each["Destination"].endswith((script, "/bin")) for each in server.mounts)
     if official and script == "docker-entrypoint.sh" and not is_replaced:
         words = words[1:]
         if not words or words[0].startswith("-") or words[0].endswith(".conf"):  # the script adds the program
             programs = {"redis": "redis-server", "valkey": "valkey-server", "nats": "nats-server"}
             programs |= {"mariadb": "mariadbd", "mongo": "mongod"}
-            words = [programs.get(official[3], official[3]), *words]
+            words = [programs.get(official[3], official[3]), *words]  # Group 3 is the image's name.
     if len(words) == 3 and PurePosixPath(words[0]).name in ("sh", "bash") and re.fullmatch(r"-\w*c", words[1]):
         text = words[2].replace("\\\n", " ").strip()
         with suppress(ValueError):
             inner = shlex.split(text)
-            is_single = not re.search(r"[;&|\n`]|\$\((?!cat )", text)
+            is_single = not re.search(r"[;&|\n`]|\$\((?!cat )", text)  # `$(cat FILE)` only reads, so it is allowed.
+            # Drop a leading `exec`. A longer script keeps its shell as first word, so that it is not a direct start.
             return inner[inner[:1] == ["exec"] :] if is_single else [words[0], *inner]
     return words
 
@@ -92,7 +99,7 @@ def _redis(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
         if not engine.has_on_disk(server, log):  # before Redis 7 it is one file
             log = f"{folders[0]}/{settings.get('appendfilename', 'appendonly.aof')}"
         return Storage(folders, witnesses=[log])
-    sees_all = "include" not in settings and (text or not file)
+    sees_all = "include" not in settings and (text or not file)  # No configuration file is left unread.
     if sees_all and (settings.get("save"), settings.get("appendonly", "no")) == ("", "no"):
         return Storage(folders, Risk(IN_MEMORY, is_certain=True))
     return Storage(folders, Risk("is not started with `appendonly yes`, so a kill may lose its newest keys"))

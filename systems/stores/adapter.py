@@ -1,4 +1,9 @@
-"""The adapter that `store` builds."""
+"""The adapter that `store` builds.
+
+The first server of a group starts with the `bootstrap` arguments, and the others with the `join` arguments. These
+replace `{join}`, or else are appended to the command. A store can also be joined by a "join" *request*, which
+`request_join` sends. A *channel* carries requests to one server.
+"""
 
 import shlex
 from collections.abc import Callable, Mapping, Sequence
@@ -35,8 +40,8 @@ class StoreAdapter(Adapter):
     files: Mapping[str, Text]
     bootstrap: Text
     join: Text
-    writes_to: str
-    after_start: Callable[[Site], object] | None
+    writes_to: str  # The server or group that gets all writes, or "" if any server may get them.
+    after_start: Callable[[Site], object] | None  # The `set_up` argument of `store`.
 
     # A backup may mistake a probe for the primary's connection. Splitbrain detects a listening port without one.
     _probes_internal_ports = False
@@ -67,7 +72,7 @@ class StoreAdapter(Adapter):
             line += f" {joining}"
         program, *arguments = split_command(line, self.settings.here)
         if isinstance(command, str):
-            program = site.binaries.get(Path(program).name, program)
+            program = site.binaries.get(Path(program).name, program)  # `--binary` may have replaced the program.
         return [[program, *arguments]]
 
     def environment(self, site: Site) -> dict[str, str]:
@@ -91,6 +96,7 @@ class StoreAdapter(Adapter):
         return client
 
     def _channel(self, site: Site, subject: Site | None = None) -> Channel:
+        """Open a channel to `site`. In a join request, template fields describe `subject`, the joining server."""
         if isinstance(self.client, type):
             return ClassChannel(self.client, site)
         if isinstance(self.client, Process):

@@ -7,6 +7,9 @@
     missing="not found"    503 leader not found      missing    guess
 
 The client acts on a guess, but bench/checking/responses/ never lets a violation rest on an unconfirmed one.
+
+Other responses of the run can confirm a guess, but never an "ambiguous" response. A pattern is a status (int), a phrase
+(str), a regular expression or a function. `affirming_patterns` leaves out negated matches such as `NOT_STORED`.
 """
 
 import re
@@ -44,7 +47,7 @@ def _acknowledgement_certainty(protocol: StoreProtocol, response: Response) -> C
         if isinstance(pattern, int) or callable(pattern):
             return "certain"
         is_strict = not isinstance(pattern, str) or is_whole_response(pattern, response) or _JSON_FIELD.match(pattern)
-        if is_strict and response.status != HTTPStatus.ACCEPTED:
+        if is_strict and response.status != HTTPStatus.ACCEPTED:  # After 202 Accepted, the write may never be applied.
             return "certain"
     return "ambiguous" if response.status == HTTPStatus.ACCEPTED else "guess"
 
@@ -75,11 +78,13 @@ def _rejection_certainty(protocol: StoreProtocol, response: Response) -> Certain
     """A rejection usually also names the leader, so its phrase need not be the whole response."""
     patterns = matching_patterns(protocol.not_leader, response)
     phrases = [pattern for pattern in patterns if isinstance(pattern, str) and not is_whole_response(pattern, response)]
+    # The protocol itself defines the rejection (a redirect, say), or more than a partial phrase has matched.
     if not phrases or phrases != patterns:
         return "certain"
     acknowledgements = [] if protocol.ok is None or response.is_error else affirming_patterns(protocol.ok, response)
     if any(isinstance(pattern, str | re.Pattern) for pattern in acknowledgements):
         return "ambiguous"
+    # A part of an identifier, such as "retry" in `DO_NOT_RETRY`, is only a guess.
     whole_word_patterns = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in phrases)
     return (
         "certain"

@@ -20,7 +20,7 @@ class StoreClient:
     stale read, nor write to a leader that has been replaced. If `primaries` are named, only they get writes.
     """
 
-    reconnects = False
+    reconnects = False  # If true, the runner keeps this client after an unknown outcome.
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class StoreClient:
         self._sequence = 0
 
     def invoke(self, op: Invocation) -> Value:
-        self._id = self._id or op.operation + 1
+        self._id = self._id or op.operation + 1  # Ids count from 1, so 0 means that this is the first operation.
         self._sequence += 1
         self.store_exchanges = []
         arguments = Arguments(str(op.key), id=op.operation + 1, client=self._id, sequence=self._sequence)
@@ -52,7 +52,7 @@ class StoreClient:
             case "read", _:
                 stored = self.call("read", arguments)
                 return None if stored is None else from_store(str(stored))
-            case "get", _:
+            case "get", _:  # The `kv` workload reads strings, and a missing key as "".
                 stored = self.call("read", arguments) or ""
                 return str(from_store(str(stored)))
             case "write" | "put", value:
@@ -71,6 +71,7 @@ class StoreClient:
         """Try each server at most once, and only while the request has certainly had no effect."""
         rejections: list[Rejected] = []
         tried: set[str] = set()
+        # `answered_by` is still the server that handled the previous request, and so is the likely leader.
         candidates = [self._site.name, self.answered_by, *self._fallbacks]
         if self._primaries and kind != "read":
             candidates = [name for name in (*candidates, *self._primaries) if name in self._primaries]
@@ -83,11 +84,11 @@ class StoreClient:
             try:
                 return self._send(self._channel(name), kind, arguments)
             except Unreachable:
-                if not rejections:
+                if not rejections:  # Only a rejection starts the search for another server.
                     raise
             except Rejected as rejection:
                 rejections.append(rejection)
-                if rejection.hint:
+                if rejection.hint:  # The server that the response names is tried next.
                     candidates.insert(0, rejection.hint)
         self.answered_by = self._site.name
         raise Refused(str(rejections[0]) + ("; no other server accepted it" if len(tried) > 1 else ""))

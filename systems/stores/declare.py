@@ -1,4 +1,8 @@
-"""`store`: declares a key-value store by its start command and its requests."""
+"""`store`: declares a key-value store by its start command and its requests.
+
+`store` validates its arguments, builds a `StoreAdapter`, and passes it to `external`, the general way to declare a
+server. A `Kind` is a type of request, such as "read" or "cas".
+"""
 
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -94,7 +98,7 @@ def store(
         defaults: As for `external`. With a `Process` client, `timeout` is 10 s.
         mode: As for `external`.
     """
-    source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()
+    source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()  # The caller's file.
     for argument, value in {"fields": fields, "env": env, "files": files, "groups": groups, "options": options}.items():
         if not isinstance(value, Mapping):
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
@@ -162,6 +166,7 @@ def _commands_by_group(
 ) -> Mapping[str, CommandLine]:
     if not isinstance(command, Mapping):
         return dict.fromkeys(groups or [SERVER], command)
+    # A group with a `database` is started by that adapter, and needs no command.
     started = {name for name, group in groups.items() if getattr(group, "database", None) is None}
     if not command or command.keys() != started:
         raise UsageError(f"store(): command has {[*command]} and groups has {[*groups]}: use the same names in both")
@@ -181,7 +186,7 @@ def _programs(commands: Iterable[CommandLine], here: Path) -> dict[str, Program]
     names = [Path(path).name for path in paths]
     programs = {}
     for name, path in zip(names, paths, strict=True):
-        if "{" in path or names.count(name) > 1:
+        if "{" in path or names.count(name) > 1:  # The path depends on a field, or the name is ambiguous.
             continue
         if path == name:
             programs[name] = Program(f"install it, write ./{name} for a program next to the declaration", version=())
@@ -217,6 +222,7 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
         require_known_fields("command", command, (*server_fields, "join"))
     for name, text in adapter.env.items():
         require_known_fields(f"env[{name!r}]", text, (*server_fields, "join"))
+    # These two are absolute paths, and a file's name must be relative.
     file_name_fields = [field for field in peer_fields if field not in ("here", "directory")]
     for name, text in adapter.files.items():
         require_known_fields("a name in files", name, file_name_fields)

@@ -1,4 +1,8 @@
-"""Format fields such as `{address}` and `{peers}` in commands, files and requests."""
+"""Format fields such as `{address}` and `{peers}` in commands, files and requests.
+
+For n2 of three servers with `peer="{name}"`, `{peers}` is `n1,n3`, `{cluster}` is `n1,n2,n3`, and `{first}` is `n1`.
+`{number}` counts all servers from 1, and `{index}` from 0. `{member}` counts from 1 within the server's group.
+"""
 
 import re
 from collections.abc import Callable, Collection, Mapping
@@ -44,6 +48,7 @@ class Fields:
 
     def __getitem__(self, name: str) -> object:
         value = self._extra[name] if name in self._extra else self._value(name)
+        # The right quotes depend on the surrounding text, so a token stands in for the path until `fill` restores it.
         return masked(value) if self._quotes_paths and isinstance(value, Path) else value
 
     def __getattr__(self, name: str) -> object:
@@ -78,7 +83,7 @@ class Fields:
                 listed = [fields for server, fields in group.items() if server != site.name]
             case _ if name in site.options:
                 return site.options[name]
-            case _:
+            case _:  # The name of a group, which lists its servers.
                 listed = [Fields(settings, each) for each in site.servers(name)]
         return settings.separator.join(map(str, listed))
 

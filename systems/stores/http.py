@@ -20,7 +20,7 @@ _REQUEST: Final = re.compile(r"([A-Z]+) +(/\S*)\s*(.*)", re.DOTALL)
 class Http(TcpProtocol):
     """A client for `store` whose requests are a method, a path and an optional body: `PUT /kv/{key} {value}`."""
 
-    missing: Pattern = 404
+    missing: Pattern = 404  # The response to a read of a missing key.
     headers: Mapping[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -40,6 +40,7 @@ class Http(TcpProtocol):
         return super().is_rejection(response, names_other_server)
 
     def is_plain_acknowledgement(self, response: Response) -> bool:
+        """Whether the response certainly acknowledges a write, even if the user has declared no `ok` pattern."""
         is_explicit = response.status in (HTTPStatus.CREATED, HTTPStatus.NO_CONTENT)
         return is_explicit or super().is_plain_acknowledgement(response)
 
@@ -51,6 +52,8 @@ class Http(TcpProtocol):
 
 
 class _HttpCodec:
+    """Encodes and parses the messages of one connection. `fill` replaces fields such as `{key}` in headers."""
+
     _head: h11.Response
 
     def __init__(self, headers: Mapping[str, str], fill: Callable[[str], str]) -> None:
@@ -81,6 +84,7 @@ class _HttpCodec:
         return head + (self._http.send(h11.Data(body)) if body else b"") + self._http.send(h11.EndOfMessage())
 
     def decode(self, data: bytes) -> Response | None:
+        """Add received bytes (empty at EOF). Return the response once it is complete, and None until then."""
         self._http.receive_data(data)
         try:
             while (event := self._http.next_event()) is not h11.NEED_DATA:

@@ -13,9 +13,9 @@ from .responses import Pattern, Response, text_of
 class Lines(TcpProtocol):
     """A client for `store` that sends a line of text over TCP, and reads a line: `set {key} {value}`."""
 
-    ok: "Pattern | None" = re.compile(r"^\+?ok\b", re.IGNORECASE)
-    newline: str = "\n"
-    until: str | re.Pattern[str] | None = "\n"
+    ok: "Pattern | None" = re.compile(r"^\+?ok\b", re.IGNORECASE)  # The response that acknowledges a write.
+    newline: str = "\n"  # Ends a request.
+    until: str | re.Pattern[str] | None = "\n"  # Ends a response. None if the server closes the connection instead.
     greeting: str = ""
 
     has_status_codes: ClassVar[bool] = False
@@ -40,6 +40,7 @@ class _LineCodec:
         return (request + self._newline).encode()
 
     def decode(self, data: bytes) -> Response | None:
+        """Add received bytes (empty at EOF). Return the response once it is complete, and None until then."""
         self._unread += data
         if self._greeting:
             if self._greeting not in self._unread:

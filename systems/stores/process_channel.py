@@ -72,7 +72,7 @@ class _Program:
     def ask(self, request: str, seconds: float) -> str:
         """Return the response. Raises Unknown if the program exits or does not respond in time."""
         deadline = time.monotonic() + seconds
-        self._poll(0)
+        self._poll(0)  # Collect any output since the last response.
         self._require_no_response()
         if not self._unsent:
             self._pipes.register(self._stdin, selectors.EVENT_WRITE)
@@ -80,7 +80,7 @@ class _Program:
         self._send()
         while not self._responses:
             seconds_left = deadline - time.monotonic()
-            if seconds_left <= 0 or not self._pipes.get_map():
+            if seconds_left <= 0 or not self._pipes.get_map():  # An empty map means that all pipes are closed.
                 raise self._failure(request, max(0, seconds_left))
             self._poll(seconds_left)
         response = self._responses.pop(0)

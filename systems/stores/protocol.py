@@ -1,4 +1,9 @@
-"""The base of the built-in store clients: request templates and response interpretation. No I/O."""
+"""The base of the built-in store clients: request templates and response interpretation. No I/O.
+
+In `Lines(read="get {key}", write="set {key} {value}", value="VALUE {value}", missing="NONE")`, `read` and `write` are
+request *templates*, `value` extracts a read's result, and `missing` is a *pattern* that recognizes a response. A string
+pattern is called a *phrase*. STORED_VALUE matches the values that clients write, such as `7`, or `7_8_` after appends.
+"""
 
 import re
 from abc import ABC, abstractmethod
@@ -70,15 +75,15 @@ class StoreProtocol:
     read: Template
     append: Template | None = None
     cas: Template | None = None
-    create: Template | None = None
-    status: Template | None = None
-    join: Template | None = None
+    create: Template | None = None  # Writes only if the key is missing.
+    status: Template | None = None  # Asks for the server's role. The pattern `leader` recognizes a leader.
+    join: Template | None = None  # Adds a server to the cluster.
 
     value: "Extractor | None" = None
-    ok: "Pattern | None" = None
+    ok: "Pattern | None" = None  # None selects the protocol's default. The pattern () matches nothing.
     missing: Pattern = ()
     not_leader: Pattern = ()
-    mismatch: Pattern = ()
+    mismatch: Pattern = ()  # The condition of `cas` or `create` failed.
     unknown: Pattern = ()
     leader: Pattern = ()
 
@@ -190,6 +195,7 @@ class StoreProtocol:
         """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown, which is safe."""
         if self.ok is not None and affirming_patterns(self.ok, response):
             return True
+        # `ok` describes the response to a write, so a join may also succeed by its status alone.
         uses_default = self.ok is None or (kind == "join" and self.has_status_codes)
         return uses_default and not failure_words(response.text)
 

@@ -18,6 +18,7 @@ _SCRIPT_PART: Final = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|[^\\'"]+""", 
 
 
 def masked(path: Path) -> str:
+    """Replace a path that needs quotes with a token that needs none: its bytes in hex, between null bytes."""
     text = str(path)
     return text if shlex.quote(text) == text else f"\0{bytes(path).hex()}\0"
 
@@ -33,6 +34,7 @@ def unmasked(line: str) -> str:
     restored = []
     for index, word in enumerate(words):
         has_shell = any(Path(each).name in SHELLS for each in words[:index])
+        # The word after `sh -c` or `bash -ec` is parsed again by that shell, so it needs a second level of quotes.
         is_script = has_shell and re.fullmatch(r"-[a-z]*c", words[index - 1])
         restored.append(_SCRIPT_PART.sub(_in_script, word) if is_script else _MASK.sub(_path, word))
     return shlex.join(restored)

@@ -13,6 +13,7 @@ from .responses import Pattern, Response, text_of
 
 NIL: Final = "(nil)"
 """The text of a null reply, as redis-cli prints it."""
+# Redis sends these errors instead of executing the command, so another server may be tried.
 _REJECTION: Final = re.compile(r"(MOVED|READONLY|LOADING|MASTERDOWN|CLUSTERDOWN)\b")
 
 
@@ -58,6 +59,7 @@ class _RedisCodec:
         return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
 
     def decode(self, data: bytes) -> Response | None:
+        """Add received bytes (empty at EOF). Return the response once it is complete, and None until then."""
         self._unread += data
         stream = BytesIO(self._unread)
         try:
@@ -77,6 +79,7 @@ def _reply(stream: BytesIO) -> object:
     if not line.endswith(b"\n"):
         raise EOFError
     marker, rest = line[:1], text_of(line[1:])
+    # The markers: + simple string, - error, : integer, _ null, $ string with a length, * array. Length -1 is null.
     if marker in b"+-:":
         return rest
     if marker == b"_" or (marker in b"$*" and rest == "-1"):

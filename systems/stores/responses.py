@@ -10,12 +10,14 @@ from typing import Any, Final, TypeAlias
 MAX_QUOTED_CHARACTERS: Final = 160
 _WRONG_SHAPE: Final = (LookupError, ValueError, TypeError)
 """The errors that a function such as `lambda r: r.json()["value"]` raises for a response of a different shape."""
+# A JSON field that only denies an error, such as `"error": null` or `"wrongLeader": false`.
 _NO_ERROR: Final = re.compile(r'"\w*(err|wrong)\w*":\s*(null|false|0|""|"ok"|\[\])', re.IGNORECASE)
 _FAILURE: Final = re.compile(
     r"\b(err|no\b|not|cannot|unable|invalid|unknown|unavailable)"
     r"|error|fail|false|wrong|time.{0,2}out|redirect|retry|reject|refused|abort",
     re.IGNORECASE,
 )
+# The text around a negated phrase: `NOT_` before `STORED`, and `": false` or `": 0}` after `success`.
 _NEGATION_BEFORE: Final = re.compile(r"(?<![^\W_])not[ _-]$", re.IGNORECASE)
 _NEGATION_AFTER: Final = re.compile(r'"?\s*[:=]\s*false\b|":\s*0\s*[,}]', re.IGNORECASE)
 
@@ -117,7 +119,7 @@ def extract(extractor: Extractor, response: Response) -> str:
         extractor = phrase_expression(extractor)
     if isinstance(extractor, re.Pattern):
         match = extractor.search(response.text)
-        return match[match.lastindex or 0] if match else ""
+        return match[match.lastindex or 0] if match else ""  # The group, or the whole match if there is none.
     try:
         value = _at_path(response.json(), extractor) if isinstance(extractor, str) else extractor(response)
     except _WRONG_SHAPE:
@@ -144,7 +146,7 @@ def phrase_expression(phrase: str) -> re.Pattern[str]:
     expression = re.sub(r"([:,])(\\ )*", r"\1\\s*", re.escape(phrase))
     expression = expression.replace(r"\{key\}", r"\w+")
     expression = expression.replace(r"\{value\}", r"(\S*)" if phrase.endswith("{value}") else "(.*?)")
-    start = r"(?<![^\W_])" if phrase[0].isalnum() else ""
+    start = r"(?<![^\W_])" if phrase[0].isalnum() else ""  # Like `\b`, except that an underscore also separates words.
     end = r"(?![^\W_])" if phrase[-1].isalnum() else ""
     return re.compile(start + expression + end, re.IGNORECASE)
 

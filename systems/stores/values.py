@@ -14,7 +14,7 @@ from splitbrain.histories.operation import Value
 
 STORED_VALUE: Final = re.compile(r"[0-9]+(_[0-9a-f]*)*")
 """The format of every stored value, including the result of appends."""
-_NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,17}")
+_NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,17}")  # At most 18 digits, which fit in 64 bits.
 
 
 def to_store(value: Value) -> str:

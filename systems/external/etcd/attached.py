@@ -1,4 +1,8 @@
-"""The client for an existing etcd cluster."""
+"""The client for an existing etcd cluster.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from collections.abc import Sequence
 from contextlib import closing
@@ -11,7 +15,7 @@ from .connection import CLIENT_PORT, Gateway
 
 
 class EtcdClient(ClusterClient):
-    system = unwatched
+    system = unwatched  # The bundled system without its change stream workload.
     options = ("reads",)
     port = CLIENT_PORT
     tls_schemes = ("etcds",)
@@ -37,12 +41,13 @@ class EtcdClient(ClusterClient):
                         raise
                     gateway.log_in()  # newer versions need a token for the status, and tokens expire
                     status = gateway.status()
-                leader = status.get("leader", "0")
+                leader = status.get("leader", "0")  # The member id 0 means no leader.
                 header = status["header"]
                 role = LEADER if leader == header["member_id"] else "follower"
                 yield Status(role, header["revision"], "had no leader" if leader == "0" else "")
 
     def announced(self, site: Site) -> Sequence[str]:
+        """Return the addresses that this server advertises to clients."""
         with closing(Gateway(site)) as gateway:
             members = gateway.ask("cluster/member/list", {})["members"]
         return [urlsplit(url).netloc for member in members for url in member.get("clientURLs", ())]

@@ -1,4 +1,7 @@
-"""Executes operations on an etcd server."""
+"""Executes operations on an etcd server.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 import base64
 import http.client
@@ -28,7 +31,7 @@ class Gateway:
 
     def __init__(self, site: Site, *, log_in: bool = True) -> None:
         self._settings = site.settings
-        self._prefix = site.prefix and f"{site.prefix}/"
+        self._prefix = site.prefix and f"{site.prefix}/"  # Only a run on an existing cluster has a prefix.
         self._headers: dict[str, str] = {}
         self._serializable = site.options.get("reads") == "serializable"
         self._guarded = site.options.get("adds") == "guarded"
@@ -72,7 +75,7 @@ class Gateway:
     def invoke(self, op: Invocation) -> Value:
         key = f"{self._prefix}{op.key}"
         match op.f, op.input:
-            case "read", _ if op.key is None:
+            case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return self._elements()
             case "read", _:
                 return self._read(key)
@@ -111,6 +114,7 @@ class Gateway:
 
     def _add(self, put: dict[str, str]) -> None:
         """Add an element. A guarded put first compares every element, so it is slow to apply, as under heavy load."""
+        # No element ever gets a lease, so this comparison only costs time.
         unleased = {**_key_range(self._prefix + ELEMENTS), "target": "LEASE", "result": "EQUAL", "lease": 0}
         if not self._guarded:
             self.ask("kv/put", put)
@@ -123,7 +127,7 @@ class Gateway:
         return tuple(int(value) for value in _values(response))
 
     def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
-        absent = {"target": "VERSION", "version": "0"}
+        absent = {"target": "VERSION", "version": "0"}  # etcd gives a missing key the version 0.
         equal = {"target": "VALUE", "value": to_base64(json.dumps(old))}
         compare = {"key": to_base64(key), "result": "EQUAL", **(absent if old is None else equal)}
         put = {"requestPut": {"key": to_base64(key), "value": to_base64(json.dumps(new))}}
@@ -132,6 +136,7 @@ class Gateway:
 
 def _key_range(prefix: str) -> dict[str, str]:
     """Return the key range for a prefix that ends in a slash, or for all keys if the prefix is empty."""
+    # The end is exclusive, and "0" follows "/" in ASCII. etcd reads the range from "\0" to "\0" as all keys.
     first, after = (prefix, prefix[:-1] + "0") if prefix else ("\0", "\0")
     return {"key": to_base64(first), "range_end": to_base64(after)}
 

@@ -35,13 +35,14 @@ class Etcd(Adapter):
                 *("--listen-peer-urls", peers[site.name], "--initial-advertise-peer-urls", peers[site.name]),
                 *("--listen-client-urls", clients, "--advertise-client-urls", clients),
                 *("--initial-cluster", ",".join(f"{name}={url}" for name, url in peers.items())),
+                # A server `joins` when a membership fault has removed it and added it again.
                 *("--initial-cluster-state", "existing" if site.joins else "new"),
                 *("--heartbeat-interval", "100", "--election-timeout", "1000"),
             ]
         ]
 
     def ready(self, site: Site) -> bool:
-        return bool(_status(site).get("leader", "0") != "0")
+        return bool(_status(site).get("leader", "0") != "0")  # The member id 0 means no leader.
 
     def role(self, site: Site) -> str:
         status = _status(site)

@@ -1,4 +1,8 @@
-"""etcd watches, through the JSON gateway."""
+"""etcd watches, through the JSON gateway.
+
+`Watcher` runs the `watch` workload on a `Feed`. Its `change` writes a key (None deletes it) and returns the revision.
+`changes` yields (revision, key, value), or just the first remaining revision if `compact` has discarded `start`.
+"""
 
 import base64
 import http.client
@@ -34,6 +38,7 @@ class Keys(Gateway):
         self.ask("kv/compaction", {"revision": revision})
 
     def changes(self, start: int) -> Iterator[Change | int]:
+        # The range from "\0" to "\0" means all keys.
         request = {"key": to_base64("\0"), "range_end": to_base64("\0"), "start_revision": start}
         try:
             self._http.request("POST", "/v3/watch", json.dumps({"create_request": request}))
@@ -51,7 +56,7 @@ class Keys(Gateway):
 
 
 def _changes(line: bytes) -> Iterator[Change | int]:
-    result = json.loads(line).get("result", {"canceled": True})
+    result = json.loads(line).get("result", {"canceled": True})  # A line without a result is an error.
     for event in result.get("events", ()):
         row = event["kv"]
         value = None if event.get("type") == "DELETE" else json.loads(base64.b64decode(row["value"]))

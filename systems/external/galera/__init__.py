@@ -27,13 +27,13 @@ system = external(
     workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
     options={
-        "wsrep_sync_wait": ("7", "0"),
+        "wsrep_sync_wait": ("7", "0"),  # A bit mask. With 7, reads and writes first wait for the node to catch up.
         "transfer": ("locking", "plain"),
         FLUSH_OPTION: ("1", "0"),
         "isolation": tuple(ISOLATION),
         **DRIVER_OPTION,
     },
-    tempo=6.0,
-    liveness=60 * SECOND,
+    tempo=6.0,  # A multiplier for fault durations.
+    liveness=60 * SECOND,  # Clients must be served again this soon after the faults.
     defaults={"timeout": 5 * SECOND},
 )

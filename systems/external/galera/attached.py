@@ -1,4 +1,8 @@
-"""The client for existing MariaDB servers: a Galera cluster, or a primary with its replicas."""
+"""The client for existing MariaDB servers: a Galera cluster, or a primary with its replicas.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from collections.abc import Sequence
 from contextlib import closing
@@ -48,6 +52,7 @@ class MariaDBClient(ClusterClient):
                 yield _status(session)
 
     def announced(self, site: Site) -> Sequence[str]:
+        """Return the addresses that this server advertises to clients."""
         rows = query(site, "show global status like 'wsrep_incoming_addresses'")
         addresses = [address for _, value in rows for address in (value or "").split(",")]
         return [address for address in addresses if ":" in address and not address.endswith(":0")]
@@ -74,7 +79,7 @@ def _status(session: Session) -> Status:
     """Return the server's status. Detect a replica even if it is writable, because a write would break replication."""
     with os_errors(pymysql.Error):
         variables = {str(name).lower(): value for statement in STATUS_QUERIES for name, value in session.ask(statement)}
-        if variables.get("wsrep_on") == "ON":
+        if variables.get("wsrep_on") == "ON":  # A Galera node. Any other server is a primary or a replica.
             trouble = "" if variables.get("wsrep_ready") == "ON" else "was not in the primary component"
             return Status("member", variables.get("wsrep_last_committed"), trouble)
         is_replica = variables.get("read_only") != "OFF" or variables.get("slaves_running", "0") != "0"

@@ -1,4 +1,7 @@
-"""Executes operations on a MariaDB server."""
+"""Executes operations on a MariaDB server.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 import json
 from contextlib import AbstractContextManager
@@ -41,7 +44,7 @@ class Client(SqlClient):
 
     def __init__(self, site: Site) -> None:
         self._locks = " for update" if site.options.get("transfer", "locking") == "locking" else ""
-        self.answered_by = site.name
+        self.answered_by = site.name  # The server that reports name for each operation.
         self._tables = table_prefix(site)
         self._select_elements = f"select element from {self._tables}elements"
         self._select_two_accounts = f"select * from {self._tables}accounts where number in (%s, %s){self._locks}"
@@ -50,7 +53,7 @@ class Client(SqlClient):
 
     def invoke(self, op: Invocation) -> Value:
         try:
-            return self._carry_out(op)
+            return self._carry_out(op)  # `SqlClient` maps the operation to the methods below.
         except pymysql.Error as error:
             raise (Refused if error.args and error.args[0] in DEFINITE_ERRORS else Unknown)(
                 _describe_error(error)
@@ -60,12 +63,13 @@ class Client(SqlClient):
         return self._session.ask(statement, *arguments)
 
     def _compare_and_set(self, row: str, old: Value, new: Value) -> bool:
-        if old is None:
+        if old is None:  # The key must be absent.
             return self._changes(f"insert ignore into {self._tables}registers values (%s, %s)", row, json.dumps(new))
         update = f"update {self._tables}registers set value = %s where name = %s and value = %s"
         return self._changes(update, json.dumps(new), row, json.dumps(old))
 
     def _step(self, f: str, key: Value, value: Value) -> Value:
+        """Run one step: "r", "w", "append", "delete", or "scan", whose key is the range (start, exclusive end)."""
         if f == "scan" and isinstance(key, tuple):
             scan = f"select name, value from {self._tables}registers where name >= %s and name < %s order by name"
             return tuple((int(name), json.loads(held)) for name, held in self._session.ask(scan, *map(row_name, key)))

@@ -63,8 +63,8 @@ class Galera(Adapter):
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         data = site.directory / "data"
-        is_restart = (data / "grastate.dat").exists()
-        bootstraps = site.first and not is_restart
+        is_restart = (data / "grastate.dat").exists()  # Galera creates this state file when it first runs.
+        bootstraps = site.first and not is_restart  # An empty gcomm:// address, below, creates a new cluster.
         wrapper = ("sh", "-c", RESTART_SCRIPT) if is_restart else ()
         provider_options = (
             f"gmcast.listen_addr=tcp://{site.address}:{REPLICATION_PORT};pc.wait_prim_timeout=PT90S;gcache.size=16M"

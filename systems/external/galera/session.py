@@ -76,8 +76,9 @@ def _connect(site: Site, timeout: float | None, *, plain: bool = False) -> Any:
         defer_connect=True,
     )
     try:
-        driver.connect(site.connect(plain=True))
+        driver.connect(site.connect(plain=True))  # The driver starts TLS itself, after the server's greeting.
     except pymysql.OperationalError as error:
+        # If the server lacks TLS, retry without it. `uses_tls` raises OSError unless `tls=prefer` allows that.
         if error.args[0] != CR.CR_SSL_CONNECTION_ERROR or site.uses_tls(offered=False):
             raise
         return _connect(site, timeout, plain=True)

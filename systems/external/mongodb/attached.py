@@ -1,4 +1,8 @@
-"""The client for an existing MongoDB replica set, a single server, or the routers of a sharded cluster."""
+"""The client for an existing MongoDB replica set, a single server, or the routers of a sharded cluster.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -12,7 +16,7 @@ from .link import PORT, collection, direct_driver, hello
 
 
 class MongoDBClient(ClusterClient):
-    system = unwatched
+    system = unwatched  # The bundled system without its change stream workload.
     options = ("w", "reads", "driver")
     port = PORT
     data = "collection {prefix}"
@@ -35,7 +39,7 @@ class MongoDBClient(ClusterClient):
                 if site.settings.get("replicaSet") not in (None, state.get("setName")):
                     raise ConnectionRefusedError(f"it is not in the replica set {site.settings['replicaSet']}")
                 position = state.get("lastWrite", {}).get("opTime", {}).get("ts")
-                if state.get("msg") == "isdbgrid":
+                if state.get("msg") == "isdbgrid":  # This is how mongos identifies itself.
                     yield Status("router")
                 elif state["isWritablePrimary"]:
                     yield Status(LEADER, position)
@@ -44,6 +48,7 @@ class MongoDBClient(ClusterClient):
                     yield Status(role, position, "" if "primary" in state else "knew no primary")
 
     def announced(self, site: Site) -> Sequence[str]:
+        """Return the addresses that this server advertises to clients."""
         return list(hello(site).get("hosts", ()))
 
     def set_up(self, site: Site) -> None:
@@ -55,6 +60,7 @@ class MongoDBClient(ClusterClient):
         endpoints = {server.endpoint.lower() for server in site.servers()}
         for server in (site, *site.others):
             with suppress(OSError):
+                # The first server that responds decides. A router or a single server advertises nothing.
                 if endpoints.intersection(self.announced(server) or endpoints):
                     return Client(site)
                 break

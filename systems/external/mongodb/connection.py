@@ -1,4 +1,7 @@
-"""Executes operations on a MongoDB replica set."""
+"""Executes operations on a MongoDB replica set.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -33,8 +36,8 @@ class Client:
     """
 
     def __init__(self, site: Site, *, direct: bool = False) -> None:
-        self.reconnects = not direct
-        self._strict = is_strict(site)
+        self.reconnects = not direct  # Tells the runner to keep this client after an error.
+        self._strict = is_strict(site)  # False with `-o driver=defaults`, which keeps pymongo's retries.
         self._answers = _Answers()
         strict = {"retryWrites": False, "retryReads": False, "heartbeatFrequencyMS": 500} if self._strict else {}
         self._link = open_driver(
@@ -53,6 +56,7 @@ class Client:
 
     @property
     def answered_by(self) -> object:
+        """The server that handled the last operation, for reports."""
         return self._answers.server
 
     def close(self) -> None:
@@ -61,7 +65,7 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         with self.outcomes():
             match op.f, op.input:
-                case "read", _ if op.key is None:
+                case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                     return self._read(ELEMENTS) or ()
                 case "read", _:
                     return self._read(op.key)
@@ -83,6 +87,7 @@ class Client:
         try:
             yield
         except PyMongoError as error:
+            # A direct client raises Unknown even then, so that the runner replaces it and finds the new primary.
             unsent = self._strict and self.reconnects and isinstance(error, ServerSelectionTimeoutError)
             raise (NoPrimary("no primary") if unsent else Unknown(error_message(error))) from None
 
@@ -96,6 +101,7 @@ class Client:
         self.documents.update_one({"_id": key}, change, upsert=True, session=session)
 
     def _compare_and_set(self, key: Value, old: Value, new: Value) -> bool:
+        """Compare inside the update, not in its filter, so that a failed comparison is a replicated write too."""
         equal = {"$eq": [{"$ifNull": ["$value", None]}, {"$literal": old}]}
         value = {"$cond": [equal, {"$literal": new}, "$value"]}
         change = [{"$set": {"value": value, "version": {"$sum": ["$version", 1]}}}]
@@ -108,6 +114,7 @@ class Client:
             try:
                 results = run_steps(steps, partial(self._step, session))
             except PyMongoError as error:
+                # Nothing was committed. A direct client still raises Unknown, so that the runner replaces it.
                 raise (Refused if self.reconnects else Unknown)(f"before commit: {error_message(error)}") from None
             try:
                 session.commit_transaction()

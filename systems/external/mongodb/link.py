@@ -69,7 +69,7 @@ def _login(site: Site) -> Document:
 
 def _tls(site: Site, stack: ExitStack) -> Document:
     settings = site.settings
-    mode = settings.get("tls", "off")
+    mode = settings.get("tls", "off")  # "on" verifies the certificate and host name, and "ca" only the certificate.
     if mode == "off":
         return {}
     files = {"tlsCAFile": settings.get("ca"), "tlsCertificateKeyFile": settings.get("cert")}

@@ -26,8 +26,8 @@ class MongoDB(Adapter):
     """The adapter for a MongoDB replica set in which every member votes."""
 
     ports = (PORT,)
-    failover = 10 * SECOND
-    unknown = (PyMongoError,)
+    failover = 10 * SECOND  # The longest time that the servers need to replace a primary.
+    unknown = (PyMongoError,)  # These driver errors leave an outcome unknown. During startup they cause a retry.
     programs = MappingProxyType({"mongod": Program(install="install MongoDB (conda-forge: mongodb)")})
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
@@ -45,6 +45,7 @@ class MongoDB(Adapter):
     def ready(self, site: Site) -> bool:
         """Return whether the server is a primary or secondary, or is waiting for the replica set to be initiated."""
         state = _state(site)
+        # A server `joins` after a membership fault has removed it. It is ready only once it is a member again.
         awaits_initiation = not site.joins and "setName" not in state
         return bool(state["isWritablePrimary"] or state.get("secondary") or awaits_initiation)
 
@@ -74,6 +75,7 @@ class MongoDB(Adapter):
         with open_driver(site.servers()) as driver:
             if driver.admin.command("hello")["me"] == member.endpoint:
                 driver.admin.command("replSetStepDown", 10, secondaryCatchUpPeriodSecs=2)
+                # The caller retries, and then reaches the new primary.
                 raise Refused("it was the primary, and has stepped down")
             config = _config(driver)
             _reconfigure(driver, config, [each for each in config["members"] if each["host"] != member.endpoint])

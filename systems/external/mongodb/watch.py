@@ -1,4 +1,8 @@
-"""MongoDB change streams. A revision is the cluster time of a change."""
+"""MongoDB change streams. A revision is the cluster time of a change.
+
+`Watcher` runs the `watch` workload on a `Feed`. Its `change` writes a key (None deletes it) and returns the revision.
+`changes` yields (revision, key, value), or just the first remaining revision if `compact` has discarded `start`.
+"""
 
 from collections.abc import Iterator
 from typing import Final
@@ -29,7 +33,7 @@ class WatchedMongoDB(MongoDB):
 class _Follower(Watcher):
     """Writes and streams share one driver, as in an application."""
 
-    reconnects = True
+    reconnects = True  # Tells the runner to keep this client after an error.
 
     def __init__(self, client: Client) -> None:
         super().__init__(lambda: Documents(client))
@@ -57,6 +61,7 @@ class Documents:
                 else documents.replace_one(query, {"v": value}, upsert=True)
             )
         response = result.raw_result or {}
+        # `n` counts the affected documents, so it is 0 if there was nothing to delete.
         return _revision(response["operationTime"]) if response["n"] else None
 
     def compact(self, revision: int) -> None:

@@ -1,4 +1,8 @@
-"""The client for existing NATS servers with JetStream."""
+"""The client for existing NATS servers with JetStream.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 import json
 from collections.abc import Sequence
@@ -19,7 +23,7 @@ MAX_SILENCE_SECONDS: Final = 1.5
 
 
 class NatsClient(ClusterClient):
-    system = unwatched
+    system = unwatched  # The bundled system without its change stream workload.
     options = ("reads", "driver")
     port = CLIENT_PORT
     data = "bucket {prefix}"
@@ -42,6 +46,7 @@ class NatsClient(ClusterClient):
             inbox = bucket.run(bucket.driver.subscribe(bucket.driver.new_inbox()))
             while True:
                 for state in bucket.run(_poll(bucket, inbox)):
+                    # A state without `cluster` comes from a single server, which counts as its own leader.
                     if "error" not in state and (leader := state.get("cluster", {"leader": name}).get("leader")):
                         role = LEADER if leader == name else "follower"
                         last_contact = monotonic()
@@ -52,6 +57,7 @@ class NatsClient(ClusterClient):
                 )
 
     def announced(self, site: Site) -> Sequence[str]:
+        """Return the addresses that this server advertises to clients."""
         with closing(Bucket(site)) as bucket:
             return [url.netloc for url in bucket.driver.discovered_servers]
 
@@ -59,6 +65,7 @@ class NatsClient(ClusterClient):
         with closing(Bucket(site)) as bucket:
             if not bucket.info.get("jetstream"):
                 raise ConnectionRefusedError("JetStream is not enabled: start the servers with --jetstream")
+            # The user may have listed only some of the cluster's servers.
             servers = max(len(site.addresses), len(bucket.info.get("connect_urls") or bucket.driver.servers))
             bucket.create(min(REPLICAS, servers))
 

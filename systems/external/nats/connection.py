@@ -29,7 +29,7 @@ class Bucket(Session):
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
         super().__init__(site, strict=strict)
-        self._direct = site.options.get("reads") == "direct"
+        self._direct = site.options.get("reads") == "direct"  # Any replica may serve a direct read.
         self._large = site.options.get("values") == "large"
         self._name = site.prefix or BUCKET
         self.stream = f"KV_{self._name}"
@@ -42,7 +42,8 @@ class Bucket(Session):
 
     @property
     def answered_by(self) -> object:
-        if not self.reconnects:
+        """The server that handled the last operation, for reports."""
+        if not self.reconnects:  # The driver stays with its first server.
             return self._server
         url = self.driver.connected_url
         return url and (url.hostname, url.port)
@@ -65,7 +66,7 @@ class Bucket(Session):
     async def _carry_out(self, op: Invocation) -> Value:
         key = f"register.{op.key}"
         match op.f, op.input:
-            case "read", _ if op.key is None:
+            case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return await self._elements()
             case "read", _:
                 self._seen[key] = await self._last(key)

@@ -48,7 +48,7 @@ class Nats(Adapter):
         if not site.others:  # A single server holds no election.
             return True
         streams = _streams(status)
-        meta = status.get("meta_cluster", {})
+        meta = status.get("meta_cluster", {})  # The Raft group of all servers. Each stream has another one.
         is_complete = meta.get("cluster_size") == len(site.addresses)
         return bool(meta.get("leader")) and is_complete and all(map(_is_replicated, streams))
 

@@ -1,4 +1,7 @@
-"""A blocking connection to NATS through nats-py. The driver's event loop runs in a separate thread."""
+"""A blocking connection to NATS through nats-py. The driver's event loop runs in a separate thread.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 import asyncio
 import json
@@ -33,6 +36,7 @@ class Session:
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
         self.reconnects = False
+        # A reconnecting driver must time out before the operation does, or the runner would close it.
         self.timeout = site.timeout if strict else DRIVER_TIMEOUT_FRACTION * site.timeout
         self.driver = Driver()
         self.streams = self.driver.jetstream(timeout=self.timeout)
@@ -42,7 +46,7 @@ class Session:
         threading.Thread(target=self._serve, daemon=True).start()
         with closed_on_error(self), os_errors(Error):
             asyncio.run_coroutine_threadsafe(self._connect(site, strict), self._loop).result()
-        self.reconnects = not strict
+        self.reconnects = not strict  # Tells the runner to keep this client after an error.
 
     @property
     def info(self) -> dict[str, Any]:
@@ -55,7 +59,7 @@ class Session:
 
     def run(self, request: Coroutine[Any, Any, T]) -> T:
         """Run a request and return its result. Raise Refused or Unknown, immediately if the connection closes."""
-        future: Future[Any] = Future()
+        future: Future[Any] = Future()  # Stays pending if the session is already closed.
         if self._closed.done():
             request.close()
         else:

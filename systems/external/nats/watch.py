@@ -1,4 +1,8 @@
-"""Follows a JetStream stream with an ordered consumer. Revisions are the stream's sequence numbers."""
+"""Follows a JetStream stream with an ordered consumer. Revisions are the stream's sequence numbers.
+
+`Watcher` runs the `watch` workload on a `Feed`. Its `change` writes a key (None deletes it) and returns the revision.
+`changes` yields (revision, key, value), or just the first remaining revision if `compact` has discarded `start`.
+"""
 
 import json
 from collections.abc import Iterator
@@ -46,6 +50,7 @@ class Stream(Session):
             if revision > start:
                 state = self.run(self.stream_info(STREAM, {}))["state"]
                 if state["last_seq"] >= revision:  # Otherwise the state came from a lagging server.
+                    # If no purge explains the gap, yield the change, so that the checker sees the gap.
                     yield state["first_seq"] if state["first_seq"] > start else change
                 return
             yield change

@@ -21,7 +21,7 @@ unwatched = external(
     workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
     options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION), **DRIVER_OPTION},
-    tempo=1.0,
+    tempo=1.0,  # A multiplier for fault durations.
     servers=1,
 )
 """The system without the `watch` workload, which must not run on an existing cluster."""

@@ -1,4 +1,8 @@
-"""The client for existing PostgreSQL servers. Operations go to the primary."""
+"""The client for existing PostgreSQL servers. Operations go to the primary.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from contextlib import closing
 from dataclasses import replace
@@ -18,6 +22,7 @@ GUARANTEE_NOTE: Final = "a failover to an asynchronous replica may lose the last
 
 
 class PostgresClient(ClusterClient):
+    # `unwatched` is the bundled system without its change stream workload.
     system = replace(unwatched, fault_model=replace(unwatched.fault_model, note=GUARANTEE_NOTE))
     port = PORT
     data = "schema {prefix}"

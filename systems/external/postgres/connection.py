@@ -1,4 +1,7 @@
-"""Executes operations on a PostgreSQL server."""
+"""Executes operations on a PostgreSQL server.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 import json
 from contextlib import AbstractContextManager
@@ -37,11 +40,12 @@ class Client(SqlClient):
         self._select_elements = f"select element from {self._tables}elements order by element"
         self._select_two_accounts = f"select number, balance from {self._tables}accounts where number in (%s, %s)"
 
-        if is_strict(site):
+        if is_strict(site):  # The default. With `-o driver=defaults`, libpq finds the primary itself.
             server = find_primary(site) if site.others else site
             connection = session(server)
         else:
             connection = default_session(site)
+        # The server that reports name for each operation.
         self.answered_by = connection.info.host, connection.info.port
         self.close = connection.close
         self._ask = connection.cursor().execute
@@ -52,7 +56,7 @@ class Client(SqlClient):
 
     def invoke(self, op: Invocation) -> Value:
         try:
-            return self._carry_out(op)
+            return self._carry_out(op)  # `SqlClient` maps the operation to the methods below.
         except psycopg.Error as error:
             raise (Refused if (error.sqlstate or "").startswith(DEFINITE_ERRORS) else Unknown)(
                 _describe_error(error)
@@ -62,13 +66,14 @@ class Client(SqlClient):
         return self._ask(statement, arguments or None)
 
     def _compare_and_set(self, row: str, old: Value, new: Value) -> bool:
-        if old is None:
+        if old is None:  # The key must be absent.
             insert = f"insert into {self._schema}.registers values (%s, %s) on conflict (key) do nothing"
             return self._execute(insert, row, json.dumps(new)).rowcount == 1
         update = f"update {self._schema}.registers set value = %s where key = %s and value = %s"
         return self._execute(update, json.dumps(new), row, json.dumps(old)).rowcount == 1
 
     def _step(self, f: str, key: Value, value: Value) -> Value:
+        """Run one step: "r", "w", "append", "delete", or "scan", whose key is the range (start, exclusive end)."""
         if f == "scan" and isinstance(key, tuple):
             scan = f"select key, value from {self._schema}.registers where key >= %s and key < %s order by key"
             return tuple((int(name), json.loads(held)) for name, held in self._ask(scan, [*map(row_name, key)]))

@@ -87,7 +87,7 @@ def server_command(site: Site, settings: dict[str, str]) -> Sequence[str]:
     return [
         "sh",
         "-c",
-        REMOVE_BROKEN_LOCK,
+        REMOVE_BROKEN_LOCK,  # The script gets the data directory as $0, and the server's command as $@.
         str(data),
         *unprivileged_prefix(),
         site.binary("postgres"),

@@ -15,6 +15,7 @@ from ..drivers import error_summary, os_errors
 
 PORT: Final = 5432
 USER: Final = "postgres"
+# Maps the values of the `tls` setting to libpq's `sslmode`.
 SSL_MODES: Final = {"prefer": "prefer", "unverified": "require", "ca": "verify-ca", "on": "verify-full"}
 UNTRUSTED: Final = ("certificate verify failed", "does not match host name")
 """libpq reports an untrusted certificate only in the error message."""
@@ -74,6 +75,7 @@ def _connect(site: Site, **parameters: Any) -> Session:
         raise TimeoutError("timed out") from None
     except psycopg.Error as error:
         reason = error_summary(error).removeprefix("connection failed: ")
+        # Keep only the end of `connection to server at "db", port 5432 failed: Connection refused`.
         reason = reason.partition(" failed: ")[2] if reason.startswith("connection to server") else reason
         if any(text in reason for text in UNTRUSTED):
             untrusted = ssl.SSLCertVerificationError(reason)

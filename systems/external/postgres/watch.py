@@ -3,6 +3,9 @@
 A writer cannot learn the log position of its commit. Each transaction therefore ends by emitting a logical message
 under a lock, and that message's position is its revision. Each stream reads from a copy of one replication slot, which
 compaction advances.
+
+`Watcher` runs the `watch` workload on a `Feed`. Its `change` writes a key (None deletes it) and returns the revision.
+`changes` yields (revision, key, value), or just the first remaining revision if `compact` has discarded `start`.
 """
 
 import os
@@ -26,6 +29,7 @@ from .server import Postgres
 from .session import Row, query, session
 
 SETTINGS = ("wal_level=logical", "max_wal_senders=100", "max_replication_slots=100")
+# Matches `table public.watched: INSERT: key[text]:'x' value[bigint]:7`. A deletion has no value.
 ROW = re.compile(r"table public\.watched: \w+: key\[text\]:'(\w+)'(?: value\[bigint\]:(\d+))?")
 
 
@@ -36,6 +40,7 @@ class WatchedPostgres(Postgres):
     def set_up(self, site: Site) -> None:
         for table in ("watched (key text primary key, value bigint)", "origin (at pg_lsn)"):
             query(site, f"create table if not exists {table}")
+        # `origin` stores the slot's first position, so that `changes` can tell whether compaction has advanced it.
         if not query(site, "select at from origin"):
             slot = "pg_create_logical_replication_slot('kept', 'test_decoding')"
             query(site, f"insert into origin select lsn from {slot}")
@@ -66,7 +71,8 @@ class Table:
         self._sql("begin")
         statement = f"delete from watched where key = '{key}'" if value is None else put
         if self._sql(f"{statement} returning key"):
-            self._sql("select pg_advisory_xact_lock(1)")
+            self._sql("select pg_advisory_xact_lock(1)")  # Held until the commit, so revisions are in commit order.
+            # Subtracting '0/0' converts a log position (LSN) to a number.
             revision = int(self._sql("select pg_logical_emit_message(true, 'revision', '') - '0/0'")[0][0])
         self._sql("commit")
         return revision
@@ -108,7 +114,7 @@ class Table:
             raise Unknown(libpq.get_error_message())
         while True:
             size, data = libpq.get_copy_data(1)  # Does not block.
-            if size < 0:
+            if size < 0:  # The stream has ended. A size of 0 means that no message is complete yet.
                 return
             if size:
                 yield bytes(data)

@@ -39,6 +39,7 @@ class Client:
 
     def ask(self, f: str, key: Value, argument: Value, *, local: bool = False) -> Value:
         """Send a request and return its result. Raise Refused, Unknown or OSError if it fails."""
+        # The server is program.py. With `local`, it serves a read from its own state, without Raft.
         print(json.dumps([f, key, argument, local]), file=self._file, flush=True)
         line = self._file.readline()
         if not line:

@@ -49,7 +49,7 @@ class Store(SyncObjConsumer):  # type: ignore[misc]
 
     @replicated  # type: ignore[untyped-decorator]
     def cas(self, key: str, argument: list[Any]) -> bool:
-        if self.registers.get(key) != argument[0]:
+        if self.registers.get(key) != argument[0]:  # `argument` is [expected, new].
             return False
         self.registers[key] = argument[1]
         return True
@@ -88,6 +88,7 @@ def handle_request(f: str, key: str | None, argument: Any, local: bool) -> list[
     try:
         return ["ok", getattr(store, f)(key, argument, sync=True, timeout=TIMEOUT_SECONDS)]
     except SyncObjException as error:
+        # The outcome "info" means unknown.
         return ["fail" if error.errorCode in DEFINITE_ERRORS else "info", f"PySyncObj: {error.errorCode}"]
 
 

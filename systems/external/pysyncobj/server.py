@@ -47,4 +47,5 @@ class PySyncObj(Adapter):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
+        """Compare only the set, which a read without a key returns. Registers are not compared."""
         return describe_divergence(sites, lambda site: query_local_state(site, "read"))

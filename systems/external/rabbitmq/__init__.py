@@ -16,7 +16,7 @@ system = external(
     ),
     workloads=("queue",),
     options={"confirms": ("on", "off"), **DRIVER_OPTION},
-    tempo=6.0,
-    liveness=60 * SECOND,
+    tempo=6.0,  # A multiplier for fault durations.
+    liveness=60 * SECOND,  # Clients must be served again this soon after the faults.
     defaults={"rate": 100, "time": 60 * SECOND, "timeout": 5 * SECOND},
 )

@@ -1,4 +1,8 @@
-"""The client for existing RabbitMQ nodes. AMQP does not report which node leads a queue."""
+"""The client for existing RabbitMQ nodes. AMQP does not report which node leads a queue.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from contextlib import closing
 
@@ -36,7 +40,7 @@ class RabbitMQClient(ClusterClient):
         for other in site.others:  # a node of another cluster does not have the queue
             try:
                 with closing(Channel(other)) as channel:
-                    channel.ask("queue_declare", site.prefix, passive=True)
+                    channel.ask("queue_declare", site.prefix, passive=True)  # `passive` only checks that it exists.
             except Closed as error:
                 raise ConnectionAbortedError(f"{other.name}: {error}") from None
 

@@ -76,11 +76,11 @@ class Channel:
         """Send a persistent message. With confirms, raise Unknown unless the queue accepted it."""
         self._send(
             "basic_publish",
-            "",
+            "",  # The default exchange, which routes by queue name.
             queue,
             body,
             pika.BasicProperties(delivery_mode=PERSISTENT_DELIVERY_MODE),
-            mandatory=True,
+            mandatory=True,  # The server returns a message that reaches no queue, instead of dropping it.
         )
         if self._confirms and not isinstance(self._next(self._timeout), Basic.Ack):
             raise Unknown("not confirmed")  # This includes a returned message, although an ack follows it.

@@ -20,7 +20,7 @@ class Client:
 
     def __init__(self, site: Site) -> None:
         self._site = site
-        self.answered_by = site.name
+        self.answered_by = site.name  # The server that reports name for each operation.
         self._queue = site.prefix or QUEUE
         self._confirms = site.options.get("confirms") != "off"
         self._channel: Channel | None = None
@@ -39,7 +39,7 @@ class Client:
             case "dequeue", None:
                 taken = self._take(1)
                 return taken[0] if taken else None
-            case "drain", None:
+            case "drain", None:  # The final read, which empties the queue.
                 return self._take(None)
             case _:
                 raise Refused(f"RabbitMQ is not asked to {op.f}")
@@ -60,7 +60,7 @@ class Client:
             raise Refused(f"nothing taken: {error}") from None
         if taken:
             try:
-                channel.acknowledge(tag)
+                channel.acknowledge(tag)  # The last tag also acknowledges all earlier messages.
             except OSError:
                 self.close()  # The elements will be redelivered.
         return tuple(taken)

@@ -26,6 +26,7 @@ class RabbitMQ(Adapter):
         )
     }
 
+    # A client connection that was idle for longer than this is replaced.
     longest_silence = HEARTBEAT_SECONDS  # pika sends heartbeats only while it is called
 
     def prepare(self, site: Site) -> None:
@@ -34,7 +35,7 @@ class RabbitMQ(Adapter):
         nodes = enumerate(site.addresses.values(), 1)
         lines = [
             f"listeners.tcp.1 = {site.address}:{PORT}",
-            "loopback_users = none",
+            "loopback_users = none",  # Lets the user `guest` connect from other hosts.
             "cluster_formation.peer_discovery_backend = classic_config",
             *(f"cluster_formation.classic_config.nodes.{number} = rabbit@{address}" for number, address in nodes),
         ]
@@ -55,6 +56,7 @@ class RabbitMQ(Adapter):
             "RABBITMQ_CONFIG_FILE": str(directory / "rabbitmq.conf"),
             "RABBITMQ_FEATURE_FLAGS_FILE": str(directory / "feature_flags"),
             "RABBITMQ_ENABLED_PLUGINS_FILE": str(directory / "plugins"),
+            # One scheduler thread, no busy waiting, and a silent peer counts as down after about 8 s instead of 60 s.
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+S 1:1 +sbwt none -kernel net_ticktime 8",
             "ERL_CRASH_DUMP": "/dev/null",
         }

@@ -1,4 +1,8 @@
-"""The client for existing Redis or Valkey servers, with or without sentinels."""
+"""The client for existing Redis or Valkey servers, with or without sentinels.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -21,6 +25,7 @@ SENTINEL: Final = "sentinel"
 
 
 class RedisClient(ClusterClient):
+    # `unwatched` is the bundled system without its change stream workload.
     system = replace(unwatched, options={"guarantee": ("default", "wait"), **DRIVER_OPTION})
     options = ("guarantee", "driver")
     port = PORT
@@ -57,12 +62,15 @@ class RedisClient(ClusterClient):
                     yield Status("replica", info.get("slave_repl_offset"), trouble)
 
     def contacts(self, statuses: Mapping[str, Status]) -> Sequence[str]:
+        """Return the servers to which clients connect first: the sentinels, if there are any."""
         return [name for name, status in statuses.items() if status.role == SENTINEL] or list(statuses)
 
     def needs_announced(self, statuses: Mapping[str, Status]) -> bool:
+        """Sentinels hold no data, so with only those listed, clients need the advertised addresses."""
         return all(status.role == SENTINEL for status in statuses.values())
 
     def announced(self, site: Site) -> Sequence[str]:
+        """Return the addresses that this server advertises to clients."""
         with _opened(site) as (driver, _):
             if _mode(driver.info()) != SENTINEL:
                 return ()
@@ -77,7 +85,7 @@ class RedisClient(ClusterClient):
         _delete(_primary(site), [ELEMENTS])  # the key is new, so this only checks the permission
 
     def connect(self, site: Site) -> Connection:
-        return Client(site, _connect_for_operations, replicas=1)
+        return Client(site, _connect_for_operations, replicas=1)  # `guarantee=wait` waits for one replica.
 
     def remove(self, site: Site) -> None:
         """Delete the keys at every primary, because there are two for a while after a failover."""
@@ -119,6 +127,7 @@ def _announced_server(site: Site, primary: Mapping[str, Any]) -> Site:
         if server.name == host or (server.address, server.port) == (host, port):
             return server
     with suppress(OSError):
+        # `find_writable` returns the first server that passes the test, which here is not about writes.
         return find_writable(site, lambda server: _info_field(server, "run_id") == primary["runid"])
     name = f"{host}:{port}"
     return replace(site, name=name, addresses={name: host}, ports={name: port})
@@ -176,6 +185,7 @@ def _info_field(site: Site, name: str) -> object:
 
 
 def _mode(info: Mapping[str, str]) -> str | None:
+    """Return "standalone", "sentinel" or "cluster". Valkey calls the field `server_mode`."""
     return info.get("redis_mode") or info.get("server_mode")
 
 

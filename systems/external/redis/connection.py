@@ -1,4 +1,7 @@
-"""Executes operations on a Redis server."""
+"""Executes operations on a Redis server.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 import json
 from collections.abc import Callable
@@ -46,10 +49,13 @@ class Client:
         """Whether to look up the primary again before the next command."""
         self._follows = hasattr(self._link.connection_pool, "master_address")
         """Whether the driver is a Sentinel client, which follows failovers."""
+        # Tells the runner to keep this client after an error. That holds with `driver=defaults` (not strict), if the
+        # driver follows failovers or there is only one server.
         self.reconnects = self._follows or not (is_strict(site) or site.others)
 
     @property
     def answered_by(self) -> object:
+        """The server that handled the last operation, for reports."""
         pool = self._link.connection_pool
         return pool.master_address if self._follows else tuple(pool.connection_kwargs[key] for key in ("host", "port"))
 
@@ -59,7 +65,7 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         key = key_of(self._site, ELEMENTS if op.key is None else str(op.key))
         match op.f, op.input:
-            case "read", _ if op.key is None:
+            case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return tuple(sorted(map(int, self._ask("smembers", key))))
             case "read", _:
                 stored: Value = json.loads(self._ask("get", key) or "null")
@@ -68,7 +74,7 @@ class Client:
                 self._change("set", key, json.dumps(value))
                 return None
             case "cas", (old, new):
-                expected = "" if old is None else json.dumps(old)
+                expected = "" if old is None else json.dumps(old)  # The script reads a missing key as "".
                 return bool(self._change("eval", COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
             case "add", element:
                 self._change("sadd", key, str(element))
@@ -101,7 +107,7 @@ class Client:
             except OSError as error:
                 raise Refused(f"no connection: {error}") from None
         pool = self._link.connection_pool
-        pool.commands_sent = 0
+        pool.commands_sent = 0  # Not part of redis-py: link.py adds this counter, which includes retries.
         try:
             return getattr(self._link, command)(*arguments, **named)
         # redis-py classifies BusyLoadingError as a connection error.

@@ -22,6 +22,7 @@ def open_driver(site: Site, port: int = 0, *, strict: bool = True, **login: Any)
     Unless `strict`, redis-py retries a command up to ten times after a timeout or a broken connection.
     """
     timeouts = {"socket_timeout": site.timeout, "socket_connect_timeout": site.timeout}
+    # RESP2 and no `driver_info` avoid the HELLO and CLIENT SETINFO commands on each new connection.
     options: Any = {"retry": Retry(NoBackoff(), 0), "protocol": 2, "driver_info": None, **timeouts} if strict else {}
     driver = _route_through_site(
         site, Redis(site.address, port or site.port, decode_responses=True, **options, **login)

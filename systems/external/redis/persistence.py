@@ -1,4 +1,7 @@
-"""Checks whether a Redis server's keys and settings would survive a kill."""
+"""Checks whether a Redis server's keys and settings would survive a kill.
+
+A risk that `is_certain` destroys data. Any other risk only means that a kill is not known to be safe.
+"""
 
 from contextlib import suppress
 from typing import Final
@@ -24,8 +27,9 @@ def kill_risk(server: Link) -> Risk | None:
         return None
     if not info["aof_enabled"]:
         with suppress(ResponseError):  # CONFIG may be forbidden
-            if "" in server.config_get("save").values():
+            if "" in server.config_get("save").values():  # `save ""` disables snapshots too.
                 return Risk("keeps its keys only in memory, so a kill would erase them", is_certain=True)
+        # INFO has a field such as `db0` for each database that is not empty.
         has_keys = any(name.removeprefix("db").isdecimal() for name in info)
         if has_keys and info.get("rdb_changes_since_last_save"):
             advice = "run SAVE, or start it with `appendonly yes`"

@@ -47,7 +47,7 @@ class Redis(Adapter):
     """The adapter for Redis with Sentinel. The first server is the initial primary."""
 
     ports = (PORT, SENTINEL_PORT)
-    unknown = (RedisError,)
+    unknown = (RedisError,)  # These driver errors leave an outcome unknown. During startup they cause a retry.
     programs = MappingProxyType(
         {
             "redis-server": Program(
@@ -93,7 +93,7 @@ class Redis(Adapter):
     def ready(self, site: Site) -> bool:
         """Return whether the sentinel sees a live primary, and this server follows it or is it with all replicas."""
         state = _call(site, SENTINEL_PORT, "sentinel_master", NAME)
-        if state.get("flags") != "master":
+        if state.get("flags") != "master":  # A suspected primary has more flags, as in "s_down,master".
             return False
         match _call(site, PORT, "role"):
             case ["master", _, list() as followers]:
@@ -118,6 +118,7 @@ class Redis(Adapter):
             raise ConnectionError("no server is the primary")
         with closing(open_driver(primary, PORT)) as driver:
             driver.set(FINAL_WRITE_KEY, "0")
+            # Wait for 90% of the socket's timeout, in milliseconds.
             if driver.wait(len(sites) - 1, int(primary.timeout * 900)) != len(sites) - 1:
                 raise ConnectionError(f"not all replicas have acknowledged the last write of {primary.name}")
         expected = _dump(primary)
@@ -146,6 +147,7 @@ def _dump(site: Site) -> Mapping[str, str]:
     with closing(open_driver(site, PORT)) as driver:
         elements = driver.smembers(ELEMENTS)
         registers = {key: str(driver.get(key)) for key in site.keys}
+    # "it" is for the message of `differences`: "n2 has None for element 7, the primary n1 it".
     return {**registers, **{f"element {each}": "it" for each in elements}}
 
 

@@ -1,4 +1,8 @@
-"""Follows a Redis or Valkey stream on the primary, with XREAD."""
+"""Follows a Redis or Valkey stream on the primary, with XREAD.
+
+`Watcher` runs the `watch` workload on a `Feed`. Its `change` writes a key (None deletes it) and returns the revision.
+`changes` yields (revision, key, value), or just the first remaining revision if `compact` has discarded `start`.
+"""
 
 import json
 from collections.abc import Iterator
@@ -36,6 +40,7 @@ class Stream(Client):
 
     def changes(self, start: int) -> Iterator[Change | int]:
         while True:
+            # XREAD returns the entries after the given id, and `block=0` waits until there is one.
             [(_, entries)] = self._ask("xread", {STREAM: _entry_id(start - 1)}, block=0)
             first = int(self._ask("get", FIRST) or 0)
             if first > start:

@@ -1,4 +1,8 @@
-"""The client for an existing Redis Cluster or Valkey Cluster."""
+"""The client for an existing Redis Cluster or Valkey Cluster.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from collections.abc import Sequence
 from contextlib import closing
@@ -36,7 +40,9 @@ class RedisClusterClient(ClusterClient):
                 yield Status(role, trouble="" if is_up else "reported the cluster as down")
 
     def announced(self, site: Site) -> Sequence[str]:
+        """Return the addresses that this server advertises to clients."""
         with closing(open_driver(site, **login(site))) as driver, os_errors(RedisError):
+            # A node whose IP address is not known is listed without a host, as in ":6379".
             return [address for address in driver.cluster("nodes") if not address.startswith(":")]
 
     def kill_risk(self, site: Site) -> Risk | None:

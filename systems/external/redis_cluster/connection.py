@@ -1,4 +1,7 @@
-"""Executes operations on a Redis Cluster. redis-py's cluster client routes each key to its shard."""
+"""Executes operations on a Redis Cluster. redis-py's cluster client routes each key to its shard.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 import json
 from collections.abc import Callable
@@ -27,7 +30,7 @@ COMMANDS: Final = ("GET", "SMEMBERS", "SET", "EVAL", "SADD")
 class Client:
     """A client for the whole cluster. It follows redirections, and with `driver=defaults` it also retries commands."""
 
-    reconnects = True
+    reconnects = True  # Tells the runner to keep this client after an error.
 
     def __init__(self, site: Site) -> None:
         self._site = site
@@ -42,6 +45,7 @@ class Client:
 
     @property
     def answered_by(self) -> object:
+        """The server that handled the last operation, for reports."""
         return self._asked[-1] if self._asked else None
 
     def close(self) -> None:
@@ -52,6 +56,8 @@ class Client:
         try:
             return self._carry_out(op, key_of(self._site, ELEMENTS if op.key is None else str(op.key)))
         except ERRORS as error:
+            # An error response covers only the last attempt. A strict driver resends only after a redirection, which
+            # has no effect. With `driver=defaults`, an earlier attempt may have been applied.
             rejected = isinstance(error, ResponseError) and (is_strict(self._site) or len(self._asked) == 1)
             raise (Refused if rejected or not self._asked else Unknown)(error_summary(error)) from None
 
@@ -63,7 +69,7 @@ class Client:
 
     def _carry_out(self, op: Invocation, key: str) -> Value:
         match op.f, op.input:
-            case "read", _ if op.key is None:
+            case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return tuple(sorted(map(int, self._link.smembers(key))))
             case "read", _:
                 stored: Value = json.loads(self._link.get(key) or "null")
@@ -72,7 +78,7 @@ class Client:
                 self._link.set(key, json.dumps(value))
                 return None
             case "cas", (old, new):
-                expected = "" if old is None else json.dumps(old)
+                expected = "" if old is None else json.dumps(old)  # The script reads a missing key as "".
                 return bool(self._link.eval(COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
             case "add", element:
                 self._link.sadd(key, str(element))

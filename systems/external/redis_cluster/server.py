@@ -37,8 +37,8 @@ class RedisCluster(Adapter):
     """The first three servers start as primaries. The others become their replicas, in round-robin order."""
 
     ports = (PORT, CLUSTER_BUS_PORT)
-    failover = 8 * SECOND
-    unknown = ERRORS
+    failover = 8 * SECOND  # The longest time that the servers need to replace a primary.
+    unknown = ERRORS  # These driver errors leave an outcome unknown. During startup they cause a retry.
     programs = Redis.programs
 
     def prepare(self, site: Site) -> None:
@@ -52,6 +52,7 @@ class RedisCluster(Adapter):
             role, owns = ("master -", f" {slots}") if index < shards else (f"slave {_node_id(servers[shard])}", "")
             myself = "myself," if server.name == site.name else ""
             address = f"{server.endpoint}@{CLUSTER_BUS_PORT}"
+            # The columns: id, address, flags, primary's id or "-", last ping, last pong, epoch, link state, slots.
             lines.append(f"{_node_id(server)} {address} {myself}{role} 0 0 {shard + 1} connected{owns}\n")
         (site.directory / "nodes.conf").write_text("".join(lines) + f"vars currentEpoch {shards} lastVoteEpoch 0\n")
         settings = SERVER_FILE.format(address=site.address, port=PORT, directory=site.directory)

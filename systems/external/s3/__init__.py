@@ -20,9 +20,10 @@ _declared = external(
     workloads=("objects", "register", "set"),
     options={"filers": ("shared", "own"), **DRIVER_OPTION},
     tolerance=Tolerance(kill=1, pause=1, cut=True),
-    liveness=60 * SECOND,
-    tempo=2.0,
+    liveness=60 * SECOND,  # Clients must be served again this soon after the faults.
+    tempo=2.0,  # A multiplier for fault durations.
     servers=2,
     defaults={"rate": 30, "timeout": 5 * SECOND},  # a gateway that finds an object locked tries again after a second
 )
+# No server reports a leader role. Writes fail while a server is down, so `rest` keeps half of the time free of faults.
 system = replace(_declared, fault_model=replace(_declared.fault_model, leaders=False, rest=0.5))

@@ -1,4 +1,7 @@
-"""The client for an existing S3 endpoint, as in s3://KEY@host:9000/bucket."""
+"""The client for an existing S3 endpoint, as in s3://KEY@host:9000/bucket.
+
+`watch` polls one server's status. All objects of a run are under the unique `site.prefix`.
+"""
 
 from dataclasses import replace
 from typing import Final

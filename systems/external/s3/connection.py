@@ -1,4 +1,7 @@
-"""Executes operations on an S3 endpoint. Each register and each set element is an object."""
+"""Executes operations on an S3 endpoint. Each register and each set element is an object.
+
+`Refused` means that an operation definitely had no effect. After `Unknown` or OSError, it may have had one.
+"""
 
 import hashlib
 import json
@@ -30,14 +33,14 @@ DEFINITE_ERRORS: Final = ("ConditionalRequestConflict", "AccessDenied", "NoSuchB
 class Client:
     """A client of one endpoint."""
 
-    reconnects = True
+    reconnects = True  # Tells the runner to keep this client after an error.
 
     def __init__(self, site: Site) -> None:
-        self.answered_by = site.name
+        self.answered_by = site.name  # The server that reports name for each operation.
         self._link = create_client(site)
         self._bucket = bucket(site)
         self._prefix = site.prefix and f"{site.prefix}/"
-        self._strict = is_strict(site)
+        self._strict = is_strict(site)  # False with `-o driver=defaults`, which keeps botocore's retries.
 
     def close(self) -> None:
         self._link.close()
@@ -45,8 +48,9 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         key = f"{self._prefix}{ELEMENTS if op.key is None else op.key}"
         match op.f, op.input:
-            case "get", _:
+            case "get", _:  # From here to "delete-if": the `objects` workload, in which `expected` is an ETag.
                 content, tag = self._get(key)
+                # The tag is None for a missing object, and "" if the server sent no ETag.
                 return None if tag is None else (to_value(content), tag or None)
             case "put", content:
                 return self._put(key, content)
@@ -58,7 +62,7 @@ class Client:
                 return self._delete(key)
             case "delete-if", expected:
                 return self._delete(key, IfMatch=f'"{expected}"')
-            case "read", _ if op.key is None:
+            case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return self._elements(key)
             case "read", _:
                 return to_value(self._get(key)[0])
@@ -94,7 +98,7 @@ class Client:
             names = [each["Key"].removeprefix(folder) for page in pages for each in page.get("Contents", ())]
         except (BotoCoreError, ClientError) as error:
             raise Refused(error_message(error)) from None
-        return tuple(sorted(map(int, filter(None, names))))
+        return tuple(sorted(map(int, filter(None, names))))  # An empty name is the folder itself.
 
     def _get(self, key: str) -> tuple[Any, str | None]:
         """Return the object's value and ETag, or (None, None) if it does not exist."""
@@ -117,6 +121,7 @@ class Client:
         return False if response is None else _etag(response) or None
 
     def _delete(self, key: str, **condition: str) -> Value:
+        """Delete the object. Return None on success, or False if the condition failed."""
         if self._change(self._link.delete_object, key, condition) is None:
             return False
         if condition and self._deletes_missing_objects:

@@ -84,7 +84,7 @@ def error_message(error: Exception) -> str:
         return "SignatureDoesNotMatch: the password, which is the secret key, or the region is wrong"
     if isinstance(error, ClientError):
         return f"{error_code(error)}: {error.response.get('Error', {}).get('Message', '')}"
-    return error_summary(error).partition(': "http')[0]
+    return error_summary(error).partition(': "http')[0]  # Drop the URL that botocore appends.
 
 
 @cache
@@ -96,6 +96,7 @@ def _models() -> Loader:
 def _variables() -> dict[str, tuple[object, ...]]:
     """Return botocore's session variables with all configuration file and environment lookups disabled."""
     return {
+        # Each variable is (configuration file key, environment variable, default, conversion).
         name: (None, None, os.devnull if name in ("config_file", "credentials_file") else default, convert)
         for name, (_, _, default, convert) in Session.SESSION_VARIABLES.items()
     }

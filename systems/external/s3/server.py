@@ -29,7 +29,8 @@ class SeaweedFS(Adapter):
             "gateway": Group(port=PORT, one_by_one=True),  # A filer exits if it finds another one still starting.
         }
     )
-    failover = 0
+    failover = 0  # No server takes over from another.
+    # These driver errors leave an outcome unknown. During startup they cause a retry.
     unknown = (BotoCoreError, ClientError)
     programs = MappingProxyType(
         {"weed": Program(install="install SeaweedFS (conda-forge: seaweedfs)", version=("version",))}
@@ -42,6 +43,7 @@ class SeaweedFS(Adapter):
         gateway = (f"localSocket={here}/s3.sock", "port.iceberg=0", "iam=false", f"ip.bind={site.address}")
         if site.group == "master":
             arguments = ["master", f"-ip={site.address}", f"-mdir={here}", "-peers=none", "-telemetry=false"]
+            # Replication 001 keeps one more copy, on another server in the same rack.
             arguments += ["-defaultReplication=001", "-volumeSizeLimitMB=64", "-electionTimeout=1s"]
         elif site.group == "volume":
             arguments = ["volume", f"-ip={site.address}", f"-dir={here}", master, "-max=100", "-preStopSeconds=0"]

@@ -60,9 +60,10 @@ class Watcher:
             case "compact", int() as revision:
                 self._feed.compact(revision)
                 return None
-            case "watch", int() as start:
+            case "watch", int() as start:  # Always opens a new stream.
                 self._hang_up()
                 return self._receive(start)
+            # Both continue the open stream. "drain" is a final read, after the stream has had time to catch up.
             case "follow" | "drain", int() as start:
                 return self._receive(start)
         raise Refused(f"a change stream has no operation {op.f}")
@@ -76,6 +77,7 @@ class Watcher:
             return stream.take()
         except (OSError, Refused, Unknown) as error:
             self._hang_up()
+            # Reading has no effect, so the outcome is a definite failure.
             raise Refused(f"the stream broke: {error}") from None
 
     def _hang_up(self) -> None:
@@ -91,7 +93,7 @@ class _Stream:
         self.feed = feed
         self.position = start
         self._received: Queue[Change | int | Exception] = Queue()
-        self._end: int | Exception | None = None
+        self._end: int | Exception | None = None  # Why the stream ended: a compaction's revision, or an error.
         threading.Thread(target=self._read, args=(start,), daemon=True).start()
 
     def take(self) -> tuple[Change, ...] | int:

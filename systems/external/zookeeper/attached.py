@@ -1,4 +1,8 @@
-"""The client for an existing ZooKeeper ensemble."""
+"""The client for an existing ZooKeeper ensemble.
+
+`watch` polls one server's status. All data of a run is named after the unique `site.prefix`. The `image…` attributes
+recognize the database's containers, and list the flags and variables from which their settings are read.
+"""
 
 from collections.abc import Sequence
 from contextlib import closing
@@ -27,7 +31,7 @@ class ZooKeeperClient(ClusterClient):
 
     def watch(self, site: Site) -> Statuses:
         while True:
-            stats = statistics(site)
+            stats = statistics(site)  # `Mode` is the role, and `Zxid` the id of the latest transaction.
             yield Status(stats.get("Mode", ""), stats.get("Zxid"), "" if stats else "did not serve")
 
     def set_up(self, site: Site) -> None:
@@ -41,7 +45,7 @@ class ZooKeeperClient(ClusterClient):
     def remove(self, site: Site) -> None:
         root = root_of(site)
         with closing(Session(site)) as session, os_errors(KazooException):
-            session.ask("sync", root)
+            session.ask("sync", root)  # Let this server catch up with the leader, so that it lists every znode.
             try:
                 folders = [f"{root}/{name}" for name in session.ask("get_children", root)]
             except NoNodeError:

@@ -26,13 +26,15 @@ class Client:
     """A session with one server, or with `driver=defaults` with the ensemble."""
 
     def __init__(self, site: Site) -> None:
+        # `sync` makes the server catch up with the leader before a read.
         self._sync = site.options.get("reads") == "sync"
         self._root = root_of(site)
         self._session = Session(site, strict=is_strict(site))
-        self.reconnects = not is_strict(site)
+        self.reconnects = not is_strict(site)  # Tells the runner to keep this client after an error.
 
     @property
     def answered_by(self) -> tuple[str, int]:
+        """The server that handled the last operation, for reports."""
         return self._session.server
 
     def close(self) -> None:
@@ -41,7 +43,7 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         path = f"{self._root}{REGISTERS}/{op.key}"
         match op.f, op.input:
-            case "read", _ if op.key is None:
+            case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return self._elements()
             case "read", _:
                 return self._value(path)[0]

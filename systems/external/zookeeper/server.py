@@ -38,7 +38,7 @@ class ZooKeeper(Adapter):
         }
     )
 
-    unknown = (KazooException,)
+    unknown = (KazooException,)  # These driver errors leave an outcome unknown. During startup they cause a retry.
 
     def prepare(self, site: Site) -> None:
         data = site.directory / "data"

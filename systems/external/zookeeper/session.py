@@ -24,6 +24,7 @@ class Session:
     """
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
+        # A reconnecting driver must time out before the operation does, or the runner would close it.
         self._timeout = site.timeout if strict else DRIVER_TIMEOUT_FRACTION * site.timeout
         self._sockets = _Sockets(site, site.connect() if strict else None)
         login = f"{site.settings.get('user')}:{site.settings.get('password', '')}"
@@ -38,6 +39,7 @@ class Session:
             granted = self._driver.start_async()
             deadline = monotonic() + self._timeout
             while not granted.wait(POLL_INTERVAL_SECONDS):
+                # A negative descriptor means that kazoo has closed the socket, and a strict session tries only once.
                 if strict and self._sockets.last and self._sockets.last.fileno() < 0:
                     raise ConnectionRefusedError("the server grants no session")
                 if monotonic() > deadline:
@@ -78,7 +80,7 @@ class _Sockets(SequentialThreadingHandler):  # type: ignore[misc]
         first, self._first = self._first, None
         self.server = hostname, address[1]
         self.last = first or server_at(self._site, *self.server).connect()
-        if self._ended:
+        if self._ended:  # The session was closed while kazoo's thread was connecting.
             self.end()
         return self.last
 
