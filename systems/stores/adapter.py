@@ -17,11 +17,12 @@ from ..database import Adapter, Site
 from ..groups import group_of
 from .channels import Channel, ClassChannel, CommandChannel, TcpChannel
 from .client import StoreClient
-from .command import split_command
+from .command import Command, shell_operator_in, split_command
 from .fields import Fields, FieldSettings
 from .process import Process
 from .process_channel import ProcessChannel
 from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol
+from .responses import quoted
 
 Text: TypeAlias = str | Callable[[Site], str]
 """A template, or a function that returns the finished text for a server."""
@@ -123,6 +124,25 @@ class StoreAdapterWithRoles(StoreAdapter):
     def role(self, site: Site) -> str:
         with closing(self._channel(site)) as channel:
             return "leader" if channel.call("status", Arguments()) else "follower"
+
+
+def shell_syntax_warning(database: Adapter) -> str:
+    """Return a warning if one of a store's command templates seems to expect a shell, or ""."""
+    if not isinstance(database, StoreAdapter):
+        return ""
+    templates: list[object] = [*database.command.values(), database.bootstrap, database.join]
+    if isinstance(database.client, Process):
+        templates.append(database.client.command)
+    elif isinstance(database.client, Command):
+        templates.extend(database.client.templates.values())
+
+    for template in templates:
+        if isinstance(template, str) and (operator := shell_operator_in(template)):
+            return (
+                f"no shell runs {quoted(template)}, so `{operator}` is passed on as text: "
+                "write sh -c '…', or quote it if that is intended"
+            )
+    return ""
 
 
 def needs_tcp(database: Adapter) -> bool:

@@ -1,5 +1,6 @@
 """The command-line client of a declared store, and command-line splitting."""
 
+import re
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,6 +25,10 @@ SCRIPT_SUFFIXES: Final = (
     ".jar",
     ".dll",
 )
+_QUOTED: Final = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\"""", re.DOTALL)
+"""An escaped character or a quoted string."""
+_SHELL_OPERATOR: Final = re.compile(r"^(\|[|&]|[0-9&]?[<>]+(&[0-9])?)|[;&]$")
+"""An operator at either end of a word, as in `>>log` or `init;`. Inside one, as in `--peers=a;b`, it is likely data."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,3 +57,14 @@ def split_command(line: str, here: Path) -> list[str]:
             for word in arguments
         ),
     ]
+
+
+def shell_operator_in(line: str) -> str:
+    """Return the first unquoted shell operator, such as `;`, `||`, `>>` or `2>&1`, or "".
+
+    `split_command` cannot reject these, because a program may expect them (`find … -exec … ;`) or ignore them.
+    """
+    for word in _QUOTED.sub("_", line).split():
+        if operator := _SHELL_OPERATOR.search(word):
+            return operator[0]
+    return ""

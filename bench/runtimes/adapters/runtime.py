@@ -25,7 +25,7 @@ from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
 from splitbrain.systems.groups import defines
-from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server
+from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server, shell_syntax_warning
 
 from ...definition.catalogue import STALE_READS, bundled
 from ..actions import (
@@ -194,6 +194,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._start()
         except BaseException as error:
             self._diagnostics.note_simulator_limits(error)
+            self._note_shell_syntax(error)
             self.close()
             self._note_failed_assertion(error)
             raise
@@ -203,6 +204,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._diagnostics.note_simulator_limits(error)
+        self._note_shell_syntax(error)
         if isinstance(error, UsageError):
             self._explain_warm_up(error)
         with closing(self), suppress(BenchError):  # A run may have ended because its network has failed.
@@ -294,7 +296,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         )
 
     def _warnings(self) -> tuple[str, ...]:
-        optional = [*self._coverage_warnings, self._workspace.problem]
+        optional = [*self._coverage_warnings, self._workspace.problem, shell_syntax_warning(self._database)]
         if outdated := " ".join(name for name, server in self._servers.items() if server.upgrade_binaries):
             optional.append(f"the run ended before the upgrade of {outdated}: increase --time, or inject fewer faults")
         optional.append(self._final_checks.result.warning)
@@ -313,6 +315,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             return ()
         unread_warning = "" if has_process_client(self._database) else self._served.warning
         return self._backend.silent_servers_warning(), unread_warning
+
+    def _note_shell_syntax(self, error: BaseException | None) -> None:
+        if isinstance(error, Exception) and (warning := shell_syntax_warning(self._database)):
+            error.add_note(warning)
 
     def _explain_warm_up(self, error: UsageError) -> None:
         self._diagnostics.note_logged_errors(error)

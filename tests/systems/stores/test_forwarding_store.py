@@ -42,6 +42,8 @@ on_udp = single(f"{PROGRAM} udp:{{endpoint}}", replace(CLERK, command=f"{PROGRAM
 udp_with_tcp_client = single(f"{PROGRAM} udp:{{endpoint}}", LINES)
 udp_before_tcp = single(f"sh -c '{PROGRAM} udp:{{endpoint}} & sleep 1; {PROGRAM} tcp:{{endpoint}}'", CLERK)
 silent_client = single(f"{PROGRAM} tcp:{{endpoint}}", replace(CLERK, command="sed d"))
+redirected = single(f"{PROGRAM} tcp:{{endpoint}}", replace(CLERK, command=f"{PROGRAM} - tcp:{{endpoint}} 2>&1"))
+two_commands = single(f"true ; {PROGRAM} tcp:{{endpoint}}", LINES)
 asks_first_server = store(
     f"{PROGRAM} tcp:{{endpoint}}", servers=2, client=replace(CLERK, command=f"{PROGRAM} - tcp:{{first}}"), **COMMON
 )
@@ -123,3 +125,14 @@ def test_a_udp_port_counts_as_listening_unless_clients_need_tcp() -> None:
 @needs_namespaces
 def test_a_server_that_binds_udp_first_is_ready_only_with_tcp() -> None:
     assert {op.outcome for op in run_store("udp_before_tcp").history.operations} == {"ok"}
+
+
+def test_shell_syntax_is_a_warning_if_the_store_works() -> None:
+    result = run_store("redirected")
+    assert result.grade == "valid"
+    assert any("`2>&1` is passed on as text" in each for each in result.record.warnings)
+
+
+def test_shell_syntax_explains_a_failed_start() -> None:
+    with pytest.raises(ContractError, match="`;` is passed on as text"):
+        run_store("two_commands")

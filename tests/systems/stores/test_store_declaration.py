@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 from store_clients import site_of
 
-from splitbrain import Group, Http, Lines, Redis, Test, UsageError, store
+from splitbrain import Command, Group, Http, Lines, Process, Redis, Test, UsageError, store
 from splitbrain.bench.definition.user_files import hashes
 from splitbrain.bench.runtimes.adapters.programs import find
-from splitbrain.systems.stores.adapter import is_sans_io
+from splitbrain.systems.stores.adapter import is_sans_io, shell_syntax_warning
 from splitbrain.systems.stores.command import split_command
 
 
@@ -132,3 +132,29 @@ def test_a_store_with_a_lone_primary_gets_the_faults_of_a_store():
     groups = {"primary": Group(1), "backup": Group(2, clients=False)}
     system = store(command=dict.fromkeys(groups, "sh"), groups=groups, port=6379, client=Redis())
     assert not system.fault_model.application
+
+
+@pytest.mark.parametrize(
+    ("line", "operator"),
+    [
+        ("init ; kvd", ";"),
+        ("init; kvd", ";"),
+        ("kvd || true", "||"),
+        ("kvd >> log", ">>"),
+        ("kvd >log", ">"),
+        ("kvd 2>&1", "2>&1"),
+        ("kvd &>log", "&>"),
+        ("find . -exec kvd ;", ";"),
+    ],
+)
+def test_a_shell_operator_stays_an_argument_and_gets_a_warning(line: str, operator: str) -> None:
+    assert adapter(line).commands(site_of("n1")) == [line.split()]
+    process = Process(command=line, read="get {key}", write="set {key} {value}")
+    command = Command(read=line + " {key}", write="set {key} {value}")
+    for each in (adapter(line), adapter(join=line), adapter(client=process), adapter(client=command)):
+        assert f"`{operator}`" in shell_syntax_warning(each)
+
+
+@pytest.mark.parametrize("word", ["';'", '";"', r"\;", "'a || b 2>&1'", r'"a\" ; b"', "--peers=a;b", "/?a=1&b=2"])
+def test_a_quoted_or_embedded_operator_gets_no_warning(word: str) -> None:
+    assert shell_syntax_warning(adapter(f"find . -exec kvd {word}")) == ""
