@@ -54,6 +54,7 @@ def frequent_errors(operations: Sequence[Operation]) -> str:
     kinds: defaultdict[str, Counter[str]] = defaultdict(Counter)
     for error, number in Counter(each.error for each in failed if each.error).items():
         kinds[re.sub(VARIABLE_PARTS_PATTERN, "…", error)][error] += number
+    # Quote an error as it is if its kind has one text. Otherwise show "…" for the parts that vary.
     counts = Counter({next(iter(texts)) if len(texts) == 1 else kind: texts.total() for kind, texts in kinds.items()})
     return ", ".join(f'{number:,} × "{_truncated(error)}"' for error, number in counts.most_common(3))
 

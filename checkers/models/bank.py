@@ -1,6 +1,10 @@
 """A bank without overdrafts: `transfer` moves an amount between accounts, and `read` returns balances.
 
 Two more operations occur only in counterexamples: `hold` sets all balances, and `move` is an unchecked transfer.
+
+The bank workload uses this model; imported histories use bank_inference.py. `step` returns the allowed (output, next
+state) pairs, and `program` is its equivalent for native code. `observes` and `blind` tell the checker which operations
+it may drop or make unconditional. The *culprit* is the operation that made the history non-linearizable.
 """
 
 from collections.abc import Sequence
@@ -77,6 +81,7 @@ def observes(operation: Operation, mutator: Operation, accounts: int) -> bool:
     source, target, amount = arguments(mutator, accounts)
     numbers = arguments(operation, accounts)
     if operation.f == "transfer":
+        # `numbers[0]` is the operation's source. A negative amount moves money from the target to the source.
         return numbers[0] == (target if amount >= 0 else source)
     return source in numbers or target in numbers
 

@@ -1,6 +1,9 @@
 """A bank model for imported histories. Its accounts and initial balances come from an option or from the reads.
 
 Two operations occur only in counterexamples: `hold` sets all balances, and `move` is an unchecked transfer.
+
+For example, an account with an unknown balance pays 7 and receives 5: its net change is -2, and its lowest is -7. A
+read of 4 then implies an initial balance of 6, which could not have paid 7.
 """
 
 from collections.abc import Mapping, Sequence, Set
@@ -47,9 +50,11 @@ def bank_of(balance: "int | Balances | None" = None, *, overdraft: bool = False)
         step=CompiledStep(
             accounts.step, accounts.program, cells=lambda _: dict[object, object](first.items()), rest=balance or 0
         ),
+        # A read that reveals an unknown balance changes the state.
         is_read=lambda operation: balance is not None and operation.f == "read",
         is_reset=lambda operation: operation.f == "hold",
         observes=observes,
+        # `step` depends on the output as well as the input, which a model must declare here.
         beside=lambda operation: operation.output if operation.outcome == "ok" else None,
         adapt=lambda model, history: Adapted(model, with_values(renamed(history, {"get": "read"}), _normalized)),
         others=frozenset({"get"}),
@@ -62,6 +67,7 @@ def bank_of(balance: "int | Balances | None" = None, *, overdraft: bool = False)
     )
 
     def among(operations: Sequence[Operation]) -> Model:
+        """Return the model with the counterexample hints that need the names of all accounts."""
         names = {name for each in operations for name, _ in (*_balances_read(each), *_changes(each))}
         return with_hints(
             model,
@@ -123,6 +129,7 @@ class _Accounts(Struct, frozen=True):
         if operation.f == "read":
             if not unknown:
                 return [Instruction(Opcode.IS, *pair) for pair in _balances_read(operation)]
+            # COUNT and CHANGE apply the rules of `step` for reading and updating an unknown balance.
             count = Opcode.COUNT  # the members of an enum are slow to look up
             return [
                 Instruction(count, name, held + credit, (name, "known")) for name, held in _balances_read(operation)
@@ -214,6 +221,7 @@ def _normalized(operation: Operation) -> Operation:
     if operation.f != "read" or operation.outcome != "ok":
         return operation
     output, requested = operation.output, operation.input
+    # A read returns [10, 20], {"a": 10, "b": 20} or rows (see `_pair`). Histories store objects as tuples of pairs.
     if isinstance(output, tuple) and {*map(type, output)} == {int}:
         return replace(operation, output=tuple(zip(_account_names(requested, len(output)), output, strict=True)))
     if isinstance(output, tuple):

@@ -1,6 +1,8 @@
 """The models and data type checkers that `--model` accepts, and the parsing of their arguments.
 
 Models are exact. Checkers are faster, but detect only specific anomalies. Register new ones in MODELS or CHECKERS.
+
+Entries name their code as `module:attribute`, so that `resolve` imports only the modules that a check needs.
 """
 
 from collections.abc import Callable, Mapping
@@ -38,6 +40,7 @@ def _parse_initial_value(text: str, integer: bool) -> Any:
     """Parse a JSON initial value. An object becomes a dictionary with one value per key."""
     try:
         decoded = msgspec.json.decode(text)
+        # A single value gets the placeholder key "", so that both forms are validated alike.
         by_key = decoded if decoded and isinstance(decoded, dict) else {"": decoded}
         values = {key: to_value(value) for key, value in by_key.items()}
     except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
@@ -60,6 +63,7 @@ def lock_factory(home: str, anybody: str = "") -> Callable[[str], Model]:
 
     With `single`, all operations use one lock. With `anybody`, any process may release it.
     """
+    # `home` and `anybody` name the factories of the lock and of that variant; "" means that it has no such variant.
     return lambda text: _build_lock(
         text, resolve(home, __package__), resolve(anybody, __package__) if anybody else None
     )

@@ -43,6 +43,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     if operation.f == "set":
         return ((ANY, operation.input),)
     following = cast("int", state) + change(operation)
+    # The allowed (output, next state) pairs: an update returns nothing or the new sum.
     return (None, following), (following, following)
 
 
@@ -88,6 +89,7 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
     total = culprit.output
     if not isinstance(total, int) or any(update.f == "set" or change(update) <= 0 for update in updates):
         return unnamed(culprit, counterexample, operations)
+    # The culprit made the history non-linearizable. In a counter that only grows, no two updates return the same sum.
     others = [(each, each.output) for each in updates if isinstance(each.output, int) and each.index != culprit.index]
     for other, its_total in others:
         if culprit.f != "read" and its_total == total and not culprit.precedes(other):

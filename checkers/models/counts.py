@@ -30,11 +30,13 @@ _KEY_UPDATES: Final = frozenset(("put", "write", "delete", "append"))
 def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Adapted:
     """Adapt the history like `model.adapt`, but check the results of the operations in `counting` as counts."""
     adapted = model.adapt(model, history)
+    # `counting` has operation names. In this case every count is known to be correct.
     if counting == {"add"} and history.initial is None and _are_all_new(history):
         return adapted
     if not counting.isdisjoint(("enqueue", "push")):
         lengths = _with_count_checks(adapted.model, {"enqueue", "push"})
         is_empty_fifo = adapted.model.step is COMPILED_STEP and not model.initial
+        # The checker calls `specialised` with all operations of one object, to get a faster model for them.
         quicker = partial(_in_order_of_dequeues, lengths) if is_empty_fifo else None
         return structs.replace(adapted, model=replace(lengths, specialised=quicker))
     changes = {"add"} if counting == {"add"} else _KEY_UPDATES
@@ -77,6 +79,7 @@ def _with_count_checks(model: Model, changes: Set[str]) -> Model:
         step,
         is_read=lambda each: model.is_read(each) or (each.f == "add" and has_count(each) and each.output == 0),
         agrees=same if model.agrees is same else agrees,
+        # `beside` declares what `step` depends on, other than the operation's name and input.
         beside=lambda each: (model.beside(each), has_count(each)),
         describe_state=model.describe_state,
     )
@@ -97,6 +100,7 @@ def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Mode
     )
 
     def may_leave_first(value: Value, taker: Operation) -> bool:
+        """Return whether `value`, which is ahead in the queue, can be removed before the dequeue `taker`."""
         own = takers.get(canonical(value))
         return not taker.precedes(own) if own else not all(map(taker.precedes, indeterminate))
 
@@ -114,15 +118,19 @@ def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Mode
 def _allowed_counts(model: Model, change: Operation, before: State, after: Any) -> set[int]:
     """Return the counts that an update may return for the transition from `before` to `after`."""
     if change.f in ("enqueue", "push"):
+        # In a history with drains, a state is (elements, progress of the drains).
         return {len(after[0] if isinstance(model.step, DrainOrderStep) else after)}
+    # `Stored` is the state of an object store.
     if isinstance(before, Stored):
         return {int(before.exists == (change.f == "delete"))}
     read = structs.replace(change, f="read" if "read" in model.functions else "get", input=None, output=None)
+    # Other states differ by model, so use the output of a read: `step` returns (output, next state) pairs.
     old: Any = model.step(before, read)[0][0]
     new: Any = model.step(after, read)[0][0]
     if change.f == "add":
         return {len(new) - len(old)}
     if change.f == "append":
+        # A system may count characters or UTF-8 bytes.
         return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
     if old is None:
         was_there = {0}
@@ -130,5 +138,6 @@ def _allowed_counts(model: Model, change: Operation, before: State, after: Any) 
         was_there = {0, 1}
     else:
         was_there = {1}
+    # Adaptation may have turned a delete into a write of the missing value.
     is_delete = change.f == "delete" or new is None or after == model.initial
     return was_there if is_delete else {1 - each for each in was_there}

@@ -1,4 +1,7 @@
-"""Expands a queue's `drain` into dequeues. A drain is not atomic, so other operations may interleave with it."""
+"""Expands a queue's `drain` into dequeues. A drain is not atomic, so other operations may interleave with it.
+
+A drain removes and returns all elements. For example, `drain → [1, 2]` becomes three dequeues that return 1, 2 and nil.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace as replace_data
@@ -52,6 +55,7 @@ def as_dequeues(model: Model, history: History) -> Adapted:
         if len(parts) > 1 and operation.outcome == "ok" and not is_uninterrupted:
             turns |= {part.index: Turn(operation.index, offset) for offset, part in enumerate(parts, 1)}
         for offset, part in enumerate(parts):
+            # The dequeues of an uninterrupted drain follow each other. Otherwise each spans the whole drain.
             begin, end = (2 * offset, 2 * offset + 1) if is_uninterrupted else (0, 0)
             events.append((operation.call, begin, len(operations), False))
             if part.return_ is not None:
@@ -96,6 +100,7 @@ def with_drain_order(model: Model, turns: Turns) -> Model:
         if turn is None:
             return plain.program(operation)
         cell = ("drain", turn.drain)
+        # The bytecode equivalent of `step`: require that the drain's last turn is lower, and then store this one.
         reach = Instruction(Opcode.MOST, cell, turn.rank - 1), Instruction(Opcode.PUT, cell, turn.rank)
         return [*reach, *plain.program(operation)]
 
@@ -109,12 +114,14 @@ def with_drain_order(model: Model, turns: Turns) -> Model:
         initial=(model.initial, ()),
         step=DrainOrderStep(step, program, cells, plain.rest, plain.agrees, plain=plain, turns=turns),
         is_read=lambda each: each.index not in turns and model.is_read(each),
+        # `beside` declares what `step` depends on, other than the operation's name and input.
         beside=lambda each: (model.beside(each), turns.get(each.index)),
         describe_state=lambda state: model.describe_state(cast("tuple[State, LastTurns]", state)[0]),
     )
 
 
 def _dequeues_of(drain: Operation, numbers: Iterator[int], left: int) -> Iterator[Operation]:
+    """Yield a drain's dequeues, with indexes from `numbers`. An indeterminate drain has `left` of them."""
     if drain.outcome == "fail":
         return
     taken: Sequence[Value] = (None,) * left

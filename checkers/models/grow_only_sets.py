@@ -1,4 +1,8 @@
-"""A set that only grows: `add` of an element, `read` → all elements, in any order, each once."""
+"""A set that only grows: `add` of an element, `read` → all elements, in any order, each once.
+
+`canonical` forms keep 1, 1.0 and true apart. `observes` and `narrowed` let the checker drop irrelevant adds and
+elements. The *culprit* is the operation that made the history non-linearizable.
+"""
 
 from collections.abc import Hashable, Iterable, Sequence, Set
 from typing import cast
@@ -97,6 +101,7 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
         expected = {canonical(each.input) for each in counterexample if each.f == "add" and each.precedes(culprit)}
         missing = expected - returned
         if missing:
+            # The element is not lost if a concurrent or later read returns it.
             since = [each.output for each in operations if each.f == "read" and not each.precedes(culprit)]
             reappears = any(isinstance(each, tuple) and missing & elements_of(each) for each in since)
             return ("stale read" if reappears else "lost element"), ()

@@ -50,6 +50,7 @@ def model_with_initial_values(model: Model, history: History) -> Model:
     initial = history.initial
     text = as_json(history.initial)
     per_key = values_by_key(initial)
+    # The name may already have an argument that does not conflict: `bank:overdraft`, or the same initial values.
     if kind in _MODELS_WITH_ARGUMENT and argument in ("", "overdraft", text):
         initialized = by_name(f"{kind}:{text}{',overdraft' if argument == 'overdraft' else ''}")
         may_be_missing = kind in SINGLE_VALUE_MODELS and not functions(history).isdisjoint(("delete", "create"))
@@ -84,6 +85,7 @@ def with_missing_keys(model: Model, initial: Value) -> Model:
         if "append" in functions(history):
             return _store(own, history, dict.fromkeys((str(operation.key) for operation in history), initial))
         outputs = outputs_of(history, "get") | outputs_of(history, "read")
+        # Some stores return "" for a missing key. Assume so only if no read returned null.
         absent_value = "" if model.name.startswith("kv") and "" in outputs and None not in outputs else None
         write = "put" if "put" in model.functions else "write"
 
@@ -123,6 +125,7 @@ def _filled(model: Model, value: Value) -> State:
 
 
 def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapted:
+    """Switch to the general model of store.py, whose state is (value,), or () for a missing key."""
     from .key_values import MISSING_VALUES
     from .store import store
 
@@ -132,6 +135,8 @@ def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapte
 
 
 def _with_states(model: Model, states: Mapping[str, State]) -> Model:
+    """Return the model with an initial state per key. `states` is indexed by `str(key)`."""
+
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         first = states.get(str(operation.key), model.initial)
         allowed = model.step(first if state == _UNTOUCHED else state, operation)
@@ -141,6 +146,7 @@ def _with_states(model: Model, states: Mapping[str, State]) -> Model:
         model,
         initial=_UNTOUCHED,
         step=step,
+        # `access` and `specialised` would bypass this `step`. `beside` declares that it depends on the key.
         access=None,
         among=None if model.specialised else model.among,
         specialised=None,

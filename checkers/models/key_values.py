@@ -1,6 +1,9 @@
 """One string per key: `put` replaces it, `append` extends it (and may return the result), and `get` returns it.
 
 Imported histories may also store other types, delete keys, and read a missing key as null or "". See `_adapted`.
+
+`step` returns the allowed (output, next state) pairs, and `program` is its equivalent for native code. The *culprit* is
+the operation that made the history non-linearizable.
 """
 
 from collections.abc import Iterable, Sequence, Set
@@ -69,6 +72,7 @@ def _adapted(model: Model, history: History, missing_values: tuple[Value, ...]) 
         and ({*map(type, outputs)} - {type(None)}).union(map(type, written)) <= {str}
     ):
         strings = with_other(kv(), name=model.name)
+        # The string model reads a missing key as "". Null can be converted to that only if "" has no other use.
         if None in absent_values and "" not in outputs + written:
             return Adapted(strings, _with_empty_strings(history))
         if None not in outputs and "" in missing_values:
@@ -81,6 +85,7 @@ def _with_empty_strings(history: History) -> History:
     """The history in which a get returns "" instead of null."""
     if not history.is_whole:
         return with_values(history, lambda each: replace(each, output="") if _is_null_get(each) else each)
+    # The same conversion without creating operations. Columns hold indexes into `values`, to which "" is added.
     columns = history.columns
     gets = rows_with(columns.f, {f for f in distinct(columns.f) if columns.values[f] == "get"})
     successful_gets = filter_rows(gets, columns.outcome, {OUTCOMES.index("ok")})
@@ -162,6 +167,7 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
     twice = [each for each in written if each is writers[text(each)] and _appears_too_often(each, output, written)]
     if twice:
         return "duplicate append", tuple(twice[:1])
+    # Look for a write that the result lacks, although it took effect earlier and no put can have replaced it.
     earlier = [operation for operation in counterexample if operation.precedes(culprit)]
     texts = {text(each) for each in written}
     for mutator in written:
@@ -195,6 +201,7 @@ def _contains(whole: str, part: str, texts: Iterable[str]) -> bool:
 def _is_made_of(whole: str, texts: Iterable[str]) -> bool:
     """Return whether `whole` is a concatenation of `texts`, with repetitions allowed."""
     parts = [part for part in texts if part]
+    # The lengths of the prefixes that are such concatenations.
     ends = {0}
     for offset in range(len(whole)):
         if offset in ends:

@@ -17,6 +17,8 @@ def cas_register0() -> Model:
         name="cas-register0",
         summary="for Knossos test data: a cas-register that starts at 0, where a read of null matches any value",
         step=step,
+        # `step` depends on the output, which `beside` must declare. An unknown read constrains no value (`access`), and
+        # cannot be replaced by a write of its result (`blind`).
         beside=is_unknown_read,
         access=access,
         blind=lambda operation: None if is_unknown_read(operation) else blind(operation),

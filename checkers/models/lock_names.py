@@ -36,6 +36,7 @@ def by_name(model: Model, history: History) -> Adapted:
         notes = (*notes, NOTE.format(count, model.name))
     history = history.with_operations(named)
     if _may_name_holders(history):
+        # With `unjudged` set, the history can still fail, but cannot be reported as valid.
         history = history.with_source(unjudged=AMBIGUOUS_NAMES_REASON.format(model.name))
     return Adapted(model, history, notes)
 
@@ -47,11 +48,13 @@ def single(model: Model, history: History) -> Adapted:
 
 def _may_name_holders(history: History) -> bool:
     """Whether each name belongs to one client, and two names were held at once. One lock would not allow that."""
+    # A client gets a new process number after a timeout, so compare clients instead of processes.
     client_of = dict(history.labels.clients)
     clients = {(canonical(operation.key), client_of.get(operation.process, operation.process)) for operation in history}
     is_one_to_one = len(clients) == len(dict(clients)) == len({client for _, client in clients})
     if not is_one_to_one:
         return False
+    # A lock is certainly held from the return of its acquire to the call of its release.
     acquires = [(each.return_ or 0, True, each.key) for each in history if each.f == "acquire" and each.outcome == "ok"]
     releases = [(each.call, False, each.key) for each in history if each.f == "release" and each.outcome != "fail"]
     held: set[Value] = set()

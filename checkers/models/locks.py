@@ -1,6 +1,9 @@
 """Lock variants: reentrant locks, semaphores, fenced locks, and locks that any process may release.
 
 All have `acquire` and `release`. Except in the last variant, only a holder may release.
+
+Each `step` returns the allowed (output, next state) pairs: none if the operation is impossible, and ANY for an
+unchecked output. The *culprit* is the operation that made the history non-linearizable.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -30,6 +33,7 @@ def mutex_of_anybody() -> Model:
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         if operation.f in BLIND_OPERATIONS.values():
             return ((ANY, operation.f == "held"),)
+        # The state is whether the lock is held. A release needs a held lock, and an acquire a free one.
         return ((ANY, not state),) if bool(state) == (operation.f == "release") else ()
 
     return Model(
@@ -92,6 +96,7 @@ def unknown_semaphore() -> Model:
 
 
 def _state(held: Mapping[int, int], process: int, times: int) -> State:
+    """Return the sorted (process, permits held) pairs, after setting the count of `process` to `times`."""
     return tuple(sorted((each, count) for each, count in {**held, process: times}.items() if count))
 
 
@@ -181,6 +186,7 @@ def _owned_lock_model(
         initial=initial,
         step=step,
         observes=observes,
+        # `beside` declares what `step` depends on, other than the operation's name and input.
         beside=lambda operation: (operation.process, token(operation)),
         adapt=lock_names.by_name,
         anomaly=anomaly,

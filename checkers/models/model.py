@@ -44,6 +44,7 @@ class Access(Struct, frozen=True):
 class Marks(Struct, frozen=True):
     """An index of writes. An operation can observe a write only if it `needs` a mark that the write `leaves`."""
 
+    # By default all operations share the mark None, so no pair is excluded.
     leaves: tuple[Hashable, ...] = (None,)
     needs: tuple[Hashable, ...] = (None,)
 
@@ -173,6 +174,7 @@ class Model:
     @property
     def is_own(self) -> bool:
         """Whether the user wrote its step. Such a model sees the operations of a file as they were recorded."""
+        # `func` unwraps a `functools.partial`.
         module = str(getattr(getattr(self.step, "func", self.step), "__module__", ""))
         return not module.startswith(("splitbrain.checkers.models.", "splitbrain.bench.workloads."))
 
@@ -196,6 +198,7 @@ class Model:
         for output, reached in steps:
             if output is ANY or operation.outcome != "ok" or self.agrees(operation.output, output):
                 following.append(reached)
+        # Remove duplicates. Unlike a plain set, `canonical` keeps 1, 1.0 and True apart.
         return tuple(following if len(following) < 2 else {canonical(each): each for each in following}.values())
 
 

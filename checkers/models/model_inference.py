@@ -1,6 +1,9 @@
 """Infers a history's model from its operation names and the types of its values.
 
 Inference never considers whether results are correct. The predicates below are the `suits` entries of catalogue.py.
+
+For example, `add` and `read` suit a set if reads return lists, and a counter if they return integers. For speed, some
+predicates use `history.columns`, whose names, inputs and outputs are indexes into `columns.values`.
 """
 
 from array import array
@@ -56,6 +59,7 @@ def _require_writes(history: History, names: frozenset[str]) -> None:
     """Raise NoModelError if there are only reads, or if the writes have results but no inputs."""
     if names and names <= READS:
         raise NoModelError(f"cannot infer a model from reads alone: {ADVICE}")
+    # In a set with `remove` or `contains`, the key can be the element, so an update needs no input.
     writing = frozenset({f for f in names if f in WRITE_OPS and names.isdisjoint(("remove", "contains"))})
     if writing and have_no_input(history, writing) and any(outputs_of(history, f) - {None} for f in writing):
         listed = ", ".join(sorted(writing))
@@ -82,6 +86,7 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
     model = by_name("objects") if is_object_store else infer(history)
     first: Any = history.initial
     if first in _EMPTY_VALUES:
+        # `reading.fields` maps meanings to the fields of an imported file. Without clients, the holder is unknown.
         if reading and model.name == "mutex" and not reading.fields.get("client"):
             return by_name("mutex:anybody")
         if reading and model.name == "kv" and reading.fields.get("found"):  # "" does not mean missing here.
@@ -208,6 +213,7 @@ def _values(history: History) -> Iterator[tuple[bool, Value]]:
     for f, input_id, output_id, outcome in zip(columns.f, columns.input, columns.output, columns.outcome, strict=True):
         value = values[output_id if f in reads else input_id]
         if f in cas:
+            # The input of a cas is (expected, new).
             value = value[1] if isinstance(value, tuple) and len(value) == 2 else None
         if value is not None and (f not in reads or outcome == OK):
             yield f in reads, value

@@ -45,6 +45,7 @@ def multi_register() -> Model:
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """Run the transaction's steps in order. The allowed output is the tuple of read values."""
+    # A state is a sorted tuple of (key, value) pairs. `canonical` keeps 1, 1.0 and true apart.
     entries = {canonical(key): (key, value) for key, value in cast("tuple[tuple[Value, Value], ...]", state)}
     read_values: list[Value] = []
     for name, key, value in steps(operation):
@@ -161,6 +162,7 @@ def by_component(model: Model, history: History) -> Adapted:
     """
     if len(history) and not any(map(steps, history)):
         raise OperationError("no transaction has any step, so there is nothing to check", history[0].index)
+    # Union-find over the keys. Transactions on {x, y}, {y, z} and {w} give the components (x, y, z) and w.
     parents: dict[object, object] = {}
     names: dict[object, Value] = {}
 

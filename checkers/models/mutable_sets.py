@@ -21,6 +21,7 @@ _CHANGES: Final = ("add", "remove")
 
 def adapt(model: Model, history: History) -> Adapted:
     """Build the model for the history. Raise InvalidResponseError for a response that is not a boolean."""
+    # grow_only_sets.py passes its model here. Initial values per key replace its step, which removes the label.
     if kind_of(model) != "set":
         raise UsageError("a set with remove or contains takes one initial value for all keys, as in [1,2]")
     history = _with_booleans(history)
@@ -40,6 +41,7 @@ def adapt(model: Model, history: History) -> Adapted:
     )
     if "read" in functions(history):
         return Adapted(whole, history)
+    # For a single element, the state after an add or remove does not depend on the state before: it is a reset.
     by_element = replace_data(whole, partition=_element, is_reset=lambda each: each.f in _CHANGES, blind=_blind)
     elements = {(operation.key, canonical(operation.input)) for operation in history}
     are_apart = len({*map(_element, history)}) == len(elements)  # As partitions, 1 and 1.0 would be one element.
@@ -85,6 +87,7 @@ def _agrees(response: Value, allowed: Hashable) -> bool:
 
 
 def _observes(operation: Operation, mutator: Operation) -> bool:
+    """Return whether the operation's result could depend on `mutator`."""
     return operation.f == "read" or (operation.output is not None and same(operation.input, mutator.input))
 
 
@@ -96,6 +99,7 @@ def _element(operation: Operation) -> Value:
 
 
 def _blind(operation: Operation) -> Operation | None:
+    """Return an unchecked add or remove that leaves the element in the same state, to shorten a counterexample."""
     if operation.f in _CHANGES:
         return replace(operation, output=None)
     if operation.outcome != "ok":

@@ -17,8 +17,10 @@ def mutex() -> Model:
         functions=frozenset({"acquire", "release"}),
         initial=None,
         step=step,
+        # The state after a legal operation does not depend on the state before it.
         is_reset=lambda _: True,
         observes=observes,
+        # `beside` declares what `step` depends on, other than the operation's name and input.
         beside=lambda operation: operation.process,
         adapt=lock_names.by_name,
         summary="a lock, initially free; its name is the key or the value",

@@ -1,4 +1,9 @@
-"""Names the anomalies of an object store, reusing the register's names where they apply."""
+"""Names the anomalies of an object store, reusing the register's names where they apply.
+
+A *tag* identifies an object's content, like an ETag. A `Request` is a parsed operation: it `expects` a tag, None (no
+object), EXISTS (any tag) or ANY (no condition), and is `refused` if the store reported that condition as unmet. The
+*culprit* is the operation that made the history non-linearizable.
+"""
 
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Final
@@ -24,6 +29,7 @@ def name_anomaly(
     tagged = [(each, request) for each, request in completed if request.has_tag_and_content]
     if own.refused:
         return "refused without cause", ()
+    # After a delete, a store may reuse a numeric tag.
     if own.has_tag_and_content and not any(request.deletes for _, request in completed):
         for other, request in tagged:
             if same(request.tag, own.tag) and not same(request.content, own.content):
@@ -56,6 +62,7 @@ def _is_rival(one: Request, other: Request) -> bool:
 
 def _as_register_operation(operation: Operation, contents: Mapping[Hashable, Value]) -> Operation:
     """Convert the operation to one on a register that holds the content. A rejected request becomes a failure."""
+    # Without its output, a rejected write is parsed with the content that it tried to store.
     request = request_of(replace(operation, output=None) if operation.f != "get" else operation)
     outcome = "fail" if request_of(operation).refused else operation.outcome
     expected = contents.get(canonical(request.needed_tag))

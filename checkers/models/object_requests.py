@@ -1,4 +1,8 @@
-"""Parses object store operations into their condition, content and tag."""
+"""Parses object store operations into their condition, content and tag.
+
+A *tag* identifies an object's content, like an ETag. For example, `put-if ["a", 5] → "b"` becomes `Request(expects="a",
+puts=True, content=5, tag="b")`. `create` expects a missing object.
+"""
 
 from typing import Final, TypeAlias
 

@@ -13,6 +13,9 @@ Tags are opaque. Within a key, a tag identifies one content, and may recur with 
 tags may also be reused after a delete, because many stores restart their version counter.
 
 An unrecorded tag may have any value that follows these rules, so the state tracks the constraints on it.
+
+`request_of` parses an operation. A request `expects` a tag, None (no object), EXISTS (any tag) or ANY (no condition),
+and is `refused` if the store reported that condition as unmet. `needed_tag` is the tag that it must have found.
 """
 
 from collections import Counter
@@ -62,6 +65,7 @@ def object_store(initial: Value = None) -> Model:
         functions=FUNCTIONS,
         initial=first if tag is None else _Tags().with_tag(first, tag),
         step=step,
+        # A get that returns a tag can change the state, by revealing an unrecorded tag.
         is_read=lambda operation: operation.f == "get" and (operation.outcome != "ok" or operation.output is None),
         observes=lambda operation, mutator: observes(operation, mutator) or _frees_number(operation, mutator),
         marks=marks,
@@ -124,6 +128,7 @@ class _Tags(Struct, frozen=True):
         return Stored(True, state.content, tag, contents=state.contents | {(own, content)})
 
     def _assume_met(self, state: Stored, expects: Expected) -> Stored | None:
+        """Return the state constrained to meet the condition, or None if it cannot."""
         if isinstance(expects, Anything):
             return state
         if expects is None or expects == EXISTS:
@@ -131,6 +136,7 @@ class _Tags(Struct, frozen=True):
         return self.with_tag(state, expects)
 
     def _assume_unmet(self, state: Stored, expects: Expected) -> Stored | None:
+        """Return the state constrained to fail the condition, or None if it must meet it."""
         if self._assume_met(state, expects) is None:
             return state
         if expects is None or expects == EXISTS or state.tag is not None:
@@ -151,8 +157,10 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
         (canonical(each.tag), canonical(each.content)) for each in requests if each.has_tag_and_content
     )
     contents = dict(reversed(pairs))
+    # Certain: each tag has one content, and each write recorded its tag.
     is_certain = len(contents) == len(pairs) and all(request.tag is not None for request in requests if request.puts)
     has_numbers = any(_is_number(request.tag) or _is_number(request.expects) for request in requests)
+    # A number may have been reused after a delete, so its content cannot be precomputed.
     if not is_certain and has_numbers and any(request.deletes for request in requests):
         return plain
     is_register = _is_register(requests, contents, len(pairs))
@@ -171,6 +179,7 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
 def _for_counterexamples(initial: Value, operations: Sequence[Operation]) -> Model:
     """Return the model for finding counterexamples. In a long history it may forget old tags, to keep them local."""
     model = specialised(initial, operations)
+    # The step is still the plain one if `specialised` could not precompute the contents.
     if model.step is step and len(operations) > MAX_EXACT_OPERATIONS:
         model = with_hints(model, step=_forgetful_step, is_reset=is_reset, observes=observes)
     return with_hints(model, is_read=is_read)
@@ -258,6 +267,7 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 def marks(operation: Operation) -> Marks:
     """The index for `observes` and `_frees_number`."""
     request = request_of(operation)
+    # An operation can observe a write only if it needs one of the marks that the write leaves.
     leaves: tuple[Hashable, ...] = ("change", "missing") if request.deletes else ()
     if request.puts:
         leaves = ("change", "object", ("content", canonical(request.content)), ("tag", canonical(request.tag)))
@@ -305,6 +315,7 @@ def adapt(model: Model, history: History) -> Adapted:
         return Adapted(model, history)
     written = inputs(history, {"put", "create"}) - {None}
     outputs = outputs_of(history, "get") - {None}
+    # Lists that no operation wrote are [content, tag] pairs.
     if outputs and not outputs & written and all(isinstance(output, tuple) for output in outputs):
         return Adapted(model, history)
     if previous := (outputs_of(history, "create") & written) - {False, True}:

@@ -1,4 +1,9 @@
-"""Looks up and renames the operations of a history by their names."""
+"""Looks up and renames the operations of a history by their names.
+
+An operation's name is its *function*, `f`. For speed, this module works on `history.columns`: arrays with one row per
+operation, whose names, inputs and outputs are indexes into `columns.values` (0 is None). A subset of a history (not
+`is_whole`) is rewritten by operation instead, to preserve its indexes.
+"""
 
 from array import array
 from collections.abc import Callable, Iterable, Mapping, Set
@@ -52,6 +57,7 @@ def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":
 
 def _distinct_values(columns: Columns, cells: "array[int]") -> list[Value]:
     values = columns.values
+    # `group_equal_rows` returns (the group of each row, the first row of each group).
     return [values[number] for number in take_rows(cells, group_equal_rows(cells)[1])]
 
 
@@ -125,6 +131,7 @@ def with_standard_names(history: History, user_names: Mapping[str, str], known: 
     if unknown := functions(history) - known:
         from splitbrain.histories.formats.vocabulary import operation
 
+        # The field mapping of an imported file. For a custom model, it leaves the names as they were recorded.
         reading = history.reading
         if reading is not None and reading.is_for_own_model:  # the model would refuse the recorded name
             names = {f: operation(f) for f in unknown if operation(f) in known}

@@ -53,6 +53,7 @@ def _step(state: tuple[Value, ...], operation: Operation, indexes: range) -> tup
         return ((ANY, tuple(values)),)
     if not state:
         return ((None, state),)
+    # Any value with the best priority may be returned, so each gives one (output, next state) pair.
     best, steps = priority_of(state[indexes[0]]), []
     for index in indexes:
         if priority_of(state[index]) != best:

@@ -1,4 +1,7 @@
-"""A queue, first in, first out: `enqueue` of a value, `dequeue` → the oldest value, or nil from an empty queue."""
+"""A queue, first in, first out: `enqueue` of a value, `dequeue` → the oldest value, or nil from an empty queue.
+
+`step` returns the allowed (output, next state) pairs, and `program` is its equivalent for native code.
+"""
 
 from collections.abc import Hashable, Sequence
 from typing import Final, cast
@@ -53,6 +56,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
         step((), operation)  # Raises an error for nil.
         return [Instruction(Opcode.APPEND, 0, Elements((operation.input,)))]
     if operation.f == "peek":
+        # No instruction tests the first element without removing it, so the checker falls back to `step`.
         raise NoProgramError
     if operation.outcome != "ok":
         return [Instruction(Opcode.DROP, 0)]

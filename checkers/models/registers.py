@@ -2,6 +2,10 @@
 
 `read` returns the value, and `write` replaces it. `cas` takes (expected, new): if the value equals `expected`, it
 stores `new` and returns True. Otherwise it returns False.
+
+`step` returns the allowed (output, next state) pairs. In an `Access`, ANY marks a field that does not apply, and
+`differs` is a value that the register did not hold. The *culprit* is the operation that made the history
+non-linearizable.
 """
 
 from collections.abc import Hashable, Sequence
@@ -59,6 +63,7 @@ def _model(name: str, operations: frozenset[str], initial: Value, summary: str) 
 def adapt(model: Model, history: History) -> Adapted:
     """Translate `get` and `put`, `delete` (a write of the initial value) and `create` (a cas from it)."""
     nothing = cast(Value, model.initial)
+    # `others` has the additional names that a model accepts. Only `cas_register` accepts `create`.
     if "create" in functions(history) & model.others:
         history = map_operations(history, lambda each: as_cas(each, nothing) if each.f == "create" else each)
     if "delete" in functions(history):
@@ -70,6 +75,7 @@ def adapt(model: Model, history: History) -> Adapted:
 
 def as_cas(create: Operation, nothing: Value) -> Operation:
     """Convert a `create` to a compare-and-set that expects `nothing`, the value of a missing key."""
+    # An acknowledged create without a result succeeded.
     is_done = create.outcome == "ok" and create.output is None
     return replace(create, f="cas", input=(nothing, create.input), output=is_done or create.output)
 
@@ -158,6 +164,7 @@ def anomaly(
         if failed:
             return "refused, yet visible", tuple(failed[:3])
         return ("read before its write", (others[0],)) if others else ("value nobody wrote", ())
+    # If the value has a single source, a write or the initial state, only one cas can replace it.
     if culprit.f == "cas" and len(writers) + (observed == initial) == 1:
         rivals = [each for each in counterexample if each.f == "cas" and each.index != culprit.index]
         if any(access(rival).reads == observed for rival in rivals):

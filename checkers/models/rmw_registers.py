@@ -34,6 +34,7 @@ def step(state: Value, operation: Operation) -> tuple[Step, ...]:
     if operation.f == "exchange":
         return ((state, operation.input),)
     if operation.f == "compare-exchange":
+        # `arguments` validates a cas, whose output must be a boolean. Only the input matters here.
         expected, new = registers.arguments(replace(operation, output=True))
         return ((state, new if same(state, expected) else state),)
     if operation.f not in _SUMS:

@@ -1,4 +1,8 @@
-"""Distinguishes a lost write, where an object reverted to an old value, from a stale read of an old copy."""
+"""Distinguishes a lost write, where an object reverted to an old value, from a stale read of an old copy.
+
+After `write 1, write 2, read → 1`, a later `read → 2` shows a stale read, and a successful `cas(1, 3)` a lost write.
+The `read → 1` is the *culprit*. `finds_new` and `finds_old` test whether an operation observed 2 or 1, respectively.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import Final

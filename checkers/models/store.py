@@ -26,6 +26,7 @@ def store(nothing: tuple[Value, ...], *, lists: bool = False) -> Model:
         if operation.f == "delete":
             return ((ANY, ()),)
         longer = _appended(held, operation.input, lists)
+        # The allowed (output, next state) pairs: an append returns nothing or the new value.
         return () if longer is None else ((None, (longer,)), (longer, (longer,)))
 
     return Model(

@@ -1,4 +1,8 @@
-"""Atomic operations on several keys. For this model, linearizability is strict serializability."""
+"""Atomic operations on several keys. For this model, linearizability is strict serializability.
+
+`step` returns the allowed (output, next state) pairs, and `program` is its equivalent for native code. `observes` and
+`blind` tell the checker which operations it may drop or make unconditional.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace as with_hints
@@ -50,6 +54,7 @@ def transactions(initial: Value = "") -> Model:
     )
 
     def among(operations: Sequence[Operation]) -> Model:
+        """Return the model in which a put of all keys in use is a reset: it makes the earlier state irrelevant."""
         used = {canonical(key) for operation in operations for key in keys(operation)}
         return with_hints(
             model, is_reset=lambda each: each.f == "multi_put" and used <= {*map(canonical, keys(each))}, among=None

@@ -45,6 +45,7 @@ def _rejections(results: set[tuple[type, Value]]) -> tuple[set[tuple[type, Value
     others = results - rejections - ambiguous
     if not ambiguous or not others:
         return rejections, ()
+    # In the results {0, 1}, 0 is a rejection. In {0, 1, 2}, it may be a fencing token.
     others_mean_success = others == {_typed(1)} if _typed(0) in ambiguous else all(map(_means_success, others))
     if not others_mean_success:
         return rejections, ()

@@ -30,6 +30,7 @@ def adapt_to_custom_model(model: Model, history: History) -> Adapted:
             history, lambda it: replace(it, input=in_containers(it.input), output=in_containers(it.output))
         )
     history = _with_one_process_per_client(model, history)
+    # Echoes come from an imported file with one `value` field for both input and output.
     if history.reading is None or not history.reading.fields.get("value"):
         return Adapted(model, history)
     with_results = {each.f for each in history if each.outcome == "ok" and not same(each.input, each.output)}
@@ -69,6 +70,7 @@ def _with_one_process_per_client(model: Model, history: History) -> History:
     The loader assigns a new process after a timeout, and that process could not release the client's lock.
     """
     clients = history.labels.clients
+    # `clients` has (process, client) pairs. A model's `beside` returns what its step uses other than name and input.
     if not clients or model.beside is Model.beside or not any(_depends_on_process(model, each) for each in history):
         return history
     first: dict[str, int] = {}
@@ -102,6 +104,7 @@ class _Probe:
         return ()
 
     def steps(self, **changed: Value) -> Iterator[list[tuple[object, State]]]:
+        """Yield the model's (output, next state) pairs for each case, with the `changed` operation fields."""
         for state, operation in self.cases:
             try:
                 yield [(output, after) for output, after in self.model.step(state, replace(operation, **changed))]
@@ -115,6 +118,7 @@ class _Probe:
         return [*self.steps(output=None)] != [*self.steps(output=None, input=None)]
 
     def accepts_any_output(self) -> bool:
+        # A step with extra inputs may check the output itself, and then return ANY.
         looks_at_more = any(self.model.beside(operation) is not None for _, operation in self.cases)
         return not looks_at_more and all(any(output is ANY for output, _ in steps) for steps in self.steps())
 
@@ -129,6 +133,7 @@ def _probes(model: Model, history: History) -> dict[str, _Probe]:
         if len(probe.cases) < 3 * MAX_PROBED_OPERATIONS:
             before = states.get(operation.key, model.initial)
             indeterminate = replace(operation, outcome="info", output=None)
+            # Call order need not be a legal order. If the output does not fit, ignore it, or else skip the operation.
             after, *_ = probe.after(before, operation) or probe.after(before, indeterminate) or [before]
             probe.cases += [(state, operation) for state in (model.initial, before, after)]
             states[operation.key] = after

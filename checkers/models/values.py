@@ -80,6 +80,7 @@ def keys_of(values: Sequence[Hashable]) -> Sequence[Hashable]:
         map(type, chain.from_iterable(value for value in values if type(value) is tuple))
     )
     plain = SIMPLE_TYPES | {tuple} if are_flat else SIMPLE_TYPES
+    # The extra tuple keeps a canonical form such as ("float", "nan") apart from a recorded tuple with those items.
     return [value if type(value) in plain else (canonical(value),) for value in values]
 
 

@@ -1,6 +1,9 @@
 """A versioned value: `put` is conditional on the current version, and `get` returns the value and its version.
 
 `hold` sets both unconditionally. It occurs only in counterexamples.
+
+`step` returns the allowed (output, next state) pairs, and `program` is its equivalent for native code. The *culprit* is
+the operation that made the history non-linearizable.
 """
 
 from collections.abc import Sequence
@@ -84,6 +87,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
         return [Instruction(Opcode.ISNT, 1, int(version))]
     if output is not None and output is not True:
         return ALWAYS_FAILS
+    # On a mismatch, IS rejects the step. WHERE only skips the update, as a put without a result requires.
     version_check = Instruction(Opcode.IS if output else Opcode.WHERE, 1, int(version))
     return [version_check, Instruction(Opcode.PUT, 0, value), Instruction(Opcode.PUT, 1, version + 1)]
 
@@ -116,6 +120,7 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
     if culprit.f == "get":
         if culprit.outcome == "ok" and isinstance(culprit.output, tuple) and len(culprit.output) == 2:
             value, version = culprit.output
+            # A put names the version that it replaces, so version n comes from a put of n - 1.
             writers = [
                 put for put in puts if same(arguments(put), (value, version - 1 if isinstance(version, int) else 0))
             ]

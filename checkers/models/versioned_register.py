@@ -2,6 +2,8 @@
 
 `read` returns (version, value), initially (0, None). `write` takes a value and `cas` takes (expected, new). Both return
 the new version, but an unsuccessful `cas` returns False. A response without a version matches any version.
+
+`step` returns the allowed (output, next state) pairs, and `program` is its equivalent for native code.
 """
 
 from collections.abc import Sequence
@@ -25,6 +27,7 @@ def versioned_register() -> Model:
         step=CompiledStep(step, program, cells=lambda state: dict(enumerate(state)), agrees=agrees),
         summary="read → [version, value], initially [0, null]; write and cas → the new version",
         is_read=lambda operation: operation.f == "read" or operation.output is False,
+        # An update that returns its version determines the whole state.
         is_reset=lambda operation: operation.f != "read" and type(operation.output) is int,
         agrees=agrees,
     )
@@ -62,6 +65,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
         old, new = cast("tuple[Value, Value]", new)
         if is_ok and output is False:
             return [Instruction(Opcode.ISNT, 1, old)]
+        # On a mismatch, IS rejects the step. WHERE only skips the update, as an unknown outcome requires.
         expected = [Instruction(Opcode.IS if is_ok else Opcode.WHERE, 1, old)]
     if is_ok and output is False:
         return ALWAYS_FAILS
@@ -72,6 +76,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
 
 def agrees(response: Value, allowed: object) -> bool:
     """Return whether the response matches the allowed one. The version is compared only if it was recorded."""
+    # `allowed` is (version, value) for a read, the new version for an update, or False for an unsuccessful cas.
     if isinstance(allowed, tuple):
         version, value = response if isinstance(response, tuple) and len(response) == len(allowed) else (None, response)
         return same(value, allowed[1]) and (version is None or same(version, allowed[0]))

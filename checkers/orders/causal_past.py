@@ -22,6 +22,7 @@ class CausalPast:
         self._operations = operations
         process_order = ProcessOrder(operations)
         self._lane_of = process_order.lane_of
+        # The positions of writes and deletes: by (key, value) in `_writers`, and by key and lane in `_changes`.
         self._writers: dict[Hashable, list[int]] = {}
         self._changes: dict[Hashable, dict[int, list[int]]] = {}
         for position, each in enumerate(operations):
@@ -30,6 +31,7 @@ class CausalPast:
                 by_lane = self._changes.setdefault(canonical(each.key), {})
                 by_lane.setdefault(self._lane_of[position], []).append(position)
         self.following: list[list[int]] = [[] for _ in operations]
+        # An indeterminate operation precedes nothing in its process, so it may fork off into a lane of its own.
         last = {self._lane_of[after]: before for before, after in process_order.forks}
         for position, lane in enumerate(self._lane_of):
             for before in (last.get(lane), self.source(position)):
@@ -59,11 +61,13 @@ class CausalPast:
             if each.f != "read":
                 continue
             changes = self._changes.get(canonical(each.key), {})
+            # `latest` has each lane's last update of the key in the read's causal past.
             known = ((own, bisect_right(own, self._last_seen(read, process))) for process, own in changes.items())
             latest = [own[count - 1] for own, count in known if count]
             sources = [
                 position for position in self._writers.get(_version(each), ()) if not self.precedes(read, position)
             ]
+            # A read of null can have several possible sources. It is a violation only if each has a newer update.
             newer = [next((position for position in latest if self.precedes(old, position)), None) for old in sources]
             if each.output is None:  # Any update replaces the initial value.
                 newer.append(max(latest, default=None))
@@ -71,6 +75,7 @@ class CausalPast:
                 yield newer[0], read
 
     def _last_seen(self, position: int, process: int) -> int:
+        """Return the last position of lane `process` in the operation's causal past, itself included, or -1."""
         return position if self._lane_of[position] == process else self._clocks[position].get(process, -1)
 
     def _propagate_clock(self, position: int, after: int) -> None:

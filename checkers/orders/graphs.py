@@ -14,6 +14,8 @@ def components(nodes: Iterable[int], successors: Callable[[int], Iterable[int]])
 
     Tarjan, "Depth-first search and linear graph algorithms" (SIAM J. Comput. 1972), without recursion.
     """
+    # `number` is the visit order, and `path` has the visited nodes without a component yet. `low` is the lowest number
+    # on `path` that a node is known to reach. `work` replaces the call stack.
     number: dict[int, int] = {}
     low: dict[int, int] = {}
     path: list[int] = []
@@ -83,6 +85,7 @@ def shortest_cycle(after: Sequence[Sequence[int]], max_steps: int) -> list[int]:
     steps = 0
 
     def shorter_through(start: int) -> list[int]:
+        """Search breadth first for a cycle through `start` that is shorter than `best`. Return [] if there is none."""
         nonlocal steps
         before = {start: start}
         layer, depth = [start], 1

@@ -71,6 +71,7 @@ class _Search:
         process_order = ProcessOrder(operations)
         self.operations = [operations[position] for lane in process_order.lanes for position in lane]
         self.processes = len(process_order.lanes)
+        # The process of each operation number. Numbers are grouped by lane, so sorting gives this list.
         self.process = sorted(process_order.lane_of)
         first = 0
         starts: list[int] = []
@@ -85,6 +86,7 @@ class _Search:
                 self.goals[self.process[number]] = number + 1
         objects: dict[Value, int] = {}
         self.object = [objects.setdefault(model.partition(each), len(objects)) for each in self.operations]
+        # The table numbers states, and gives equivalent operations one code. An illegal step leads to NOWHERE.
         self.table = Table(model, MAX_STATES)
         self.code = [self.table.code(operation) for operation in self.operations]
         self.priority = [(operation.call, -number) for number, operation in enumerate(self.operations)]
@@ -92,6 +94,7 @@ class _Search:
         self.start = (*starts, *[self.table.state((model.initial,))] * len(objects))
         number_of = {operation.index: number for number, operation in enumerate(self.operations)}
         self.predecessors: dict[int, list[int]] = {}
+        # A fork orders an indeterminate operation, in its own lane, after the previous `ok` one of its process.
         forks = [(operations[before].index, operations[after].index) for before, after in process_order.forks]
         for before, after in (*links, *forks):
             if before in number_of and after in number_of:
@@ -109,6 +112,7 @@ class _Search:
             configuration, order = self.apply_forced(*chosen)
             if configuration in seen:
                 continue
+            # `map` stops at the end of `goals`, before the states of the objects.
             if all(map(int.__ge__, configuration, self.goals)):
                 return InterleavingResult(self.indexes(order))
             if len(seen) >= limit:
@@ -147,6 +151,7 @@ class _Search:
                 yield self.after(now, number), (number, order)
 
     def enabled(self, now: Sequence[int], number: int) -> bool:
+        """Return whether all known predecessors of the operation have been applied in the configuration `now`."""
         if number not in self.predecessors:
             return True
         return all(now[self.process[earlier]] > earlier for earlier in self.predecessors[number])
@@ -185,6 +190,7 @@ class _Lookahead:
         self.read: dict[_Value, dict[int, int]] = {}
         """Reads by operations with any outcome."""
         self.written: dict[_Value, dict[int, int]] = {}
+        # By operation number: the value written (ANY if none), and whether it also reads, as a cas does.
         self.writes: list[Hashable] = []
         self.swaps: list[bool] = []
         self.differs: set[int] = set()

@@ -3,6 +3,9 @@
 A *read map* assigns a source write to each read (Gibbons & Korach, "Testing shared memories", SIAM J. Comput. 1997).
 After `write 1, delete`, a read of null observed either the delete or the initial value, so there are two read maps. In
 both, the delete is a separate version, like any other write.
+
+`Versions` holds one register's operations and their `Access`: the value that each `reads`, `writes`, or requires the
+register not to hold (`differs`, for an unsuccessful cas). ANY marks a field that does not apply.
 """
 
 from bisect import bisect_left
@@ -75,6 +78,7 @@ class _Register:
             access = self._access[operation.index]
             if access.reads is ANY and access.differs is ANY:
                 continue
+            # Two candidates are enough to show that the source is undecided.
             sources = [chosen[operation.index]] if operation.index in chosen else [*islice(self.sources(operation), 2)]
             if len(sources) != 1:
                 open_reads.append(operation)
@@ -89,6 +93,7 @@ class _Register:
     def _versions(
         self, happened: Sequence[Operation], read_versions: Mapping[int, Hashable], seen: frozenset[int]
     ) -> Versions:
+        """Rebuild the register with version ids as values. `seen` has the indeterminate writes that were read."""
         access: dict[int, Access] = {}
         writers: dict[Hashable, Operation | None] = {_version(None): None}
         readers: dict[Hashable, list[Operation]] = {}

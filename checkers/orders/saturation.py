@@ -9,6 +9,9 @@ write to its reads. If read R observed write W, and V is another write to the sa
 The rules are applied until they reach a fixed point. This extends to all operations the per-process relation behind the
 bad pattern CyclicHB (Bouajjani, Enea, Guerraoui & Hamza, "On verifying causal consistency", POPL 2017, section 5). The
 absence of a cycle does not prove that an order exists.
+
+A *traceable* value has exactly one possible source. Suppose that one process writes 1 and then 2, and another reads 2
+and then 1. The write of 2 precedes the read of 1, so by `found-later` it precedes the write of 1: a cycle.
 """
 
 from bisect import bisect_left
@@ -121,6 +124,7 @@ class _Relation:
         self.operations: list[Operation | None] = [None, *(operation for operation, _ in present)]
         number = {operation.index: index for index, (operation, _) in enumerate(present, start=1)}
         process_order = ProcessOrder([operation for operation, _ in present])
+        # Each operation's process and position in it, and each process's operations.
         self.process = [0]
         self.position = [0]
         self.sequences: list[list[int]] = [[0]]
@@ -131,12 +135,14 @@ class _Relation:
             self.process.append(process)
             self.position.append(len(self.sequences[process]))
             self.sequences[process].append(each)
+        # Each operation's direct successors. `successors` adds the next operation of its process.
         self.after: list[dict[int, Reason]] = [{} for _ in self.operations]
         self.rounds = 0
         self.round: dict[tuple[int, int], int] = {}
         """The round in which each derived edge was added. `via` has its third operation."""
         self.via: dict[tuple[int, int], int] = {}
         self.clocks: list[list[int]] = []
+        # Operation 0 is the first write of every register.
         self.register = [_Register({0: [0]}, {0: [0]}) for _ in registers]
         self.reads: list[tuple[int, int, _Register]] = []
         """(read, observed write, register)."""
@@ -295,6 +301,7 @@ class _Relation:
                 continue
             via = self.via[before, after]
             numbers.add(via)
+            # Prove the rule's premise with edges from earlier rounds only, so that the proof is not circular.
             ends = (before, via) if why == "found-later" else (via, after)
             path = shortest_path(*ends, self._known_before(self.round[before, after]))
             assert path is not None

@@ -3,6 +3,10 @@
 With unique values, each key's write order determines the rest: a read lies between the write that it observed and the
 next one. The guess picks write orders that respect the session guarantees and, if possible, real time. It then advances
 each process as far as it can, until all are finished or blocked.
+
+`Versions` maps each unique value of a register to its writer (None for the initial value) and its readers. A *version*
+is a position in `Versions.writers`, and a node of the `VersionGraph`, whose edges are selected by label bits such as
+REAL_TIME. In an operation's `access`, ANY means that it does not read, or does not write.
 """
 
 from collections.abc import Hashable, Iterable, Sequence
@@ -127,6 +131,7 @@ def _begin_of_zone(register: Versions, value: Hashable) -> float:
     writer = register.writers[value]
     if writer is None:
         return -1
+    # The zone lies between the first return and the last call among the value's write and reads.
     around = (writer, *register.readers.get(value, ()))
     first_return = min([operation.return_ for operation in around if operation.return_ is not None], default=inf)
     return min(first_return, max(operation.call for operation in around))
@@ -158,6 +163,7 @@ class _Object:
             return effect.differs is ANY or effect.differs != self.value
         if self.written == len(self.writes) or self.writes[self.written] is not operation:
             return False
+        # A write waits for all reads of the current value. A cas is one of them, so 1 remains instead of 0.
         return self.remaining_reads.get(self.value, 0) == (effect.reads in self.remaining_reads)
 
     def apply(self, operation: Operation) -> bool:
@@ -178,6 +184,7 @@ def _run(objects: Sequence[_Object]) -> tuple[int, ...] | None:
         ((each, register) for register in objects for each in register.operations), key=lambda step: step[0].index
     )
     process_order = ProcessOrder([operation for operation, _ in steps])
+    # A lane is a process, or an indeterminate operation that forks from one. A fork waits for its predecessor.
     lanes_after: dict[int, list[int]] = {}
     for before, after in process_order.forks:
         lanes_after.setdefault(before, []).append(process_order.lane_of[after])

@@ -1,4 +1,8 @@
-"""The graph of precedences that session guarantees and real time demand between the versions of a register."""
+"""The graph of precedences that session guarantees and real time demand between the versions of a register.
+
+A *version* is a value with exactly one source. For example, a process that writes 1 and then reads 2 adds a
+READ_YOUR_WRITES path from 1 to 2. A cycle through two versions shows that its constraints cannot all hold.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from enum import IntFlag
@@ -32,6 +36,8 @@ class Guarantee(IntFlag):
 ALL_GUARANTEES: Final = 15
 """All four guarantees."""
 
+# Further label bits: one write returned before the other was called (REAL_TIME), the initial value precedes all others
+# (INITIAL), and a compare-and-set replaced one value with the other (SWAPPED).
 REAL_TIME: Final = 16
 INITIAL: Final = 32
 SWAPPED: Final = 64
@@ -91,6 +97,7 @@ class VersionGraph(Struct, dict=True):
         """Return the strongly connected components with several versions, under `mask` among `nodes` (default: all)."""
         after = self.following(mask, nodes)
         all_components = components(sorted(after), lambda node: after[node])
+        # Components are sorted and versions have the lowest numbers, so test whether the second node is a version.
         return [component for component in all_components if component[1] < self.versions]
 
     @cached_property
@@ -101,6 +108,7 @@ class VersionGraph(Struct, dict=True):
     def sorted(self, mask: int, ranks: Sequence[float]) -> list[int] | None:
         """Sort the versions topologically under `mask`, preferring lower ranks. Return None if a cycle prevents it."""
         after = [[target for target, label, _ in edges if label & mask] for edges in self.edges]
+        # Joints get the lowest rank, so that they never delay a version.
         ranks = [*ranks, *[-inf] * (len(after) - self.versions)]
         order = [node for node in topological_order(after, ranks) if node < self.versions]
         return order if len(order) == self.versions else None

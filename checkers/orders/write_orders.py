@@ -2,6 +2,8 @@
 
 A value's *zone* lies between the first return and the last call among its write and its reads. It is a *forward zone*
 if the return comes first, in which case a linearizable register holds the value throughout.
+
+A read's *age* is the number of writes between it and the write that it observed: 1 in `write a, write b, read → a`.
 """
 
 from bisect import bisect_left
@@ -30,6 +32,8 @@ Order: TypeAlias = Sequence[int]
 
 def age(writes: Sequence[Write], order: Order) -> int:
     """Return the age of the stalest read under this write order, with each read placed optimally."""
+    # A read follows all writes that ended before its call. `last[i]` is the greatest position in `order` among the
+    # first i + 1 writes to end.
     positions = sorted(range(len(order)), key=lambda position: writes[order[position]].end)
     ends = [writes[order[position]].end for position in positions]
     last = list(accumulate(positions, max))
@@ -64,6 +68,7 @@ def by_need(writes: Sequence[Write]) -> Order:
     waiting: deque[int] = deque()
     placed: list[int] = []
     while len(placed) < len(writes):
+        # The lists are in descending order, so `first()` is the latest. A waiting write is no longer in `by_seen`.
         chosen = live.by_end.first()
         if waiting:
             chosen = waiting[0] if live.can_be_last(waiting[0]) else live.by_call.first()

@@ -39,6 +39,7 @@ def check(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
     logs: dict[int, Log] = {}
     anomalies = []
     for operation in operations:
+        # Jepsen's client checks revisions itself, and records a violation as this error.
         if "nonmonotonic-watch" in (operation.error or ""):
             sentence = f"{client_name(operation)} received an old revision"
             anomalies.append(ValueAnomaly("repeated or reordered change", sentence, (operation,)))
@@ -72,6 +73,7 @@ def _inconclusive_reason(
 
 
 def _logged_values(output: Value) -> tuple[Value, ...] | None:
+    """Return the list under `log`, or None. Histories store a map as a tuple of (name, value) pairs."""
     if not isinstance(output, tuple):
         return None
     for pair in output:

@@ -131,6 +131,7 @@ class _Consumer:
     """Whether the system chooses the logs. It may then move the consumer between any two operations."""
 
     def perform(self, operation: Operation) -> Iterator[Operation]:
+        """Update the consumer's state, and yield the operation's steps as sends and polls of single logs."""
         if operation.f in ("assign", "subscribe") and operation.outcome != "fail":
             self.logs = operation.input if isinstance(operation.input, tuple) else ()
             self.positions = {log: self.positions[log] for log in self.logs if log in self.positions}
@@ -138,6 +139,8 @@ class _Consumer:
             self.is_subscribed = operation.f == "subscribe"
         if self.is_subscribed:
             self.positions = {}
+        # `rest` is [log, message] for a send, or [log, (offset, message)] once it is acknowledged. For a poll it is
+        # [messages by log], or empty if no result was recorded.
         is_ok = operation.outcome == "ok"
         for name, *rest in _steps(operation):
             if name == "send":
@@ -165,6 +168,7 @@ class _Consumer:
 
 
 def _first_offsets(history: History) -> dict[Value, int]:
+    """Return the smallest offset that a send or poll returned for each log."""
     offsets: dict[Value, list[int]] = {}
     for operation in history:
         if operation.outcome != "ok":
@@ -172,6 +176,7 @@ def _first_offsets(history: History) -> dict[Value, int]:
         for name, *rest in _steps(operation):
             if not rest:
                 continue
+            # Give a send the shape of a poll's result: [(log, [(offset, message)])].
             pairs_by_log = [(rest[0], [rest[1]])] if name == "send" else rest[0]
             for log, pairs in pairs_by_log or ():
                 offsets.setdefault(log, []).extend(offset for offset, _ in pairs or () if offset is not None)

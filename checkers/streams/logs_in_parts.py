@@ -106,6 +106,7 @@ def skipped_messages(operations: Sequence[Operation]) -> list[ValueAnomaly]:
 
     This is a violation even if the message received its offset after the poll.
     """
+    # Reversed, so that each offset keeps the first operation that showed it.
     known = {offset: (operation, value) for operation, offset, value in reversed(observed_offsets(operations))}
     offsets = sorted(known)
     anomalies: dict[int, ValueAnomaly] = {}

@@ -96,6 +96,7 @@ def _check_streams(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly],
         *log.real_time_violations(),
         *(finding for read in reads for finding in log.check_read(read)),
     ]
+    # Only each client's last drain counts.
     drains = {jepsen_watches.client_name(each): each.outcome for each in operations if each.f == "drain"}
     unknown = next((f"{who} could not read its stream to the end" for who, last in drains.items() if last != "ok"), "")
     anomalies.sort(key=lambda finding: max(each.call for each in finding.operations))
@@ -140,6 +141,7 @@ class _ChangeLog:
         allowed = (compaction.input for compaction in self._compactions if not read.precedes(compaction))
         first_retained = max((revision for revision in allowed if isinstance(revision, int)), default=start)
         later = self._revisions[bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, reported)]
+        # The response is false if no compaction discarded `start`, or if it also covers a known later revision.
         falsely_compacted = [start] if first_retained <= start else later[:1]
         for revision in falsely_compacted:
             sentence = f"{jepsen_watches.client_name(read)} was told that revision {revision} was compacted"
@@ -147,6 +149,7 @@ class _ChangeLog:
 
     def _unexpected_changes(self, read: Operation, start: int, changes: Sequence[Change]) -> Iterator[ValueAnomaly]:
         who = jepsen_watches.client_name(read)
+        # The placeholder makes a first revision below `start` count as out of order.
         for before, change in pairwise((Change(start - 1, None, None), *changes)):
             writer = self._writers.get(change)
             if writer is None or read.precedes(writer):
@@ -185,6 +188,7 @@ class _ChangeLog:
         return None if index is None else self._unacknowledged_deletes.pop(index)
 
     def _add(self, change: Change, witness: Operation, writer: Operation | None) -> None:
+        """Record a change and its conflicts. `witness` showed it, and `writer` made it (None if no client did)."""
         self._seen.add(change)
         if writer is None:
             return

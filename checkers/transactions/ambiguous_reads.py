@@ -1,4 +1,9 @@
-"""Enumerates the possible writers of open reads, for the levels that the polygraph search does not decide."""
+"""Enumerates the possible writers of open reads, for the levels that the polygraph search does not decide.
+
+An *open read* is one that several writes could explain. For example, a read of an absent key saw the initial state (the
+writer INITIAL) or any delete. `read.writers` maps each candidate to its value. verdict.py checks the cases: a level
+holds if one case satisfies it. `t` is a transaction number, and `k` a key number.
+"""
 
 from array import array
 from collections import Counter
@@ -29,6 +34,7 @@ class Cases:
 
     def __init__(self, transactions: Transactions) -> None:
         self.transactions = transactions
+        # `transactions.key` has one entry per step.
         self.limit = max(1, min(MAX_CASES, MAX_STEPS // len(transactions.key)))
         self.keys = {(t, read): transactions.key[step] for t, step, read in transactions.open}
         self.writers = {each: self._likeliest(*each) for each in self.keys}
@@ -87,6 +93,7 @@ class Cases:
             steps: Any = transactions.steps_of(t)
             return [(*step[:2], value(t, step[2])) if type(step[2]) is AmbiguousRead else step for step in steps]
 
+        # `place` has the version of each step, counted from 1. Version 0 is the initial state.
         step_versions = array("i", transactions.place)
         for t, step, read in transactions.open:
             step_versions[step] = (

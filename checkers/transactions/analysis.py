@@ -1,6 +1,11 @@
 """Decides all isolation levels of a set of transactions.
 
 Each level has a graph that must be acyclic. Strict serializability is decided first, because it implies all others.
+
+Reads of a list reveal the order of its writes; for registers, that order must be searched for. A *problem* is an
+anomaly in one step, such as an aborted read. An *open read* is one that several writes could explain. `t` is a
+transaction number, and `spent()` returns whether time is up. `"committed" in level` selects read uncommitted and the
+variants of read committed, which ignore anti-dependencies (`overwrites`).
 """
 
 from array import array
@@ -83,6 +88,7 @@ class IsolationAnalysis:
         """Whether a level that holds was decided without the open reads, although they could violate it."""
         if level in self.ordered or level == UNCOMMITTED:
             return False
+        # Under read committed, a read that the initial state explains adds no edge.
         return any("committed" not in level or INITIAL not in read.writers for _, _, read in self.transactions.open)
 
     def directly_violated(self, level: str) -> list[str]:
@@ -178,6 +184,7 @@ class IsolationAnalysis:
             self.graphs[level] = graph
             self._record_violated(level)
         elif "committed" not in level and (self._are_registers or (graph.split and self.edges.unread)):
+            # Under snapshot isolation (`split`), the order of appends that were never read matters too.
             self._decide_registers(level, graph)
         else:
             self._record_valid(level)
@@ -267,6 +274,7 @@ class IsolationAnalysis:
         A level that ignores real time can reuse the result of its real-time variant, because both have the same cycles.
         """
         if level not in self._schedules:
+            # With `coarse` times, the variant also has session edges (see `graph`), so its cycles differ.
             with_time = None if self.transactions.coarse else _WITH_TIME.get(level)
             late = schedule(self.graph(level)) if with_time is None else self._late_commits(with_time)
             self._schedules[level] = late if with_time is None or late is None else array("i")
@@ -279,8 +287,10 @@ class IsolationAnalysis:
         if level == "read-uncommitted":
             before = (edges.writes,)
         elif "session" in level or (transactions.coarse and respects_sessions(level)):
+            # Real time implies process order, unless times are `coarse`: then equal times count as concurrent.
             before = (*before, self._sessions)
         if transactions.revisions:
+            # The database reported version numbers, which order the writes.
             before = (*before, Edges.of([(a, b) for _, a, b in self.registers.reported]))
         timed = respects_time(level)
         return Graph(
@@ -310,6 +320,7 @@ class IsolationAnalysis:
         for edges in seen:
             for source, target in zip(edges.source, edges.target, strict=True):
                 before.setdefault(target, []).append(source)
+        # The last set of edges has the implied ones.
         certain = {
             pair for each in self.graphs[level].before[:-1] for pair in zip(each.source, each.target, strict=True)
         }
@@ -384,6 +395,7 @@ def _cycle_violation(graph: Graph) -> Violation:
             cycle.append(t)
             unseen.append(False)
         if graph.split and t >= 0:
+            # In a split graph, an edge from a start node is a missed write, unless it leads to its own commit.
             unseen[-1] = node < graph.transactions and after != graph.nodes + t
     if cycle[0] == cycle[-1]:  # the path began at a commit, and ends at the start of the same transaction
         del cycle[-1], unseen[-1]

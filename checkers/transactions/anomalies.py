@@ -3,6 +3,11 @@
 The names are Adya's, as Elle uses them: G0 (only writes), G1c (writes and reads), G-single (one missed write),
 G-nonadjacent (several, but never two in a row), G2-item (two in a row), G2 (two in a row, and a scan missed one).
 The suffixes `-process` and `-realtime` mean that the cycle needs the order of a process, or of real time.
+
+`Transactions` has integer columns. Transaction `t` owns the steps from `first[t]` up to `last[t]`. A step has a `kind`,
+a `key` number `k`, and a version in `place`: counted from 1, with 0 for the initial state or an unread append, and -1
+if unknown. Version v has the writer `writers[versions[k] + v - 1]` and the value `elements_of(k)[v - 1]`. An *open*
+read is one that several writes could explain.
 """
 
 from collections.abc import Iterator, Mapping, Sequence, Set
@@ -159,6 +164,7 @@ def anomaly_in(transactions: Transactions, cycle: Sequence[Reason]) -> Anomaly:
 
 def is_absent_from_scans(transactions: Transactions, t: int, key: Value) -> bool:
     """Return whether the transaction read the key only by scans that omitted it, so a missed write is a phantom."""
+    # `items` is set only if the history has predicate reads. LEFT_OUT is the read of a key that a scan omitted.
     if transactions.items is None:
         return False
     return {f for f, on, *_ in transactions.steps_of(t) if f in READS and same(on, key)} == {LEFT_OUT}
@@ -213,6 +219,7 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
         suffix = "-realtime"
     else:
         suffix = "-process" if PROCESS in used else ""
+    # If the proof of an inferred edge needs two `rw` edges in a row, snapshot isolation allows the anomaly.
     if any(map(has_adjacent_misses, shapes(reasons)[1:])):
         return f"G2-item{suffix}", ""
     if not missed and any(reason.via for reason in reasons):
@@ -426,6 +433,7 @@ def _problem_anomaly(transactions: Transactions, problem: Problem, t: int, step:
                 break
     elif problem == Problem.MISPLACED:
         others = (_reader(transactions, k, at),)
+    # A placeholder for a result that no write can explain, such as a row that one scan returned twice.
     if isinstance(value, Impossible):
         return Anomaly(value.anomaly, problem=problem, reader=t, key=key, value=value)
     also = COMMON_NAMES.get(problem, "")
@@ -434,5 +442,6 @@ def _problem_anomaly(transactions: Transactions, problem: Problem, t: int, step:
     ):
         also = "non-repeatable read"
         if any(f == LEFT_OUT and same(on, key) for f, on, *_ in transactions.steps_of(t)):
+            # Predicate-many-preceders: a scan omitted a row that another read of the transaction found.
             return Anomaly("PMP", "phantom", problem=problem, reader=t, key=key, value=value)
     return Anomaly(NAMES[problem], also, problem=problem, reader=t, key=key, value=value, others=others)

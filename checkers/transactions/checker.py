@@ -1,4 +1,9 @@
-"""The isolation level checker, for workloads and for `splitbrain check`."""
+"""The isolation level checker, for workloads and for `splitbrain check`.
+
+It uses these fields of `Transactions`: `omitted` is the reason why some steps could not be analyzed, such as a value
+that was written twice. `expanded` says that deletes and scans were rewritten as register steps. `unsure` lists the
+indeterminate transactions with known reads.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -91,6 +96,7 @@ class Isolation:
         result, verdict = self._decide(history, transactions, clock)
         if verdict.validity is not Validity.VALID:
             return result, verdict
+        # If the pass may rely on the write of an unsure transaction, it must also hold with definite outcomes.
         for case in cases(history, transactions):
             case_result, case_verdict = self._decide(case, transactions_of(case, clock.spent), clock)
             if case_verdict.validity is Validity.VALID:
@@ -121,6 +127,7 @@ class Isolation:
             if searched is not None and searched.validity is not Validity.UNKNOWN:
                 return result, searched
 
+        # Retry with open reads, for which the search chooses among the writers of a repeated value.
         if transactions.omitted and not transactions.expanded and not clock.spent():
             with without_collector():
                 opened = judge(with_open_reads(history), levels, self.level, clock.spent)
@@ -157,6 +164,7 @@ def verdict_of(found: IsolationVerdict, level: str, *, limit_reason: str = "") -
         if found.weakest_violated:
             reason += f"; {found.levels[found.weakest_violated].clause}, but is not required"
     elif validity is Validity.UNKNOWN or level in ITEM_LEVELS or found.weakest_violated not in (level, *weaker(level)):
+        # The headline might not mention this level's result.
         reason = own.clause + _strongest_suffix(found)
     if not count:
         validity = Validity.UNKNOWN
@@ -210,6 +218,7 @@ def _by_linearizability(history: History, undecided: IsolationVerdict, level: st
     model = multi_register()
     proven = without_time(STRICT) if history.labels.times == "none" else STRICT
     result = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
+    # The model ignores the versions that the database reported (`revisions`), which may contradict its order.
     if result.validity is Validity.VALID and not transactions.revisions:
         held = (name for name in LEVELS if name in (proven, *weaker(proven)))
         levels = {name: {"verdict": result.validity, "reason": "", "anomaly": None} for name in held}

@@ -2,6 +2,14 @@
 
 An append that was never read comes after all elements that were read, because every read shows a prefix of the list.
 Failed transactions are left out, and so are transactions of unknown outcome whose writes were never read.
+
+For example, A appends 1, B appends 2, C reads [1] and D reads [1, 2]. The edges are A → B (`ww`), A → C and B → D
+(`wr`), and C → B (`rw`). A *problem* is an anomaly in one step, such as an aborted read.
+
+`Transactions` has integer columns. Transaction `t` owns the steps from `first[t]` up to `last[t]`. A step has a `kind`,
+a `key` number `k`, and a version in `place`: counted from 1, with 0 for the initial state or an unread append, and -1
+if unknown. Version v has the writer `writers[versions[k] + v - 1]`, which is negative if it is UNWRITTEN or AMBIGUOUS.
+`ordered[k]` is UNORDERED for a register. `odd` has the problems found while loading.
 """
 
 from array import array
@@ -125,6 +133,8 @@ class _DependencyFinder:
         key = transactions.key
         step_versions = transactions.place
         versions = transactions.versions
+        # Per key: the transaction and version of the last write visited. An append is misplaced if it was read without,
+        # or ahead of, an earlier append of its transaction.
         writer, latest = [-1] * len(transactions.ordered), [0] * len(transactions.ordered)
         for t, (first, last) in enumerate(zip(transactions.first, transactions.last, strict=True)):
             for step in range(first, last):

@@ -45,6 +45,7 @@ def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
             graph.add_node(rows[t], process=operation.process, outcome=str(operation.outcome), steps=steps)
     keys_by_edge: dict[tuple[int, int, str], set[int]] = defaultdict(set)
     for a, b, kind, k in (*_list_edges(transactions, found), *_register_edges(transactions, found)):
+        # A negative number is the initial state or an unknown writer.
         if a != b and min(a, b) >= 0 and found.happened[a] and found.happened[b]:
             keys_by_edge[a, b, kind].add(k)
     for (a, b, kind), keys in sorted(keys_by_edge.items()):
@@ -57,6 +58,8 @@ def _list_edges(transactions: Transactions, found: Dependencies) -> Iterator[_Ed
 
     The checker keeps fewer edges with the same cycles, and does not keep their keys.
     """
+    # `writers[k][v - 1]` wrote version v of key k. A step's version (`place`) is 0 for a read of the initial state and
+    # for an append that was never read. Such appends follow the last version that was read.
     writers = [transactions.writers[first:last] for first, last in pairwise(transactions.versions)]
     unread: dict[int, set[int]] = defaultdict(set)
     reads = []

@@ -35,11 +35,14 @@ def evidence_of(result: IsolationVerdict, level: str, history: History) -> tuple
 
 def _evidence(transactions: Transactions, anomaly: Anomaly, history: History) -> Evidence:
     explanation = Explanation(transactions, anomaly)
+    # `rows` maps transaction numbers to operation indexes. `explanation.names` has the transactions to show.
     rows = transactions.rows
     reasons = explanation.edges
+    # The culprit is the first transaction that missed a write (an `rw` edge), or else the first one shown.
     stale_reader = next((reason.before for reason in reasons if reason.kind == RW), next(iter(explanation.names)))
     keys = {canonical(reason.key): reason.key for reason in reasons if reason.key is not None}
     cycle = [Dependency(rows[reason.before], rows[reason.after], edge_label(reason), reason.kind) for reason in reasons]
+    # A long cycle is shown as its first edges and its last one. A placeholder joins them.
     if explanation.omitted_count:
         cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.omitted_count:,} more steps"))
     operations = operations_at(history, (rows[t] for t in explanation.names))
@@ -51,6 +54,7 @@ def _evidence(transactions: Transactions, anomaly: Anomaly, history: History) ->
     return Evidence(
         key=anomaly.key if anomaly.problem is not None else only_key,
         operations=operations,
+        # These shortened transactions stand in for the operations with the same index.
         relaxed=tuple(part for each in long_transactions if (part := _on_keys(each, relevant_keys)) != each),
         anomaly=anomaly.title,
         culprit=rows[anomaly.reader if anomaly.problem is not None else stale_reader],

@@ -6,6 +6,9 @@ observed any value that satisfies its predicate.
 
 If exactly one write explains a read, the read gets that write's value. If several do, it becomes an open read, for
 which the checker must choose a writer.
+
+A step is (f, key, value), optionally followed by the database's version. `t` is a transaction number, and `rows[t]` its
+operation's number for messages. `Unmatched` is the value of a key that a scan's predicate excluded.
 """
 
 from collections import Counter, defaultdict
@@ -99,6 +102,7 @@ class Expansion:
         if where is None:
             return [("r", key, _ANY_ROW)]
         predicate = parse(where) if isinstance(where, str) else None
+        # `meets` returns None if it cannot evaluate the comparisons.
         of_key = meets(predicate.of_key, key) if predicate else None
         if of_key is None:
             self.omitted = (
@@ -124,6 +128,7 @@ class Expansion:
         }
 
     def _number_writes(self, plain: Sequence[list[Any]]) -> None:
+        """Fill `writes`, and make repeated values and deletes unique by wrapping them in `Numbered`, in place."""
         numbers = count()
         for t, steps in enumerate(plain):
             for at, step in enumerate(steps):
@@ -215,6 +220,7 @@ class Expansion:
         result = value is not None and meets(observed.comparisons, value)
         if result is None:
             self.omitted = self.omitted or f"a predicate is not checked on the value {format_model_value(value)[:80]}"
+        # A predicate that cannot be evaluated (None) fits both observations, so it never causes a violation.
         return result is not False if type(observed) is _Matched else not result
 
     def _external_value(self, t: int, key: Value, observed: Any) -> Any:
@@ -227,6 +233,7 @@ class Expansion:
                 None if type(observed) in _PLACEHOLDERS else observed, writers, exists=type(observed) is _Matched
             )
             self.open[key, canonical(observed)] = read
+        # The open read is shared between transactions, so exclude this reader's own write here.
         if len(read.writers) - (t in read.writers) > 1:
             return read
         for writer, value in read.writers.items():
@@ -263,6 +270,7 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
         elif f == IF_EMPTY:
             if rows is None or sum(each[0] != SCAN and each[0] not in READS for each in steps) > 1:
                 raise OperationError(f"operation {row}: {f} must follow a scan, and be the only write", row)
+            # `w-if-empty` writes only if the preceding scan returned no rows. Without a response, it may have written.
             if outcome != OK or not rows:
                 yield "w", key, value
         elif f == EXISTS:

@@ -6,6 +6,11 @@ These rules are applied until the graph has a cycle. For transactions A and B th
 2. A's write precedes B's if A committed before a reader of B's value started.
 3. An open read precedes a write that does not explain it, if each of its rivals is older than that write or too late
    for the read.
+
+A *tangle* is a set of transactions that violates a level under every write order. An *open read* is one that several
+writes, its *rivals*, could explain. Transaction t starts at node t and commits at node `t + commit`; the offset is 0
+except under snapshot isolation. A write order (k, a, b) says that a wrote key k before b. `graph.call` is empty if the
+level ignores real time.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -75,6 +80,7 @@ class _Inference:
         transactions = registers.transactions
         for node, edges in self.after.items():
             for other in certain[node]:
+                # Skip over auxiliary nodes, which belong to no transaction.
                 ends = certain[other] if graph.transaction(other) < 0 else (other,)
                 edges.update(dict.fromkeys(end for end in ends if end in self.after))
         for a, b in permutations(tangle, 2):
@@ -104,11 +110,13 @@ class _Inference:
         return parents
 
     def by_writers(self, trees: _Trees) -> Iterator[_Rule]:
+        """Yield the write orders that follow from rule 1."""
         for k, a, b in self.undecided_orders:
             if b + self.commit in trees[a]:
                 yield _Rule((k, a, b), _path(trees[a], a, b + self.commit))
 
     def by_readers(self, trees: _Trees) -> Iterator[_Rule]:
+        """Yield the write orders that follow from rule 2."""
         for k, a, b in self.undecided_orders:
             for reader in self.registers.readers.get((k, b), ()):
                 if reader in trees[a + self.commit]:
@@ -125,6 +133,7 @@ class _Inference:
         return has_new_edges
 
     def _miss(self, trees: _Trees, k: int, reader: int, writer: int, rivals: Collection[int]) -> _Miss | None:
+        """Return the proof that rule 3 applies, or None if some rival cannot be ruled out."""
         miss = _Miss(k, [], [])
         for rival in rivals:
             if rival in (INITIAL, reader):
@@ -156,6 +165,7 @@ class _Inference:
         rule = self.after[source][target]
         before, after = self.graph.transaction(source), self.graph.transaction(target)
         if rule is None:
+            # With separate commit nodes, exactly the edges that leave a start node are `rw` edges.
             return reason_between(transactions, before, after, source == before if self.commit else None)
         if isinstance(rule, _Miss):
             key = transactions.key_named(rule.key)

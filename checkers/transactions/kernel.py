@@ -29,6 +29,7 @@ def dependencies(transactions: Transactions) -> Dependencies:
     """Find the dependency edges between transactions."""
     if not NATIVE:
         return finding.dependencies(transactions)
+    # Arrays arrive as bytes. `edges` is three (sources, targets) pairs, and `ends` splits `unread` into its groups.
     nodes, happened, *edges, problems, unread, ends = _transactions.dependencies(_column_arguments(transactions))
     writes, reads, overwrites = (Edges(*map(_to_array, edges[offset : offset + 2])) for offset in (0, 2, 4))
     groups = _to_array(unread)
@@ -80,6 +81,9 @@ def missed(
     """Return a path in which each transaction sees the previous one, but the last misses a write of the first.
 
     The path is empty if there is no violation. Raise TooLongError at the step limit.
+
+    `order` is a topological order, and `previous` has each transaction's predecessor in its process. With `closed`,
+    visibility is transitive.
     """
     if not NATIVE:
         return array("i", visibility.Visibility(transactions, found, order, previous, closed=closed).missed())
@@ -92,6 +96,7 @@ def missed(
 
 
 def _column_arguments(columns: Transactions) -> tuple[Any, ...]:
+    """Return the columns in the order in which _native/binding.cpp reads them."""
     return (
         *(columns.process, columns.outcome, columns.call, columns.return_, columns.first, columns.last),
         *(columns.kind, columns.key, columns.place, columns.versions, columns.writers, columns.ordered, columns.odd),

@@ -1,4 +1,10 @@
-"""Explains isolation anomalies as text."""
+"""Explains isolation anomalies as text.
+
+An anomaly is a `problem` with one step, a `tangle` of transactions that no write order explains, or a cycle of `Reason`
+edges. An edge leads from transaction `before` to `after`; `value` is the older value of its key, and `later` the newer
+one. `witness` is a transaction that observed this order, or -1, and `via` is a path that proves it. For an *open read*,
+which several writes could explain, `rivals` has a path that rules out each of them.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -245,6 +251,7 @@ class Explanation:
         value = _format_written(anomaly.value)
         if isinstance(anomaly.value, Impossible):
             return f"{reader} {anomaly.value.verb} {key} {anomaly.value.rest}"
+        # Predicate-many-preceders is a phantom within one transaction.
         if anomaly.name == "PMP":
             return f"a scan by {reader} did not return {key}, although another read by {reader} found it there"
         if anomaly.problem == Problem.UNWRITTEN and anomaly.value == NULL:
@@ -279,6 +286,7 @@ def format_key(key: Value) -> str:
 
 
 def _format_written(value: object) -> str:
+    # `Numbered` makes repeated values unique, and `recorded` unwraps it. A delete is a numbered write of None.
     return DELETION if isinstance(value, Numbered) and value.value is None else format_model_value(recorded(value))
 
 

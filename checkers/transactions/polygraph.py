@@ -10,6 +10,10 @@ backtracking, Ginsberg 1993).
 
 An open read is *unexplained* if the last writer before it is not one of its rivals. Then either the read moves before
 that writer, or a rival moves between the two. Each move is a guess of a single edge.
+
+An *open read* is one that several writes, its *rivals*, could explain. A `WriteOrder` (k, a, b) says that transaction a
+wrote key k before b. Transaction t starts at node t and commits at node `t + commit`; the offset is 0 except under
+snapshot isolation. `graph.call` is empty if the level ignores real time.
 """
 
 from bisect import bisect_left
@@ -102,6 +106,7 @@ class _Search:
             conflicts += [(k, a, b) for a, b in pairwise(writers) if self._distance((k, a, b)) >= 0]
             if k in self.registers.open:
                 conflicts += self._unexplained(k, writers)
+        # Both kinds of conflict begin with (key, transaction).
         self.changed = {conflict[0] for conflict in conflicts}
         return sorted(conflicts, key=lambda each: position[each[1] + commit])
 
@@ -127,6 +132,7 @@ class _Search:
                 del self.dependents[guess]
                 conflicts.append(conflict)
                 guesses |= conflict.guesses - {guess}
+        # Every move closes a cycle, so one of the earlier guesses behind these cycles must be wrong.
         return self._backtrack(_Proof(frozenset(guesses), [read.reader], conflicts))
 
     def _unexplained(self, k: int, writers: Sequence[int]) -> Iterator[_Unexplained]:
@@ -183,6 +189,7 @@ class _Search:
             for each in dependents:
                 if each in self.chosen and latest in self.chosen[each][0].guesses:
                     self._retract(each)
+            # The reverse order is not a new guess: it follows from the conflict's remaining guesses.
             conflict = self._choose(_reversed(dependents[0]), _Proof(conflict.guesses - {latest}, premises=[conflict]))
         return conflict
 

@@ -1,4 +1,8 @@
-"""The precedence graph of transactions, with its orders and cycles. _native/precedence.hpp is the equivalent in C++."""
+"""The precedence graph of transactions, with its orders and cycles. _native/precedence.hpp is the equivalent in C++.
+
+`before` edges are write-write, write-read and session dependencies, and `overwrites` edges are anti-dependencies. A
+*hub* is an auxiliary node that joins many readers to many writers. Hubs are numbered after the transactions.
+"""
 
 from array import array
 from collections.abc import Sequence
@@ -69,6 +73,7 @@ def add_time(graph: Graph, after: list[list[int]]) -> None:
     commit = graph.commit
     events = [(position, t, True) for t, position in enumerate(graph.return_) if position != NEVER]
     events += [(position, t, False) for t, position in enumerate(graph.call)]
+    # Consecutive returns share one time node, which precedes all later calls.
     time_node, follows_return = -1, False
     for _, t, returned in sorted(events):
         if not returned:
@@ -103,6 +108,7 @@ def schedule(graph: Graph) -> "array[int] | None":
                 if not remaining:
                     ready.append(other)
         return array("i") if len(ready) == len(after) else None
+    # A node's earliest time is the latest call among itself and its ancestors. Only start nodes have a call.
     time = [*graph.call, *([-1] * (len(after) - graph.transactions))]
     for node in ready:
         now = time[node]

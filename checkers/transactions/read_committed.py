@@ -54,6 +54,7 @@ class _ReadCommitted:
         columns = transactions_of(plain)
         result = judge(columns, (LEVEL,))
         if result.levels[LEVEL].validity is Validity.INVALID:
+            # Check again with the full checker, which also builds the counterexample.
             return isolation(LEVEL).check(plain, budget)
         finals, silent_servers = last_reads(transactions)
         finals = without_late_writes(transactions, finals)
@@ -135,6 +136,7 @@ def cycles(transactions: Sequence[Operation], columns: Transactions, finals: Fin
     last = {canonical(key): canonical(value) for (_, key), (_, value) in finals.items() if value is not None}
     edges = Edges.of(list(_final_write_edges(columns, last, analysis.edges.happened)))
     graph = analysis.graph(LEVEL)
+    # Try the write-write edges alone first, because a cycle among them is the more specific anomaly.
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
         cycle = short_cycle(replace(graph, before=before))
         if cycle:
@@ -146,6 +148,7 @@ def _final_write_edges(
     columns: Transactions, last: Mapping[object, object], happened: Sequence[int]
 ) -> Iterator[tuple[int, int]]:
     """Yield a `ww` edge from each other writer of a key to the writer of its final value."""
+    # `writers[first:end]` has the transaction that wrote each value of key k. It is negative if that is unknown.
     for k, (first, end) in enumerate(zip(columns.versions, columns.versions[1:], strict=False)):
         values = [canonical(value) for value in columns.elements_of(k)]
         final_value = last.get(canonical(columns.key_named(k)))

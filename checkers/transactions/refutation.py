@@ -1,4 +1,8 @@
-"""Proves by cases that a small polygraph has no order. It shares no code with `polygraph`, whose results it checks."""
+"""Proves by cases that a small polygraph has no order. It shares no code with `polygraph`, whose results it checks.
+
+A *polygraph* has certain edges and choices between further edges. For example, with the certain edges 0 → 1 → 2, a
+choice between 1 → 0 and 2 → 0 is refuted, because both close a cycle. Bit b of `reach[a]` says that a reaches b.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
@@ -25,12 +29,14 @@ def is_refuted(
             return True
         while depth and steps < MAX_STEPS and not spent():
             known = reach
+            # Drop the choices that already have a side that holds.
             open_choices = [
                 each for each in open_choices if not any(all(known[a] >> b & 1 for a, b in side) for side in each)
             ]
             steps += len(open_choices) + 1
             for sides in open_choices:
                 unrefuted = (side for side in sides if not refutes(_with_edges(reach, side), open_choices, depth - 1))
+                # With no side left, the choice is refuted. With one, that side is forced. With two, nothing follows.
                 possible = [*islice(unrefuted, 2)]
                 if len(possible) < 2:
                     reach = _with_edges(reach, possible[0]) if possible else None

@@ -1,4 +1,9 @@
-"""Readers and writers of registers, and the dependencies that follow although the order of writes is not recorded."""
+"""Readers and writers of registers, and the dependencies that follow although the order of writes is not recorded.
+
+`t` is a transaction number, and `k` a key number. A step's version (`place`) counts from 1: it is 0 for the initial
+state or an unread append, and -1 if unknown. An *open read* is one that several writes could explain. An `rw` edge
+leads from a reader to a transaction that overwrote the value.
+"""
 
 from array import array
 from collections import defaultdict
@@ -52,6 +57,7 @@ class Registers:
         for t, step, read in transactions.open:
             self.open[transactions.key[step]].append((t, read.writers))
             self.keys[t].append(transactions.key[step])
+        # Without registers (UNORDERED keys), only the writers of unread appends need an order.
         rivals = sorted({t for group in found.unread for t in group})
         relevant = range(len(transactions)) if UNORDERED in transactions.ordered else rivals
         for t in relevant:
@@ -65,6 +71,7 @@ class Registers:
         for kind, k, version in zip(
             transactions.kind[steps], transactions.key[steps], transactions.place[steps], strict=True
         ):
+            # Skip unknown versions, and all steps on lists except unread appends.
             if version < 0 or (ordered[k] != UNORDERED and (version or kind == READ)):
                 continue
             if kind != READ:
@@ -163,6 +170,7 @@ def implied_writes(
             for k in registers.keys[t]:
                 if t in registers.writers.get(k, ()):
                     writers[k] |= bit
+        # Bit masks over this pass's writers: those that each transaction sees, and those earlier in its session.
         past: dict[int, int] = {}
         sessions: dict[int, int] = {}
         for t in order[begin:]:
@@ -176,6 +184,7 @@ def implied_writes(
             if not sees:
                 continue
             for read in of_reader.get(t, ()):
+                # The visible writers of the key that are not already known to precede the one that was read.
                 missed = sees & writers[read.key] & ~(bits.get(read.writer, 0) | past.get(read.writer, 0))
                 while missed:
                     writer = order[begin + missed.bit_length() - 1]

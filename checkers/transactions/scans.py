@@ -1,4 +1,9 @@
-"""Expands a scan into a read of each key in its range, including the absent keys."""
+"""Expands a scan into a read of each key in its range, including the absent keys.
+
+For example, if the history uses the keys 1 and 2, `["scan", [0, 9], [[1, "a"]]]` becomes `("r", 1, "a")` and
+`(LEFT_OUT, 2, None)`. A duplicate or excluded row becomes the read of an `Impossible` value, which is reported as an
+anomaly. A predicate has comparisons `of_key` and `of_value`; `meets` returns None if it cannot evaluate them.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
@@ -70,6 +75,7 @@ class Scans:
         if len(returned) < len(rows or ()):
             [(key, _)] = Counter(key for key, _ in rows).most_common(1)
             return [("r", key_of(key), _DUPLICATE_ROW)]
+        # The reads of returned rows that are not among the range's known keys.
         others = []
         if not returned.keys() <= keys.keys():
             returned = {self._key(key, scanned, operation): value for key, value in returned.items()}
@@ -118,6 +124,7 @@ class Scans:
     def _narrowed(self, begin: int, end: int, comparisons: Sequence[Comparison]) -> tuple[int, int]:
         """Narrow an index range to the keys that can match, so that `key = 5` does not visit every key."""
         for comparison in comparisons:
+            # `key % 2 = 0` gives no bound. A strict bound may keep one key too many, which the caller filters out.
             if not comparison.modulus and all(type(constant) in (int, float) for constant in comparison.constants):
                 orders = [*map(_sort_key, comparison.constants)]
                 if comparison.sign in ("=", ">", ">="):

@@ -1,4 +1,10 @@
-"""Converts the steps of `txn` operations in a history to columns."""
+"""Converts the steps of `txn` operations in a history to columns.
+
+A step is (f, key, value), optionally followed by the database's version. `_Reader` normalizes the steps, and `Assembly`
+numbers their keys and versions. `t` is a transaction number, and `rows[t]` its row in `history.columns`, whose names,
+inputs and outputs are indexes into `columns.values`. An *open read* is one that several writes could explain. `omitted`
+is the reason why some steps were left out; if it is set, no level can be shown to hold.
+"""
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import partial
@@ -46,6 +52,7 @@ def are_transactions(history: History) -> bool:
     if "transactions" in vars(history):
         return True
     columns = history.columns
+    # A sample rejects most other histories quickly. Empty lists alone do not count as transactions.
     if not len(columns) or not all(are_steps(columns.values[input_id]) for input_id in columns.input[:100]):
         return False
     inputs = [columns.values[input_id] for input_id in dict.fromkeys(columns.input)]
@@ -85,6 +92,7 @@ def with_open_reads(history: History) -> Transactions:
 
 
 def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, expanded: bool = False) -> Transactions:
+    """Build the columns. With `phantoms`, scans also read absent keys. `expanded` forces the use of expansion.py."""
     # Imported here, because every check loads steps.py.
     from splitbrain.histories.transactions.assembly import Assembly
 
@@ -110,6 +118,7 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
         rows = [operation.index for operation in history.at(rows)]
     transactions = assembly.transactions(reader.steps.__getitem__, rows)
     has_predicates = phantoms and reader.kinds & {SCAN, EXISTS}
+    # Levels that allow phantoms build this second set of columns on demand.
     items = partial(_assembled, history, lambda: False, phantoms=False) if has_predicates else None
     return replace(
         transactions,
@@ -237,6 +246,7 @@ class _Reader:
         return are_steps(response) or any(step[0] == IF_EMPTY for step in self.steps[t])
 
     def _classify(self, rows: Sequence[int]) -> None:
+        """Fill `registers`, `repeated` and `opaque` from the writes."""
         kinds: dict[Hashable, bool] = {}
         written: set[tuple[Hashable, Hashable]] = set()
         for row, steps in zip(rows, self.steps, strict=True):
@@ -308,6 +318,7 @@ class _Reader:
             return None
         if not isinstance(first, tuple) or canonical(key) not in self.lists:
             return NULL if value in (None, ()) else value
+        # A list that lacks its initial prefix gets NULL as an element, which no transaction wrote: a violation.
         elements = value if isinstance(value, tuple) else ()
         return elements[len(first) :] if canonical(elements[: len(first)]) == canonical(first) else (NULL, *elements)
 
@@ -336,6 +347,7 @@ class _Reader:
         """Registers and their values, with the versions that the database gave them."""
         versioned_steps = (step for step in self.steps[t] if len(step) > 3)
         for _, key, *rest in versioned_steps:
+            # `rest` is [value, version].
             if None not in rest:
                 key_id, value = canonical(key), canonical(rest[0])
                 if key_id in self.registers and key_id not in self.opaque and (key_id, value) not in self.repeated:

@@ -25,6 +25,7 @@ class TopologicalOrder:
                 self.before[other].append(node)
         self.position = [-1] * len(after)
         self.moved: list[int] = []
+        # The work done so far, which the write order search (polygraph.py) counts against its budget.
         self.steps = 0
         position, before = self.position, self.before
         free = 0
@@ -55,6 +56,7 @@ class TopologicalOrder:
         position = self.position
         low = self.position[target]
         high = self.position[source]
+        # Each maps a visited node to the node from which it was reached. If the searches meet, there is a cycle.
         ancestors, descendants = {source: source}, {target: target}
         sides = (
             ([source], ancestors, descendants, self.before, target, -1),
@@ -79,6 +81,7 @@ class TopologicalOrder:
         """Put the nodes just after the anchor (direction 1), or just before it (-1)."""
         position, moving = self.position, set(nodes)
         staying = (other for node in nodes for other in edges[node] if other not in moving)
+        # The nodes must fit between the anchor and their nearest neighbour that does not move.
         room = min([GAP, *(abs(position[other] - position[anchor]) for other in staying)])
         if room <= len(nodes):
             ranks = {old: rank * GAP for rank, old in enumerate(sorted(set(position)))}

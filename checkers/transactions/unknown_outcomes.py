@@ -40,8 +40,11 @@ def cases(history: History, transactions: Transactions) -> Iterator[History]:
 
     Yield nothing if there are none, because an unsure transaction that no read needs may simply have failed.
     """
+    # `open` has the reads with several possible writers. If steps were `omitted`, any transaction may be needed. `rows`
+    # maps transaction numbers to operation indexes.
     explaining = {writer for read in {read for _, _, read in transactions.open} for writer in read.writers}
     unsure = [transactions.rows[t] for t in transactions.unsure if t in explaining or transactions.omitted]
+    # The number that committed: try none and all first.
     sizes = (0, len(unsure), *range(1, len(unsure))) if unsure else ()
     for committed in islice(chain.from_iterable(combinations(unsure, size) for size in sizes), MAX_CASES):
         yield _with_outcomes(history, committed={*committed}, failed={*unsure}.difference(committed))
@@ -67,5 +70,6 @@ def _known_steps(operation: Operation) -> tuple[Any, ...]:
     steps: Any = operation.input
     at = next(at for at, step in enumerate(steps) if STEPS[step[0]] == IF_EMPTY)
     scan = next(step for step in reversed(steps[:at]) if STEPS[step[0]] == SCAN)
+    # A scan is (f, low, high, rows) or (f, bounds, rows).
     bounds = scan[1:3] if len(scan) == 4 else scan[1]
     return (SCAN, bounds, ()), steps[at]

@@ -1,4 +1,9 @@
-"""The verdict on each isolation level of a history, with confirmed anomalies."""
+"""The verdict on each isolation level of a history, with confirmed anomalies.
+
+analysis.py finds violations, and verification.py confirms them. An *open read* is one that several writes could
+explain. `transactions.omitted` is the reason why some steps were left out, which turns a pass into unknown.
+`transactions.items` is set if there are scans, and returns the transactions without their reads of absent keys.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, cached_property
@@ -129,6 +134,7 @@ def judge(
     for level in sorted(requested & ITEM_LEVELS, key=EVERY.index):
         result = _with_item_level(result, level, spent, is_needed=level == needed)
     uncommitted = result.levels.get(UNCOMMITTED)
+    # `odd` has flat (problem, transaction, step) triples. INCOMPATIBLE: neither of two reads is a prefix of the other.
     if uncommitted is None or (uncommitted.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
         return result
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
@@ -142,6 +148,7 @@ def _with_item_level(
 ) -> IsolationVerdict:
     """Add the verdict on a level in `ITEM_LEVELS`. Apart from read committed, scans count only for returned rows."""
     transactions = result.transactions
+    # Serializability implies both of these levels.
     own = result.levels["serializable"]
     further = result.further
     if (
@@ -216,6 +223,7 @@ def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable
                 del violations[level]
         if not violations:
             break
+        # Steer the next case away from the latest anomaly of the weakest undecided level.
         if weakest_left := next(iter(violations.values()))[-1]:
             cases.avoid(weakest_left)
     for level, (first, *others) in violations.items():
@@ -225,12 +233,14 @@ def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable
 
 
 def _confirmed(analysis: IsolationAnalysis, level: str, violation: Violation) -> "Anomaly | None":
+    """Return the violation as a named anomaly, or None if the independent check does not confirm it."""
     from .anomalies import anomaly_in, anomaly_of  # a valid history does not need these modules
     from .inference import inferred_cycle
     from .verification import is_confirmed
 
     transactions, tangle, spent = analysis.transactions, violation.tangle, analysis.spent
     cycle: tuple[Reason, ...] = ()
+    # A tangle is a set of transactions that no write order explains. Report a single cycle instead, if there is one.
     if tangle:
         cycle = inferred_cycle(
             analysis.registers, analysis.graph(level), tangle, spent, sessions=respects_sessions(level)
