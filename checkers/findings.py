@@ -67,6 +67,7 @@ def verdict(
         ],
     }
     if anomalies:
+        # For example, "lost: 5 (operations 2, 9)". `anomaly_name` maps a stored identifier to its display name.
         kinds = [f"{anomaly_name(name)}: {_format_findings(findings)}" for name, findings in by_name.items()]
         more = [f"and {len(kinds) - MAX_LISTED_ANOMALIES} more like these"] if len(kinds) > MAX_LISTED_ANOMALIES else []
         reason = "; ".join((*kinds[:MAX_LISTED_ANOMALIES], *more))

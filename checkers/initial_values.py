@@ -1,4 +1,7 @@
-"""Supports initial values for checkers that have no model."""
+"""Supports initial values for checkers that have no model.
+
+For example, a set that starts as [1, 2] is checked as if `add 1` and `add 2` had completed before the first event.
+"""
 
 from collections.abc import Iterator
 from typing import Final
@@ -24,7 +27,7 @@ _COUNTERS: Final = ("counter", "converged-counter")
 
 def checker_with_initial_values(checker: Checker, history: History) -> Checker:
     """Adapt the checker so that objects start with `history.initial`. Raise UsageError if it cannot support that."""
-    if checker.name in (*EVERY, "stats", "availability"):
+    if checker.name in (*EVERY, "stats", "availability"):  # EVERY has the names of the isolation levels.
         return checker  # Transaction checkers read the initial values from the history.
     if checker.name not in (*_COLLECTIONS, *_COUNTERS):
         raise UsageError(f"the checker {checker.name} does not accept initial values")

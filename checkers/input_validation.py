@@ -2,6 +2,9 @@
 
 A checker examines only the operations and value shapes that it expects. Without this validation, it would find no
 violation in a history of a different workload, and report it as valid.
+
+A checker's `Signatures` map each operation name to the shapes of its input and output; None accepts any operation.
+`Signature.judged` says whether such operations count as checked, and `Verdict.judged` is the resulting count.
 """
 
 from collections import Counter
@@ -59,7 +62,7 @@ def find_malformed_response(
         try:
             if error := _first_shape_error(checker, signatures_of(checker, history), history):
                 raise error
-            next(stages(checker, history, budget))
+            next(stages(checker, history, budget))  # Some checkers detect a malformed response only while checking.
         except InvalidResponseError as error:
             return error
         except OperationError:
@@ -101,6 +104,7 @@ def _unsupported_error(
 
 def _first_shape_error(checker: Checker, signatures: Signatures | None, history: History) -> OperationError | None:
     """Return the error for the first operation whose input or output does not match its signature, or None."""
+    # Skip the signatures that accept any value. They equal the default, apart from `judged`.
     shaped = {f: each for f, each in (signatures or {}).items() if each != Signature(judged=each.judged)}
     if not shaped:
         return None  # Iterating would create an object for every row of a columnar history.

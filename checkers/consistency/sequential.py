@@ -10,6 +10,9 @@ so the verdict may be unknown. Registers go through all of these steps, and othe
 2. Guess an order, and verify it (orders/sequential_orders.py).
 3. Derive precedences until they form a cycle or reach a fixed point (orders/saturation.py), and guess again.
 4. Run a bounded search (orders/interleaving.py), first per key and then across all keys.
+
+A key's `Versions` map each uniquely written value to its writer and readers. Its `VersionGraph` has the constraints on
+the order of those values. `access[index]` has the values that an operation reads and writes, with ANY for none.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
@@ -80,7 +83,7 @@ def decide(
         if impossible is not None:
             return impossible
 
-    links: Sequence[tuple[int, int]] = ()
+    links: Sequence[tuple[int, int]] = ()  # Precedences from step 3, as pairs of operation indexes.
     if pairs:
         all_versions = [register for register, _ in pairs]
         graphs = [graph for _, graph in pairs]
@@ -110,6 +113,7 @@ def find_single_key_violation(model: Model, register: Versions, graph: VersionGr
         reason = f"{both}{key} both took effect, on a value that was written once"
         operations = _with_writers(register, (one, two))
         return Sequential(Validity.INVALID, reason, operations=operations, scope="one key")
+    # `cyclic` is a cached filter that includes real-time edges. Only a cycle without them (order "any") counts here.
     if graph.cyclic and graph.cycles(ALWAYS | ALL_GUARANTEES):
         broken = next(each for each in find_violations(register, graph) if each.order == "any")
         involved = [each for step in broken.cycle for each in (step.older, step.newer) if each is not None]
@@ -190,7 +194,7 @@ def _search(
     if len(objects) > 1:
         for key, key_operations in objects.items():
             result = interleave(model, key_operations, links, deadline, configurations // len(objects))
-            if result.order is None and not result.reason:
+            if result.order is None and not result.reason:  # A search that gave up has a reason.
                 reason = f"the operations{on_key(key)} alone have no sequential order"
                 return Sequential(Validity.INVALID, reason, operations=_indexes(key_operations), scope="one key")
     result = interleave(model, operations, links, deadline, configurations)

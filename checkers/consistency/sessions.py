@@ -22,6 +22,10 @@ second write and then its first, either the reads went backwards or the writes w
 Each key is checked separately, using traceable values (orders/versions.py). `find_violations` considers a repeated
 value only if a process misses its own write under every possible writer. The checker also tries each writer
 (ambiguous_reads.py). A client that takes a new process number after an unknown outcome begins a new session.
+
+A value is *traceable* if it has one possible source; `value_read` and `value_written` return ANY for other values. The
+first `graph.versions` nodes of a `VersionGraph` are these values, and the rest are auxiliary. A *mask* selects edges by
+their label bits: a guarantee, REAL_TIME, or ALWAYS, which is INITIAL and SWAPPED (compare-and-set).
 """
 
 from bisect import bisect_left
@@ -172,6 +176,7 @@ def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
             if writer.precedes(write):
                 missed.setdefault("real-time", (step, Step("real-time", writer, write)))
         elif value == register.initial:
+            # If the initial value is written again later, only real time rules out that write as the source.
             missed.setdefault("real-time" if value in calls else "any", (step, Step("initial", None, write)))
     return missed
 
@@ -277,7 +282,7 @@ class _SessionChecker(Struct, frozen=True):
             return Verdict(
                 self.name, Validity.INVALID, describe_violation(self.model, violations[0]) + more, details=details
             )
-        rest = decide(self.model, registers, self._finding, budget)
+        rest = decide(self.model, registers, self._finding, budget)  # Tries each possible writer of repeated values.
         if not rest.holds:
             reason = rest.reason if rest.evidence is None else rest.evidence.sentences[0]
             return Verdict(self.name, rest.validity, reason, tuple(filter(None, [rest.evidence])), details)
@@ -302,6 +307,7 @@ def to_finding(model: Model, found: SessionViolation, anomaly: str) -> Finding:
 def status(guarantee: Guarantee, found: Sequence[SessionViolation]) -> str:
     """Return `held` (no violation found), `broken`, `broken-in-real-time`, or `not-with:` and the conflicting ones."""
     for order, name in (("any", "broken"), ("real-time", "broken-in-real-time")):
+        # The empty set (0) means that no version order exists, which breaks every guarantee.
         if any(violated.guarantees in (0, guarantee) and violated.order == order for violated in found):
             return name
     for violated in found:

@@ -15,6 +15,8 @@ follows: if one read returned before another was called, its write ended before 
 
 A successful compare-and-set counts as a read and a separate write. Reads of values that had not been written yet fit no
 order. They are counted as *unexplained*, and excluded from the bounds.
+
+For example, in the sequential history `write 1, write 2, write 3, read → 1`, the read has age 2.
 """
 
 from bisect import bisect_right, insort
@@ -85,7 +87,7 @@ def measure_register(register: Versions) -> Staleness:
         if (read_age, overdue_ns) > (stalest_age, stalest_overdue_ns):
             stalest, stalest_age, stalest_overdue_ns = read, read_age, overdue_ns
 
-    written = map(register.value_written, _writers(register))
+    written = map(register.value_written, _writers(register))  # ANY stands for a value with several sources.
     is_traceable = not register.ambiguous and all(value is not ANY for value in written)
     writes = [timed.write for timed in timed_writes]
     least, most = _bounds(writes, stalest_age) if is_traceable else (stalest_age, None)
@@ -102,6 +104,8 @@ def measure_register(register: Versions) -> Staleness:
 
 def _bounds(writes: Sequence[Write], lower: int) -> tuple[int, int]:
     """Return lower and upper bounds on the greatest age, given that some read is at least `lower` writes old."""
+    # `age` is the greatest age in a write order. `by_zone` reaches 0 if any order does, and `no_older_than_one` does
+    # the same for 1, so each failure raises the lower bound. `by_end` and `by_need` are heuristic orders.
     upper = age(writes, by_zone(writes))
     if upper == lower or upper == 0:
         return upper, upper
@@ -121,15 +125,16 @@ def _timed_writes(register: Versions) -> tuple[list[_TimedWrite], int]:
     """Return the writes that certainly took effect, initial value first, and the number of unexplained reads."""
     unexplained = len(register.unwritten)
     timed_writes = []
-    if register.initial in register.writers:
+    if register.initial in register.writers:  # No operation writes the initial value again.
         readers = tuple(register.readers.get(register.initial, ()))
+        # A `Write` has three event positions: its call, its end, and the last call of a reader. -1 precedes all.
         timed_writes.append(_TimedWrite(Write(-1, -1, _last_call(readers)), 0, readers))
     for writer in _writers(register):
         all_readers = register.readers.get(register.value_written(writer), ())
         readers = tuple(each for each in all_readers if not each.precedes(writer))
         unexplained += len(all_readers) - len(readers)
         ends = [each for each in (writer, *readers) if each.return_ is not None]
-        if ends:
+        if ends:  # Otherwise the write timed out and was never read, so it may not have happened.
             first = min(ends, key=_return_position)
             write = Write(writer.call, _return_position(first), _last_call(readers))
             end_ns = first.invoked if first.completed is None else first.completed

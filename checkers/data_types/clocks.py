@@ -77,7 +77,7 @@ class _Sample(NamedTuple):
     operation: Operation
     time: int
     error: int
-    round: int = 0
+    round: int = 0  # Only samples of the same round are compared with each other.
 
 
 def _samples(history: History) -> list[_Sample]:
@@ -99,6 +99,7 @@ def _disagree(one: _Sample, other: _Sample) -> bool:
     """Return whether two samples differ by more than the elapsed time, their errors and drift can explain."""
     assert one.operation.completed is not None
     assert other.operation.completed is not None
+    # The bounds of the true time from `other`'s sample to `one`'s. They are negative if `one` came first.
     min_elapsed = one.operation.invoked - other.operation.completed
     max_elapsed = one.operation.completed - other.operation.invoked
     slack = one.error + other.error + int(max(abs(min_elapsed), abs(max_elapsed)) * MAX_DRIFT_RATE)

@@ -22,6 +22,7 @@ from . import counters, sets
 class _Converged:
     name: str
     operations: Signatures
+    # Takes all operations, and the successful final reads.
     find_anomalies: Callable[[Sequence[Operation], Sequence[Operation]], list[ValueAnomaly]]
 
     def signatures(self, history: History) -> Signatures:
@@ -71,6 +72,7 @@ def _counter_anomalies(operations: Sequence[Operation], finals: Sequence[Operati
     ]
     return anomalies or [
         ValueAnomaly(f"{missed} of any additions so far", read.output, (read,))
+        # A lagging server may have received no update yet, and may then return null.
         for read, bounds in counters.reads_with_bounds(operations, lagging=True)
         if (missed := bounds.describe_miss(0 if read.output is None else read.output))
     ]

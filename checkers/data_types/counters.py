@@ -4,6 +4,8 @@
 or after it. Each key is a separate counter.
 
 Like Jepsen's `counter`, this is a fast necessary condition for linearizability. The model `counter` is exact.
+
+For example, after an acknowledged `add 5` and a timed-out `add 2`, the bounds are 5 to 7. Only `is_possible` rejects 6.
 """
 
 from bisect import bisect_left
@@ -95,6 +97,7 @@ def reads_with_bounds(operations: Sequence[Operation], *, lagging: bool = False)
     for read in operations:
         returns_sum = read.f == "read" or (read.f in updates_with_sums and read.output is not None)
         if returns_sum and read.outcome == "ok" and read.return_ is not None:
+            # An update is certain if it returned before the read began, and possible if it began before the read ended.
             lower = certain_increase.before(read.call) + possible_decrease.before(read.return_)
             upper = possible_increase.before(read.return_) + certain_decrease.before(read.call)
             results.append((read, Bounds(lower, upper)))
@@ -113,7 +116,7 @@ def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
         return True
     sums = 1  # Bit n is set if min_sum + n is possible.
     for amount in uncertain:
-        sums |= sums << abs(amount)
+        sums |= sums << abs(amount)  # `min_sum` includes the negative amounts, so omitting one raises the sum.
     return read.output >= min_sum and bool(sums >> (read.output - min_sum) & 1)
 
 

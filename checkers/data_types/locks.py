@@ -39,8 +39,8 @@ class _Lock:
         return {"acquire": Signature(), "release": Signature()}
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        history, _ = with_rejections_failed(history)
-        require_tokens(history)
+        history, _ = with_rejections_failed(history)  # For example, an acquire that returned False.
+        require_tokens(history)  # Raises an error if integer tokens are mixed with other results.
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
             if operation.f in ("acquire", "release"):
@@ -61,6 +61,7 @@ class _Lock:
 def overlapping_holds(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find pairs of acquires whose processes certainly held the lock at the same time."""
     releases = {process: _Releases(own) for process, own in _by_process(operations).items()}
+    # (begin, end, acquire), in event positions. A hold is empty if a release may already be in flight at `begin`.
     holds = [
         (operation.return_, releases[operation.process].earliest_call_after(operation), operation)
         for operation in operations
@@ -95,6 +96,7 @@ class _Releases:
 
     def earliest_call_after(self, acquired: Operation) -> float:
         """Return the earliest call position of a release that may have followed the acquire, or infinity."""
+        # A release that timed out earlier counts too, because it may take effect at any later time.
         index = bisect_left(self._returns, acquired.call)
         return self._earliest_calls_from[index] if index < len(self._earliest_calls_from) else inf
 

@@ -42,6 +42,7 @@ class _TotalQueue:
         for operations in by_key.values():
             anomalies += self._check_queue(operations, counts)
             undrained += not is_drained(operations)
+        # A malformed drain replaces the other anomalies, because its elements would all seem lost.
         anomalies = non_list_outputs(history.operations, "drain") or anomalies
         summary = f"{counts['dequeued']} of {counts['acknowledged']} acknowledged elements were dequeued"
         if counts["duplicated"]:
@@ -75,8 +76,9 @@ class _TotalQueue:
             acknowledged = sum(enqueue.outcome == "ok" for enqueue in enqueues)
             counts["acknowledged"] += acknowledged
             counts["dequeued"] += min(dequeue_counts[element], acknowledged)
+            # An element is recovered if it was dequeued although the outcome of its enqueue is unknown.
             counts["recovered"] += max(0, min(dequeue_counts[element], possible) - acknowledged)
-            if possible and dequeue_counts[element] > possible:
+            if possible and dequeue_counts[element] > possible:  # If all enqueues failed, that is reported above.
                 counts["duplicated"] += dequeue_counts[element] - possible
                 if self.at_most_once:
                     takers = tuple(operation for other, _, operation in taken if other == element)

@@ -75,6 +75,7 @@ class _SetFull:
             anomalies += [
                 ValueAnomaly("stale", each.value, each.stale_reads[:1]) for each in elements if each.stale_reads
             ]
+        # A malformed read replaces the other anomalies, because its elements would all seem lost.
         anomalies = non_list_outputs(history.operations, "read") or anomalies
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         counts = {
@@ -157,7 +158,7 @@ def _classify(
     witnesses = [each for each in (*acknowledged, *present) if each.return_ is not None]
     if not witnesses:
         return Element(value, "unknown")
-    first_witness = min(witnesses, key=lambda each: each.return_ or 0)
+    first_witness = min(witnesses, key=lambda each: each.return_ or 0)  # The element is known from its return on.
     recovered = not acknowledged and any(each.outcome == "info" for each in added)
     later = [index for index, read in enumerate(reads) if first_witness.precedes(read)]
     absent = [reads[index] for index in later if element not in contents[index]]

@@ -7,6 +7,10 @@ A check has up to five steps:
 3. Look for small conflicts in the objects that are still undecided.
 4. If no object is invalid so far, spend the rest of the budget on the undecided ones.
 5. Report the verdict, and then find counterexamples for the earliest violations.
+
+An *object* is an independent part of the history, usually one key. `objects` maps it to all of its operations, and
+`present` to those that an engine needs: no failures, and no reads of unknown outcome. `known` is the result of step 1.
+The *culprit* is the operation at whose return an object stops being linearizable.
 """
 
 from array import array
@@ -75,6 +79,7 @@ def linearizable(model: Model | str, engine: str | None = None) -> Checker:
     if engine is not None and engine not in BY_NAME:
         raise UsageError(f"no engine named {engine!r}: choose one of {', '.join(BY_NAME)}")
     model = model_of(model)
+    # A model with `specialised` adapts itself to an object's complete history, so it cannot check a run in progress.
     return (_Linearizable if model.specialised else _StreamedLinearizable)(model, engine)
 
 
@@ -132,7 +137,7 @@ def _key_verdict_stages(
         return tuple([columnar.valid.get(key) or verdicts[key] for key in columnar.keys or verdicts])
 
     decided = key_verdicts()
-    if not columnar.is_complete():
+    if not columnar.is_complete():  # Otherwise these verdicts were yielded above.
         with clock.paused():
             yield decided
     if any(each.validity is Validity.INVALID for each in decided):
@@ -155,10 +160,10 @@ def _quick_pass(
     """Check each object with a small budget, so that a hard object cannot hide a violation in another."""
     results: dict[Value, EngineResult] = {}
     for key, operations in present.items():
-        if key in known.invalid:
+        if key in known.invalid:  # A register, as (result, columns).
             results[key] = known.invalid[key][0]
             continue
-        if key in known.refuted:
+        if key in known.refuted:  # An invalid object of another model. Its anomaly has no name yet.
             results[key] = choose.with_conflict(model, operations, known.refuted[key])
             continue
         if known.keys and clock.spent():
@@ -318,6 +323,7 @@ def _add_counterexamples(
     from .counterexample.from_dead_end import counterexample
 
     seconds = _explain_seconds(clock.budget, sum(map(len, present.values())))
+    # `clock` limits the search for a short proof. `overall` also covers the fallback: where the search got stuck.
     overall, clock = clock.share(2 * (seconds + verdict_seconds)), clock.share(seconds)
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
     culprits = {key: _culprit(model, present[key], results[key], clock) for key in invalid[:MAX_LOCATED_VIOLATIONS]}
@@ -363,7 +369,7 @@ def _culprit(
 
     if result.conflict is not None:
         return max(result.conflict.operations, key=_return_position)
-    if result.partial:
+    if result.partial:  # The longest order that the search found. It got stuck at the first return outside it.
         linearized = set(result.partial)
         return min((operation for operation in present if operation.index not in linearized), key=_return_position)
     model = model.specialised(present) if model.specialised else model
@@ -438,6 +444,8 @@ class _Linearizable(Struct, frozen=True):
         unsettled: Sequence[Value] = ()
         recorded = history
         remaining = budget
+        # In a coarse history, events with equal timestamps (*ties*) have no known order. `unsettled` are the keys on
+        # which the search for a linearizable order of the ties gave up.
         if has_ties := history.coarse and self.engine is None:
             from .ties import resolve_ties
 
@@ -529,7 +537,7 @@ def _count(number: int, noun: str) -> str:
 
 def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
     orders = [array("i", verdict.result.order) for verdict in verdicts]
-    witness = blake2b(b"".join(orders), digest_size=8).hexdigest()
+    witness = blake2b(b"".join(orders), digest_size=8).hexdigest()  # A fingerprint of the linearizations.
     validities = Counter(verdict.validity for verdict in verdicts)
     engines: dict[str, dict[str, object]] = {}
     for name in dict.fromkeys(verdict.engine for verdict in verdicts):

@@ -1,4 +1,8 @@
-"""A quick first pass over a history's columns, which avoids creating an `Operation` object for each row."""
+"""A quick first pass over a history's columns, which avoids creating an `Operation` object for each row.
+
+checker.py runs it first, and checks the undecided keys itself. Each `_check_*` function adds its results to `known`.
+All need `history.is_whole`: in a filtered history, row numbers are not operation indexes.
+"""
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -38,7 +42,7 @@ MIN_OPERATIONS = 500
 OBJECT_CONFIGURATIONS_PER_OPERATION = 50
 """Configurations per operation for those models. They cost about as much as preparing one operation in Python."""
 
-_SEARCHABLE_KINDS = ("", "string", "set", "counter")
+_SEARCHABLE_KINDS = ("", "string", "set", "counter")  # "" is a model without a specialized engine.
 """The kinds of model that a short search usually decides. Queues are excluded, because they allow too many orders."""
 
 
@@ -88,7 +92,7 @@ def check_columns(model: Model, history: History, clock: Deadline) -> ColumnarRe
 def _check_registers(model: Model, history: Columns, clock: Deadline, known: ColumnarResult) -> None:
     all_registers = registers(model, history, clock.limits(QUICK_CONFIGURATIONS))
     results: Iterable[EngineResult]
-    if isinstance(all_registers, Registers):
+    if isinstance(all_registers, Registers):  # One batch for native code. Otherwise it is a plain sequence.
         keys, sizes = all_registers.keys, all_registers.operations
         results = _decide_natively(all_registers, clock)
     else:
@@ -110,7 +114,7 @@ def _check_registers(model: Model, history: Columns, clock: Deadline, known: Col
 
 def _decide_natively(batch: Registers, clock: Deadline) -> Iterable[EngineResult]:
     """Return the native result for each register, stopping early at the time limit."""
-    limits = clock.limits(2**62)
+    limits = clock.limits(2**62)  # No cap here except the budget's own. Each register gets its limit below.
     max_configurations = [
         min(QUICK_CONFIGURATIONS + QUICK_CONFIGURATIONS_PER_OPERATION * size, limits.configurations or 0)
         for size in batch.operations
@@ -121,6 +125,7 @@ def _decide_natively(batch: Registers, clock: Deadline) -> Iterable[EngineResult
 
 def _has_tags(model: Model, history: History) -> bool:
     """Return whether engines/tags.py applies: the model is an initially empty object store, and the columns suffice."""
+    # `Model.partition` is the default: one object per key.
     is_store = (
         kind_of(model) == "objects" and not cast("Stored", model.initial).exists and model.partition is Model.partition
     )
@@ -131,9 +136,11 @@ def _check_tags(history: Columns, clock: Deadline, known: ColumnarResult) -> Non
     from .engines.tags import registers_with_guessed_tags
 
     if guess := registers_with_guessed_tags(history, clock.limits(QUICK_CONFIGURATIONS)):
+        # On a doubted key, one tag has two contents, which a register of tags cannot detect.
         registers, doubted = guess
         known.keys.extend(registers.keys)
         for index, result in enumerate(_decide_natively(registers, clock)):
+            # An invalid result may be due to a wrong guess.
             if result.validity is Validity.VALID and index not in doubted:
                 key = registers.keys[index]
                 known.valid[key] = KeyVerdict(key, registers.operations[index], result)

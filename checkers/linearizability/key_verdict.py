@@ -16,7 +16,7 @@ class KeyVerdict(Struct, frozen=True):
     """
 
     key: Value
-    operations: int
+    operations: int  # Includes failed operations.
     result: EngineResult
     evidence: Evidence | None = None
     reason: str = ""

@@ -1,4 +1,9 @@
-"""Simplifies a history for the engines. Removes operations that cannot matter, and narrows intervals."""
+"""Simplifies a history for the engines. Removes operations that cannot matter, and narrows intervals.
+
+A *pending* operation has an unknown outcome and no `return_`. An operation *observes* a write if its result could
+differ without it. That requires a common *mark*: `write 5` leaves the mark `("value", 5)`, and `read → 5` needs it.
+Only registers have `model.access`, which gives the values that an operation reads and writes, with ANY for none.
+"""
 
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial
@@ -56,7 +61,7 @@ def _observed(model: Model, operations: Sequence[Operation]) -> set[int]:
                 i = writes.pop()
                 if i in observed:
                     continue
-                if model.access is not None or model.observes(observer, operations[i]):
+                if model.access is not None or model.observes(observer, operations[i]):  # A register's marks are exact.
                     observed.add(i)
                     observers.append(operations[i])
                 else:
@@ -75,9 +80,11 @@ def _marks_of_register(access: Callable[[Operation], Access], operation: Operati
 
 
 def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:
+    """Narrow a register's intervals: the second step of `simplify`."""
     if model.access is None:
         return operations
     accesses = [model.access(operation) for operation in operations]
+    # None: the initial value, or several writers.
     writers: dict[Hashable, int | None] = {canonical(model.initial): None}
     for i, access in enumerate(accesses):
         if access.writes is not ANY:

@@ -1,4 +1,8 @@
-"""Tracks the remaining budget, which all steps of a check share."""
+"""Tracks the remaining budget, which all steps of a check share.
+
+A `Budget` allows seconds, configurations (search states) and bytes; None means unlimited. Only the time is used up:
+each search gets the other two in full. `Limits` is the form that engines take, whose time runs from its creation.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

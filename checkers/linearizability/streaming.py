@@ -56,8 +56,8 @@ class Streaming:
         self.given_up: list[Value] = []
         self._model = model
         self._limit = configurations
-        self._objects: dict[Value, _Object | None] = {}
-        self._key: dict[int, Value] = {}
+        self._objects: dict[Value, _Object | None] = {}  # None once the key is invalid or given up.
+        self._key: dict[int, Value] = {}  # The key of each open operation.
         self._events = 0
 
     @property
@@ -189,10 +189,11 @@ class _Object:
         self.blind: dict[int, bool] = {}
         self.configurations = [_Configuration(model.initial, {}, {}, {})]
         self.credit = _Credit(limit)
-        self.now = 0
+        self.now = 0  # The number of the current completion among all events, counted from 1.
 
     def invoke(self, operation: Operation) -> None:
         self.open[operation.index] = operation
+        # `model.blind` returns an operation's blind equivalent, if it has one.
         self.blind[operation.index] = self.model.blind(operation) == operation
         self.configurations = [
             config._replace(
@@ -207,7 +208,7 @@ class _Object:
         self.credit.earn()
         if outcome == "ok":
             self.configurations = self._returned(index, output)
-        elif outcome == "fail":
+        elif outcome == "fail":  # It had no effect, so the configurations that applied it were wrong.
             self.configurations = [config.without(index) for config in self.configurations if index not in config.done]
         else:
             self._lose(self.open[index])
@@ -219,6 +220,7 @@ class _Object:
 
     def _lose(self, operation: Operation) -> None:
         """Record an unknown outcome: the operation may now take effect at any time, or never."""
+        # Operations of one kind are interchangeable. `beside` is any other input of the step, such as a lock's process.
         kind = operation.f, canonical(operation.input), self.model.beside(operation)
         frontier = _Frontier(self.credit)
         for config in self.configurations:

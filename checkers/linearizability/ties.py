@@ -3,6 +3,9 @@
 A *tie* is a group of events with equal timestamps. Within a tie, different clients may have acted in any order, but
 each client's own operations are ordered. No single event order expresses this, so this module searches for one in which
 the history is linearizable. It wraps the model, so that a client's next operation is legal only after its previous one.
+
+For example, A's `write 1` returns at time 5, and B calls `read → null` at time 5. The read looks stale if the return is
+listed first, but is legal if the call is. A *position* is an event's index in that list.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
@@ -73,6 +76,7 @@ def with_client_order(model: Model, before: Mapping[int, int]) -> Model:
     awaited = frozenset(before.values())
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
+        # `done` has the linearized operations whose successor is still to come.
         inner, done = cast("tuple[State, tuple[int, ...]]", state)
         index = operation.index
         if index in before:
@@ -84,9 +88,11 @@ def with_client_order(model: Model, before: Mapping[int, int]) -> Model:
         return tuple((output, (following, done)) for output, following in model.step(inner, operation))
 
     def beside(operation: Operation) -> Hashable:
+        """Keep ordered operations distinct. Engines merge operations with equal arguments, results and `beside`."""
         own = operation.index if operation.index in before or operation.index in awaited else None
         return model.beside(operation), own
 
+    # Reset the hints to their safe defaults. They do not hold for the wrapped state, which even a read can change.
     plain = Model("", model.functions, model.initial, model.step)
     names = "is_read", "is_reset", "observes", "marks", "access", "blind", "narrowed"
     hints = {each: getattr(plain, each) for each in names}
@@ -107,7 +113,7 @@ def _linearizable_reordering(
     if check(model, operations).validity is Validity.VALID:
         return operations
     overlapping, before = overlap_ties(model, operations)
-    if check(model, overlapping).validity is Validity.INVALID:
+    if check(model, overlapping).validity is Validity.INVALID:  # Invalid even without the clients' own order.
         return overlapping
     result = check(with_client_order(model, before), overlapping)
     if result.validity is not Validity.VALID:
@@ -157,7 +163,7 @@ def _order_tie(operations: Sequence[Operation], tie: Sequence[Event], ranks: Map
     all other returns last.
     """
     last_call = {operations[event[_OPERATION]].process: event for event in tie if not event[_IS_RETURN]}
-    reached: dict[int, float] = {}
+    reached: dict[int, float] = {}  # Each client's highest rank so far. `sorted` calls `rank_of` in list order.
 
     def rank_of(event: Event) -> float:
         operation = operations[event[_OPERATION]]

@@ -26,7 +26,7 @@ def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
         yield "check only the bounds of each read with --model counter-bounds"
     if _repeats_values(model, operations):
         yield "test with unique values"
-    if model.is_own and model.is_read is Model.is_read:
+    if model.is_own and model.is_read is Model.is_read:  # A user's model that still has the default.
         yield "mark the model's read-only operations with `is_read`"
     if timeouts := sum(operation.return_ is None for operation in operations):
         yield f"test with fewer timeouts (now {timeouts:,})"
@@ -46,7 +46,7 @@ def _max_concurrency(operations: Sequence[Operation]) -> int:
 def _repeats_values(model: Model, operations: Sequence[Operation]) -> bool:
     """Return whether a value is written twice, and the model has a fast engine for unique values."""
     written = []
-    if model.access is not None:
+    if model.access is not None:  # A register. An operation that writes nothing has ANY.
         written = [value for operation in operations if (value := model.access(operation).writes) is not ANY]
     elif kind_of(model) in _FAST_IF_UNIQUE:
         written = [canonical(operation.input) for operation in operations if operation.input is not None]

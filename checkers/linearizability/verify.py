@@ -18,9 +18,10 @@ def is_linearization(model: Model, operations: Sequence[Operation], order: Seque
     required = {operation.index for operation in operations if operation.outcome == "ok"}
     if len(set(order)) != len(order) or not required <= set(order) <= by_index.keys():
         return False
-    states: list[State] = [model.initial]
+    states: list[State] = [model.initial]  # A nondeterministic model can be in several states.
     latest_call = -1
     for operation in map(by_index.__getitem__, order):
+        # Real time is violated if the operation returned before the call of one that is ordered earlier.
         if operation.outcome == "fail" or (operation.return_ is not None and operation.return_ < latest_call):
             return False
         latest_call = max(latest_call, operation.call)

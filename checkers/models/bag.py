@@ -1,4 +1,8 @@
-"""An unordered queue: `enqueue` adds a value, and `dequeue` returns any stored value, or nil if there is none."""
+"""An unordered queue: `enqueue` adds a value, and `dequeue` returns any stored value, or nil if there is none.
+
+`step` defines the model: it returns the allowed (output, next state) pairs. `program` is its equivalent for native
+code, on integer *cells* (bytecode.py): ADD changes a cell, IS requires a value, and LEAST requires a minimum.
+"""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -24,14 +28,14 @@ def unordered_queue() -> Model:
         step=COMPILED_STEP,
         is_read=lambda operation: operation.f == "dequeue" and operation.outcome == "ok" and operation.output is None,
         observes=observes,
-        adapt=as_dequeues,
+        adapt=as_dequeues,  # Rewrites each `drain`, which removes all values, as dequeues.
         summary="a queue whose values may be dequeued in any order",
         others=frozenset({"drain"}),
         anomaly=anomaly,
     )
 
 
-@kind("bag")
+@kind("bag")  # Selects the specialized engine.
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """Apply an operation. A state is a tuple of values, sorted only to make equal states identical.
 
@@ -72,4 +76,4 @@ def cells(state: tuple[Value, ...]) -> Mapping[object, object]:
     return {**Counter(map(canonical, state)), SIZE: len(state)}
 
 
-COMPILED_STEP: Final = CompiledStep(step, program, cells, rest=0)
+COMPILED_STEP: Final = CompiledStep(step, program, cells, rest=0)  # Cells that `cells` omits start at 0.

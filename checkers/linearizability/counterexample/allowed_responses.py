@@ -3,6 +3,8 @@
 For example, a read that follows `write 1` and overlaps `write 2` may return 1 or 2. A breadth-first search enumerates
 the linearizations in which the culprit may return anything. Each search node consists of the linearized operations (a
 bit mask), the model state with its number, and the culprit's response once it has been linearized.
+
+The *culprit* is the operation at whose return the history stops being linearizable.
 """
 
 from collections import deque
@@ -51,6 +53,7 @@ def allowed_responses(
     if end is None or len(operations) > MAX_OPERATIONS:
         return ()
     before = sorted((each for each in relevant(model, operations) if each.call < end), key=lambda each: each.call)
+    # The operations that had returned by then. The others in `before` may be linearized, but need not be.
     required = sum(1 << i for i, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
     bits = {each.index: 1 << i for i, each in enumerate(before)}
     predecessor_bit = {later: bits.get(earlier, 0) for later, earlier in (previous or {}).items()}
@@ -80,7 +83,7 @@ def allowed_responses(
             continue
         seen.add(configuration)
         if not required & ~done:  # The linearization is complete.
-            if response is None:
+            if response is None:  # The recorded response is allowed, or a response has no text.
                 break
             responses.add(response)
             continue
@@ -116,7 +119,7 @@ def _enabled_operations(operations: Sequence[Operation], done: int) -> Iterator[
     remaining = ~done & ((1 << len(operations)) - 1)
     deadline = float("inf")
     while remaining:
-        i = (remaining & -remaining).bit_length() - 1
+        i = (remaining & -remaining).bit_length() - 1  # The lowest set bit: the earliest remaining call.
         operation = operations[i]
         if operation.call > deadline:
             return
@@ -139,4 +142,5 @@ def _responses(model: Model, state: State, operation: Operation) -> Iterator[tup
         elif model.agrees is same:
             yield dumps(output, ensure_ascii=False, default=repr), next_state
         else:
+            # With a custom `agrees`, an output need not be a plain value. It can be shown only if it is the state.
             yield model.describe_state(state) if output == state else None, next_state

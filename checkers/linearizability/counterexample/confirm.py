@@ -40,7 +40,7 @@ def is_counterexample(
     """
     if not omissions_are_sound(model, operations, evidence):
         return False
-    constraints = evidence.constraints
+    constraints = evidence.constraints  # The operations in their weakened forms, without those shown only as context.
     if choose.decide(model, constraints, clock.within(CONFIRMATION_BUDGET)).validity is not Validity.INVALID:
         return False
     # The reference search is slow, so it runs last.
@@ -49,6 +49,7 @@ def is_counterexample(
 
 def _has_order(model: Model, operations: Sequence[Operation], clock: Deadline) -> bool:
     """Return whether a reference search, independent of the engines, finds a linearization within its limit."""
+    # The model's steps as programs for native code. This is also None if the model cannot be compiled.
     columns = cell_columns(model, operations) if kernel.NATIVE and len(operations) > MAX_PYTHON_OPERATIONS else None
     if columns is None:
         return search(model, operations, clock.within(REFERENCE_BUDGET)).validity is Validity.VALID

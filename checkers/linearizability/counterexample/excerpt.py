@@ -3,6 +3,10 @@
 A part contains *forms*: operations that may have been weakened by the steps in soundness.py. It begins at a *point of
 certainty*, an operation whose response reveals the state. Treating that operation as a blind write of the state allows
 all earlier operations to be omitted.
+
+For example, after 50,000 operations, `read → 3, write 4, read → 3` gives the part `write 3, write 4, read → 3`. Its
+last read is the *culprit*, at whose return the history stops being linearizable. A *blind write* sets the state without
+reading it, and `weakened` makes an operation *pending*: it may take effect at any later time, or never.
 """
 
 from collections.abc import Callable, Iterator, Sequence, Set
@@ -48,8 +52,8 @@ class Part(Struct, frozen=True):
         elements = (
             {*map(canonical, self.elements)} if self.elements is not None and model.narrowed is not None else None
         )
-        optional: set[int] = set()
-        relaxed: list[Operation] = []
+        optional: set[int] = set()  # Completed operations whose form is pending.
+        relaxed: list[Operation] = []  # Forms that are blind or narrowed.
         for operation in recorded:
             form = forms[operation.index]
             if operation.return_ is not None and form.return_ is None:
@@ -98,6 +102,7 @@ def windows(model: Model, operations: Sequence[Operation], culprit: Operation) -
             break
         forms = _forms_since(model, before, certain)
         yield Part(tuple(forms), cut, certain)
+        # Registers: retry with the first read of each written value, which shows by when its write took effect.
         if size > WINDOW_SIZES[0] and model.access is not None:
             first_reads = first_reads or _first_read_lookup(model, before)
             extended = {form.index: form for form in (*forms, *first_reads(forms))}
@@ -145,7 +150,7 @@ def _first_read_lookup(
     """Return a function that maps operations to the first read to return each value that only they wrote."""
     assert model.access is not None
     first_read: dict[object, Operation] = {}
-    write_counts: dict[object, int] = {canonical(model.initial): 1}
+    write_counts: dict[object, int] = {canonical(model.initial): 1}  # The initial value counts as a write.
     for operation in operations:
         access = model.access(operation)
         if access.writes is not ANY:

@@ -5,6 +5,14 @@ around the culprit (excerpt.py). A candidate is then reduced (reduce.py), verifi
 
 In this module, `operations` are all operations of one object, and `present` are the relevant ones. Each `from_*`
 function is one strategy, and returns None unless it finds a verified counterexample.
+
+*Relevant* operations exclude failures and reads of unknown outcome. The *culprit* is the operation at whose return the
+history stops being linearizable. A `Part` is a candidate: its `forms` are operations, possibly weakened, and it may end
+at the event position `cut`. It may begin with `certain`, an operation that reveals the state and acts as a write of it.
+A part is *sound* if its violation implies one in the whole history (soundness.py).
+
+Strategies depend on the model's hints. Only registers have `access`, and only collections have `narrowed`, which
+restricts an operation to some elements. `model.knowing(operations)` sharpens the hints for this object.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence, Set
@@ -104,7 +112,7 @@ def from_stale_read(model: Model, operations: Sequence[Operation], clock: Deadli
     pair = first_stale_read(model, present)
     if pair is None:
         return None
-    other, reader = pair
+    other, reader = pair  # `other` wrote or saw a different value before the stale read began.
     assert reader.return_ is not None, "who found something has returned"
     certain = model.blind(other) or other
     forms = tuple(sorted((certain, reader), key=lambda operation: operation.index))
@@ -228,6 +236,7 @@ def from_named_conflict(
 def _parts_around(
     model: Model, present: Sequence[Operation], conflict: Conflict, culprit: Operation | None, clock: Deadline
 ) -> Iterator[Part]:
+    """Yield candidates for the conflict, beginning with those that are likely to be small."""
     indexes = {operation.index for operation in conflict.operations}
     if model.narrowed is not None and conflict.elements:
         if len(conflict.elements) > 1:
@@ -276,6 +285,7 @@ def _dependency_closure(
     while work and others and len(closure) <= limit and not clock.spent():
         resets += [each for each in observed if each.outcome == "ok" and model.is_reset(each)]
         observer = work.pop()
+        # A reset, such as a write, hides the mutators that returned before its call.
         hidden_until = max((reset.call for reset in resets if reset.precedes(observer)), default=-1)
         visible = (each for each in others if each.return_ is None or each.return_ >= hidden_until)
         if observed := [each for each in visible if model.observes(observer, each)]:
@@ -300,6 +310,7 @@ def _confirmed(
     whole = part.evidence(
         model, {form.index for form in part.forms}, present, _operation_with_index(present, reduced.culprit)
     )
+    # Simplest first: after the reduction, the cut and the point of certainty may no longer be needed.
     candidates = [reduced, whole] if part.cut is None else [replace(reduced, cut=None), reduced, whole]
     if part.certain is not None:
         candidates[:0] = [_without(replace(reduced, cut=None), part.certain), _without(reduced, part.certain)]

@@ -1,4 +1,4 @@
-"""Finds the operation at whose return a history stopped being linearizable."""
+"""Finds the operation at whose return a history stopped being linearizable: the *culprit*."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -31,7 +31,9 @@ def culprit_of(model: Model, operations: Sequence[Operation], limits: Limits) ->
 
 def culprit_row(columns: kernel.AnyColumns, limits: Limits) -> int | None:
     """Like `culprit_of`, but return a row of the columns. May raise TooManyStatesError or LimitReachedError."""
+    # The LIVE rule looks ahead to later reads, so with it the search could fail before it reaches the culprit.
     result = kernel.search(columns, limits, ALL_RULES & ~PruningRule.LIVE)
+    # The search gave up. One that only counts the timed-out updates may still locate the violation.
     if result.valid is None and isinstance(columns, RegisterColumns):
         refuted_at = timeouts.refuted_at(columns, limits)
         if refuted_at is not None:

@@ -1,4 +1,9 @@
-"""Builds a counterexample from the *dead end*, where the search got stuck. This needs no hints from the model."""
+"""Builds a counterexample from the *dead end*, where the search got stuck. This needs no hints from the model.
+
+A *proof* is a subset of the operations that implies the violation (find.py). Without a short one, the report shows the
+operation that no order could include, and its *refusals*: the states in which it was tried. In each, the model rejects
+its response, or accepting it `displaces` another operation. `left_by` is the operation that produced the state.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -37,6 +42,8 @@ def counterexample(
 
     `clock` limits the search for a proof, and `overall` the search for the dead end.
     """
+    # Hints that differ from `Model`'s defaults let a proof omit updates. Without any, a proof is short only if the
+    # search got stuck early: `result.partial` is the longest order that it found.
     has_hints = model.observes is not Model.observes or model.is_reset is not Model.is_reset or model.among
     may_be_short = has_hints or model.access or model.narrowed or len(result.partial) <= SMALL_OBJECT_OPERATIONS
     proof = evidence_for(model, operations, result, culprit, clock) if may_be_short else None
@@ -45,6 +52,7 @@ def counterexample(
         if len(proof.operations) <= limit:
             return proof
     elif culprit and result.conflict is not None and len(result.conflict.operations) <= MAX_UNNAMED_PROOF_OPERATIONS:
+        # No proof was found, but the engine named a few operations that illustrate the violation.
         conflicting = tuple(sorted(result.conflict.operations, key=lambda operation: operation.index))
         last = max(conflicting, key=lambda operation: operation.return_ or 0)
         return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)
@@ -79,7 +87,7 @@ def _from_dead_end(
         and proof.culprit == rejected.index
     ):
         return replace(proof, stuck=stuck)
-    if proof and proof.anomaly != UNNAMED:
+    if proof and proof.anomaly != UNNAMED:  # The dead end is at a different operation, so it cannot explain the proof.
         return proof
     begun = [each for each in operations if each.call < return_of(rejected) and each.outcome != "fail"]
     return Evidence(
@@ -101,7 +109,7 @@ def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
         *(each for refusal in refusals for each in (refusal.left_by, refusal.displaces) if each is not None),
     ]
     selected = {operation.index: operation for operation in involved}
-    for point in reversed(order.points):
+    for point in reversed(order.points):  # Fill up with the last operations that changed the state.
         if len(selected) < MAX_DISPLAYED_OPERATIONS and point.before != point.after:
             selected.setdefault(point.operation.index, point.operation)
     return StuckPoint(

@@ -2,6 +2,9 @@
 
 A read observes only the writes of its value. Operations on other values can therefore be omitted, and need no
 `Operation` objects. This does not hold with compare-and-sets, each of which may bring in another value.
+
+The *culprit* is the operation at whose return the history stops being linearizable. `register.rows` maps the rows of
+`register.columns` to those of `history.columns`, whose inputs and outputs are indexes into `columns.values`.
 """
 
 from bisect import bisect_left
@@ -28,6 +31,7 @@ NEARBY_OPERATIONS: Final = WINDOW_SIZES[-1] + 2 * LOOK_BACK_OPERATIONS
 
 def has_only_reads_and_writes(register: Register) -> bool:
     """Return whether the register has only reads and writes."""
+    # `translate` deletes these two kinds without a loop in Python.
     return not register.columns.kind.tobytes().translate(None, bytes((READ, WRITE)))
 
 
@@ -54,4 +58,5 @@ def evidence_near(
         *(register.rows[i] for i in islice(later_reads, 1)),
     ]
     values = {columns.values[number] for row in nearby_rows for number in (columns.input[row], columns.output[row])}
+    # `concerning` selects the key's operations on these values.
     return evidence_for(model, concerning(history, register.key, values), result, culprit, clock)

@@ -1,4 +1,9 @@
-"""Names a counterexample's anomaly, such as `stale read`, and adds operations that help to explain it."""
+"""Names a counterexample's anomaly, such as `stale read`, and adds operations that help to explain it.
+
+`model.anomaly` proposes the name. This module then tests whether an operation that was reported as failed would explain
+the violation. `operations` are all operations of the object, and only registers have `model.access`. `weakened` gives
+an operation an unknown outcome, so that it may take effect or not.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -49,7 +54,7 @@ def with_conflict_anomaly(
     """
     try_failures = not conflict.anomaly.startswith(("lost", "acquired twice"))
     named = with_anomaly(model, operations, evidence, clock, try_failed_writes=try_failures)
-    unknown = unnamed(evidence.operations[0], (), ())[0]
+    unknown = unnamed(evidence.operations[0], (), ())[0]  # The generic name, UNNAMED.
     return replace(named, anomaly=conflict.anomaly) if named.anomaly == unknown else named
 
 
@@ -69,6 +74,8 @@ def with_anomaly(
     classify = unnamed if related is None else model.anomaly
     forms = tuple(weakened(each) if each.index in evidence.optional else each for each in evidence.operations)
     anomaly, explaining = classify(culprit, forms, related or ())
+    # The name that earlier releases gave this violation, or "" if it is the same. Campaigns need it to recognize their
+    # stored failure groups.
     former_name = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
 
     # A failed write names the anomaly only if its input was observed. Otherwise it is at most a hint.
@@ -119,6 +126,7 @@ def _with_returned_input(
 
     def shows(operation: Operation, element: Value) -> bool:
         if isinstance(operation.output, bool) and operation.f in ("add", "contains", "remove"):
+            # The element was present if `add` returned False, or if `contains` or `remove` returned True.
             return same(operation.input, element) and operation.output is (operation.f != "add")
         if kind_of(model) == "string":
             is_unique = not any(str(element) in str(insert.input) for insert in inserts)
@@ -160,6 +168,7 @@ def _changed_nothing(model: Model, operation: Operation) -> bool:
         return not model.is_read(operation)
     if operation.f in ("pop", "dequeue", "add", "remove"):
         return False  # Finding a container empty, or an element present or absent, is not a rejection.
+    # The operation is read-only just because of its response, such as a transfer that was declined.
     return model.is_read(operation) and operation.outcome == "ok" and not model.is_read(weakened(operation))
 
 

@@ -1,4 +1,9 @@
-"""Indexes the relation `Model.observes`, so that it need not be evaluated repeatedly for each pair of operations."""
+"""Indexes the relation `Model.observes`, so that it need not be evaluated repeatedly for each pair of operations.
+
+An operation *observes* a mutator if its result could differ without it. reduce.py uses this to decide which mutators a
+counterexample can omit. On a register, `write 5` has the label `("value", 5)`, which `read → 5` sees. In other models,
+a mutator's label is its list index.
+"""
 
 from collections.abc import Callable, Hashable, Sequence
 
@@ -25,11 +30,11 @@ class Observation:
         self.operations = operations
         self.label: list[Hashable] = []
         self.seen: list[tuple[Hashable, ...]] = []
-        if model.access is not None:
+        if model.access is not None:  # A register. ANY means that a field of `access` does not apply.
             for operation in operations:
                 access = model.access(operation)
                 self.label.append(None if access.writes is ANY else ("value", access.writes))
-                if access.differs is not ANY:
+                if access.differs is not ANY:  # A compare-and-set returned False, which any write could explain.
                     self.seen.append((self.everything,))
                 else:
                     self.seen.append(() if access.reads is ANY else (("value", access.reads),))

@@ -17,6 +17,7 @@ ANOTHER_KEY: Final = "value of another key"
 def with_other_keys(evidence: Evidence, history: History) -> Evidence:
     """Refine the anomaly's name if the unexpected value belongs to a different key."""
     if evidence.anomaly == UNWRITTEN and write_to_another_key(history, evidence):
+        # `formerly` is the name in earlier releases, by which campaigns recognize their stored failure groups.
         return replace(evidence, anomaly=ANOTHER_KEY, formerly=UNWRITTEN)
     return evidence
 
@@ -27,6 +28,7 @@ def write_to_another_key(history: History, evidence: Evidence) -> Operation | No
     All writes of the value must have that one key. A value that is written to several keys, or an empty one such as 0,
     may match by chance.
     """
+    # The culprit is the operation with the impossible result. A `cas` has the input (expected value, new value).
     culprit = next(operation for operation in evidence.operations if operation.index == evidence.culprit)
     observed = _pair(culprit)[0] if culprit.f == "cas" else culprit.output
     if not observed or culprit.return_ is None:

@@ -1,4 +1,9 @@
-"""Shrinks a non-linearizable set of operations, using only sound omissions."""
+"""Shrinks a non-linearizable set of operations, using only sound omissions.
+
+For example, omitting `write 5` but keeping `read → 5` would invent a violation, because the read *observes* the write.
+`Observation` indexes that relation: `label[i]` identifies what operation i writes (None for a read), and `seen[i]` has
+the labels that it observes. A *reset*, such as a write, sets the state regardless of all earlier operations.
+"""
 
 from collections.abc import Hashable, Sequence, Set
 from math import inf
@@ -107,6 +112,7 @@ class Reduction:
                 next_reset += 1
                 if reset in remaining:
                     last_reset = max(last_reset, call)
+            # The default is below the -1 of "no reset", so a label without an omitted mutator never matches.
             if any(omitted.get(label, -2) >= last_reset for label in self._observation.seen[i]):
                 remaining.remove(i)
                 self._omit(i, omitted)

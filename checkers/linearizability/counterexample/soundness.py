@@ -18,6 +18,9 @@ valid history. A counterexample may differ from its object's operations only by 
    all operations, including read results. With the states narrowed too, the same linearization still applies.
 
 This module shares no code with the counterexample search, so that each checks the other.
+
+A *mutator* may change the state, and a *reset* sets it regardless of the previous state. An operation *observes* a
+mutator if its result could differ without it. A *pending* operation has no `return_`, and need not take effect.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -38,15 +41,15 @@ def omissions_are_sound(model: Model, operations: Sequence[Operation], evidence:
     if any(originals.get(operation.index) != operation for operation in evidence.operations):
         return False
     cut = evidence.cut
-    forms = evidence.constraints
+    forms = evidence.constraints  # The counterexample's operations, as changed by these steps.
     for operation in forms:
         original = originals[operation.index]
         open_at_cut = original.return_ is None or (cut is not None and original.return_ >= cut)
         if original.outcome == "fail" or (cut is not None and original.call >= cut):
             return False
-        if operation.return_ is None and model.is_read(original):
+        if operation.return_ is None and model.is_read(original):  # Step 3 applies only to mutators.
             return False
-        if open_at_cut and operation.return_ is not None:
+        if open_at_cut and operation.return_ is not None:  # Step 1 requires it to be pending.
             return False
     return _is_relaxed_soundly(model, originals, evidence) and _is_nothing_missed(
         model, operations, originals, forms, cut
@@ -82,6 +85,7 @@ def _is_nothing_missed(
         and (model.is_reset(operation) or model.is_reset(original))
     ]
     observers = [operation for operation in forms if model.blind(operation) != operation]  # Blind ones observe nothing.
+    # A mutator that returned before this position is hidden from the observer by a reset.
     hidden_until = {
         observer.index: max((reset.call for reset in resets if reset.precedes(observer)), default=-1)
         for observer in observers

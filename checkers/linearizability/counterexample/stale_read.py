@@ -2,6 +2,8 @@
 
 A read of v is stale if there is a *witness*: an operation that wrote or saw a different value, began after all writes
 that could supply v had returned, and returned before the read began.
+
+For example, in the sequential history `write 1, write 2, read → 1`, the witness is `write 2`.
 """
 
 from bisect import bisect_left
@@ -25,7 +27,7 @@ def first_stale_read(model: Model, operations: Sequence[Operation]) -> tuple[Ope
     """
     if model.access is None:
         return None
-    accesses = [model.access(operation) for operation in operations]
+    accesses = [model.access(operation) for operation in operations]  # The values read and written, with ANY for none.
     write_times = _write_times(model, operations, accesses)
     values_after = [access.reads if access.writes is ANY else access.writes for access in accesses]
     witnesses = _witnesses_by_suffix(operations, values_after)
@@ -39,6 +41,7 @@ def first_stale_read(model: Model, operations: Sequence[Operation]) -> tuple[Ope
         if access.reads is ANY or access.reads not in write_times:
             continue
         write_calls, latest_returns = write_times[access.reads]
+        # The last write of v that began before the read ended.
         last_source = bisect_left(write_calls, read.return_) - 1
         sources_returned = latest_returns[last_source] if last_source >= 0 else inf
         if sources_returned >= read.call:
@@ -55,6 +58,7 @@ def _write_times(
     model: Model, operations: Sequence[Operation], accesses: Sequence[Access]
 ) -> dict[Hashable, tuple[list[int], list[float]]]:
     """Map each value to the call positions of its writes, and to the running maximum of their return positions."""
+    # The initial value counts as written before the first event.
     times: dict[Hashable, tuple[list[int], list[float]]] = {canonical(model.initial): ([-1], [-1])}
     for operation, access in zip(operations, accesses, strict=True):
         if access.writes is not ANY:
@@ -66,6 +70,7 @@ def _write_times(
 
 def _witnesses_by_suffix(operations: Sequence[Operation], values: Sequence[Hashable]) -> list[tuple[Witness, ...]]:
     """For each suffix of `operations`, return its first operation to return, and the first with a different value."""
+    # Two suffice, because at least one of them differs from any read's value.
     soonest: list[tuple[Witness, ...]] = [()]
     for i in range(len(operations) - 1, -1, -1):
         end, value = operations[i].return_, values[i]

@@ -1,4 +1,8 @@
-"""Computes the states that an object can have had just before a violation."""
+"""Computes the states that an object can have had just before a violation.
+
+For example, after concurrent writes of 1 and 2, the states are 1 and 2. The search tries all orders of the operations
+of a counterexample except its *culprit*, the operation with the impossible response. Reports display the result.
+"""
 
 from collections import deque
 from itertools import count
@@ -28,6 +32,7 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
     assert culprit.return_ is not None
     end = culprit.return_
     others = [each for each in evidence.constraints if each.call < end and each.index != culprit.index]
+    # A bit mask of the operations that had returned by then. The others may have taken effect, but need not.
     required = sum(1 << i for i, each in enumerate(others) if each.return_ is not None and each.return_ < end)
     if required.bit_count() * len(others) > MAX_WORK:  # even one order is too long
         return ()
@@ -55,6 +60,7 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
             if not required & ~done:
                 possible[form] = state
             for i, operation in enumerate(others):
+                # Not linearized yet, but all of its predecessors are.
                 if not done >> i & 1 and not predecessors[i] & ~done:
                     # A different order of the same operations often gives the same state. Defer it, so that a search
                     # that is too large reaches its limit sooner.

@@ -30,7 +30,7 @@ from .find import from_named_conflict
 
 MAX_OPERATIONS: Final = 200_000
 """In a larger history, creating the `Operation` objects for this search would take longer than the check."""
-MAX_ATTEMPTS: Final = 3
+MAX_ATTEMPTS: Final = 3  # Suspected losses to verify per key.
 
 
 def with_loss_first(
@@ -49,7 +49,7 @@ def evidence_of_loss(
     model: Model, operations: Sequence[Operation], witnesses: tuple[Operation, ...], clock: Deadline
 ) -> Evidence | None:
     """Return a verified counterexample around a lost write and its witness. `operations` are all those of its key."""
-    model = model.knowing(operations)
+    model = model.knowing(operations)  # Sharpens the model's hints for these operations.
     # Without the other reads, the counterexample cannot turn into that of an unrelated stale read.
     present = [each for each in relevant(model, operations) if each in witnesses or not model.is_read(each)]
     evidence = from_named_conflict(model, operations, present, Conflict(LOST, witnesses), clock)
@@ -81,7 +81,7 @@ def _losses_in_register(
     model: Model, operations: Sequence[Operation], clock: Deadline
 ) -> Iterator[tuple[Operation, ...]]:
     """Yield (lost write, witness) pairs. The witness is a later compare-and-set that replaced an older value."""
-    access = model.access
+    access = model.access  # Gives the values that an operation reads and writes, with ANY for none.
     assert access is not None
     completed = [operation for operation in operations if operation.outcome == "ok"]
     writes = [each for each in completed if access(each).writes is not ANY]
@@ -98,6 +98,8 @@ def _losses_in_register(
             return
         old = access(update).reads
         begun = [each for each in sources[old] if each is not update and not update.precedes(each)]
+        # `written_by` is the position by which the old value was written. A single source took effect before any reader
+        # returned. Of several sources, the slowest counts. Without any, it is the initial value.
         if len(begun) == 1:
             written_by = min(map(_return_position, (*begun, *readers[old])))
         else:
@@ -114,10 +116,10 @@ def _losses_in_string(
     """Yield (lost write, witness) pairs. The witness is a read that lacks the write but contains a later append."""
     attempts = [operation for operation in operations if operation.f != "get" and operation.outcome != "fail"]
     writers = {str(operation.input): operation for operation in attempts}
-    if len(writers) < len(attempts) or "" in writers:
+    if len(writers) < len(attempts) or "" in writers:  # A result would not identify its writes.
         return
     try:
-        cut, _ = splitters(writers)
+        cut, _ = splitters(writers)  # `cut("ac")` returns the written texts, ["a", "c"].
     except InapplicableError:
         return
     writes = [operation for operation in attempts if operation.outcome == "ok"]

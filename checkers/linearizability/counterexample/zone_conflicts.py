@@ -11,6 +11,9 @@ starting at a blind write or the initial value, forms a *block* with one zone an
 
 The absence of conflicts does not prove linearizability. This module ignores compare-and-sets that returned False,
 values that were written more than once, and chains that start from such values.
+
+For example, in the sequential history `write 1, write 2, read → 1`, the backward zone of 2 lies inside the forward zone
+of 1. `model.access` gives the values that an operation reads and writes, with ANY for none.
 """
 
 from bisect import bisect_left, bisect_right
@@ -54,6 +57,7 @@ def conflicts(model: Model, operations: Sequence[Operation]) -> list[Conflict]:
     depth = {value: position for block in blocks for position, value in enumerate(block)}
 
     def links(conflict: Conflict) -> int:
+        """Estimate the number of compare-and-sets that `close` will add to the conflict."""
         return sum({depth.get(values.value_of(operation), 0) for operation in conflict})
 
     return [values.close(conflict) for conflict in sorted(candidates, key=links)[:MAX_CONFLICTS]]
@@ -144,7 +148,7 @@ Block: TypeAlias = list[Hashable]
 
 def _blocks(values: _Values) -> tuple[list[Block], list[Conflict]]:
     """Return the blocks, and the conflicts between compare-and-sets that fork a chain or form a cycle."""
-    follower: dict[Hashable, Hashable] = {}
+    follower: dict[Hashable, Hashable] = {}  # `cas 1 2` gives {1: 2}.
     conflicts: list[Conflict] = []
     roots: list[Hashable] = [] if values.initial in values.writers else [values.initial]
     for value, (writer, *others) in values.writers.items():
@@ -228,6 +232,7 @@ def _zone_of(values: _Values, block: Block) -> tuple[_Zone | None, list[Conflict
         first = -1.0
     for value in block:
         readers = [reader for reader in values.readers.get(value, ()) if not values.is_writer(reader)]
+        # The groups are in a forced order, so no operation may return before a call in an earlier group.
         for group in (values.writers.get(value, []), readers):
             for operation in group:
                 if returned(operation) < last and last_of is not None:

@@ -65,6 +65,7 @@ def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1
     codes: dict[tuple[int, ...], int] = {}
     try:
         code = array("i", [codes.setdefault(numbers.program(step.program(each)), len(codes)) for each in operations])
+        # `step.rest` is the value of a cell that the initial state does not mention.
         row = array("q", [numbers.value(initial.get(name, step.rest)) for name in numbers.cells] or [0])
     except NoProgramError:
         return None
@@ -84,7 +85,7 @@ class _Encoder:
         self.elements = array("i")
         self.list_ends = array("i", [0])
         self._values: dict[Hashable, int] = {}
-        self._lists: dict[Hashable, int] = {"": 0, ("tuple",): 0}
+        self._lists: dict[Hashable, int] = {"": 0, ("tuple",): 0}  # The canonical forms of "" and (): the empty list.
         self._added = 0
 
     def program(self, instructions: Sequence[Instruction]) -> tuple[int, ...]:
@@ -93,9 +94,9 @@ class _Encoder:
         cells = self.cells
         for instruction in instructions:
             opcode, cell, value, other = instruction.opcode, instruction.cell, instruction.value, instruction.other
-            if opcode is _TAKE:
+            if opcode is _TAKE:  # Its operand is a list element, not a cell value.
                 number = self._element(value)
-            elif type(value) is int and 0 <= value < MAX_MAGNITUDE:
+            elif type(value) is int and 0 <= value < MAX_MAGNITUDE:  # A fast path for `self.value`.
                 number = value
             else:
                 number = 0 if value is None and opcode in _WITHOUT_VALUE else self.value(value)

@@ -1,4 +1,8 @@
-"""Chooses the engine that decides the operations of an object."""
+"""Chooses the engine that decides the operations of an object.
+
+`ENGINES` lists them, cheapest first. An engine is tried if its `model_kind` is the model's, such as "queue", or is ""
+for any model. It declines by raising InapplicableError, for example if a value is written twice.
+"""
 
 from array import array
 from collections.abc import Sequence
@@ -40,7 +44,7 @@ def decide(
             raise InapplicableError(f"it does not support the model {model.name}")
         return replace(_run_engine(BY_NAME[engine], problem, limits), choice="it was requested")
     *preferred, fallback = (candidate for candidate in ENGINES if candidate.model_kind in ("", kind))
-    declined = ""
+    declined = ""  # Why the first specialized engine did not apply. It is reported as the reason for the choice.
     for candidate in preferred:
         try:
             seconds = limits.seconds and limits.seconds * candidate.time_fraction
@@ -49,6 +53,7 @@ def decide(
             if candidate.model_kind and not declined:
                 declined = f"not {candidate.name}: {why}"
             continue
+        # After an unknown result, continue only if this engine was limited to a part of the time.
         if result.validity is not Validity.UNKNOWN or candidate.time_fraction == 1:
             break
     else:
@@ -80,6 +85,7 @@ def decide_columns(register: Register, limits: Limits) -> EngineResult:
     if result.valid is False:
         validity = Validity.INVALID
     elif result.valid:
+        # The search ran on a simplified history. `numbers` maps its operations back to the register's.
         candidate = result.order if engine == "zones" else array("i", map(numbers.__getitem__, result.order))
         if kernel.is_linearization(register.columns, candidate, limits):
             validity = Validity.VALID

@@ -1,6 +1,9 @@
 """Encodes the operations of one object as integer columns for the kernel.
 
 Event positions and the order of operations are preserved. An operation's *number* is its index in the input sequence.
+
+For example, `write "x"` and `cas "x" "y"` become the rows (kind, a, b) = (WRITE, NOWHERE, 1) and (CAS, 1, 2), because
+the initial value has number 0. A compare-and-set that returned False is a DIFFERS.
 """
 
 from array import array
@@ -44,7 +47,7 @@ class RegisterColumns(Struct, frozen=True):
     kind: "array[int]"
     a: "array[int]"
     b: "array[int]"
-    values: int
+    values: int  # The number of distinct values.
     initial: int
 
     def step(self, state: int, operation: int) -> int:
@@ -52,6 +55,7 @@ class RegisterColumns(Struct, frozen=True):
         kind = self.kind[operation]
         if kind == WRITE:
             return self.b[operation]
+        # READ and CAS need the value `a`; DIFFERS needs any other.
         if (state == self.a[operation]) == (kind == DIFFERS):
             return NOWHERE
         return self.b[operation] if kind == CAS else state
@@ -97,6 +101,7 @@ def _row(access: Access, numbers: dict[Hashable, int]) -> tuple[int, int, int] |
     a = NOWHERE if access.reads is ANY else numbers.setdefault(access.reads, len(numbers))
     b = NOWHERE if access.writes is ANY else numbers.setdefault(access.writes, len(numbers))
     if a == NOWHERE:
+        # An operation that neither reads nor writes is always legal, because every value differs from NOWHERE.
         return (DIFFERS, NOWHERE, NOWHERE) if b == NOWHERE else (WRITE, NOWHERE, b)
     return (READ, a, NOWHERE) if b == NOWHERE else (CAS, a, b)
 
@@ -131,6 +136,7 @@ class Table(Struct):
         """Return the code shared by all operations with the same transitions as this one."""
         known = operation.outcome == "ok"
         output = canonical(operation.output) if known else None
+        # `beside` is any other input of the model's step, such as the process that acquires a lock.
         key = operation.f, canonical(operation.input), self.model.beside(operation), known, output
         if key not in self._codes:
             self._codes[key] = len(self.operations)
@@ -197,6 +203,7 @@ def _pure_codes(table: Table, initial: int, steps: int, limits: Limits) -> bytes
         state = work.pop()
         for code in range(len(hinted)):
             steps -= 1
+            # Give up as soon as the queued states alone would need more steps than are left.
             if steps < len(work) * len(hinted) or table.is_half_full() or limits.remaining_seconds == 0:
                 return hinted
             following = table.step(state, code)

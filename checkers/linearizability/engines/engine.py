@@ -3,6 +3,9 @@
 An engine never receives failed operations. An operation with `return_=None` may take effect at any time after its call,
 or never. An `info` operation with a `return_` took effect by then, with any output. Calls may share a position, and so
 may returns.
+
+An *object* is an independent part of the history, usually one key. A *position* is an event's index in the history.
+`info` means an unknown outcome; prepare.py gives such a write a `return_` if a read proves that it took effect.
 """
 
 from collections.abc import Callable, Sequence

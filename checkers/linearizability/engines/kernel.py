@@ -2,6 +2,13 @@
 
 Both give the same verdicts, but their speed and the linearization that they find may differ. Set the environment
 variable SPLITBRAIN_KERNEL=python to disable native code.
+
+The columns describe one object, with a row per operation; an operation's *number* is its row. `RegisterColumns` hold
+each operation's `kind`, the value that it reads (`a`) and the value that it writes (`b`). `CellColumns` hold a model's
+steps as programs for native code, and `TableColumns` call the model in Python.
+
+Native functions (checkers/_native/) return arrays as bytes, a negative number for None, and a `StopReason` as `reason`,
+which is 0 unless they reached a limit. The Python modules named below are in python/.
 """
 
 from array import array
@@ -148,7 +155,7 @@ def sweep(columns: RegisterColumns, counters: "array[int]", width: int, limits: 
         *_register_arguments(columns), counters, *options, *_limit_arguments(limits)
     )
     numbers = _to_array("i", trail)
-    updates = [*zip(numbers[::2], numbers[1::2], strict=True)][::-1]
+    updates = [*zip(numbers[::2], numbers[1::2], strict=True)][::-1]  # The trail has (position, operation), last first.
     return Sweep(StopReason(reason), work, None if stuck_at < 0 else stuck_at, bool(is_exact), updates)
 
 
@@ -202,6 +209,7 @@ def _verify_in_python(
         state = step(state, operation)
         if state < 0:
             return False
+    # Only operations of unknown outcome may be left out.
     return all(end == NEVER for operation, end in enumerate(return_) if not done[operation])
 
 
@@ -210,6 +218,7 @@ def registers(columns: "_History", values: "_Values", limits: Limits) -> "list[a
 
     May raise LimitReachedError.
     """
+    # In registers.py, `_split_natively` names the arguments and `as_registers` the ten resulting arrays.
     reason, well_formed, *buffers = _kernel.registers(*columns, *values, *_limit_arguments(limits))
     _raise_if_stopped(reason)
     return (
@@ -239,7 +248,7 @@ def decide_registers(
     per_register = ends, values, array("Q", configurations)
     return _decisions(
         *_kernel.decide_registers(
-            *_register_arguments(columns)[:5],
+            *_register_arguments(columns)[:5],  # Only the arrays, without `values` and `initial`.
             rows,
             *per_register,
             ALL_RULES,
@@ -292,6 +301,7 @@ def _limit_arguments(limits: Limits) -> tuple[float, int, bytearray]:
 def _unpacked(
     columns: RegisterColumns, limits: Limits, reason: int, *rows: bytes
 ) -> tuple[RegisterColumns, "array[int]"]:
+    """Decode the native result of `rank` or `tighten`: new columns, and the original number of each row."""
     _raise_if_stopped(reason)
     meter = Meter(limits)
     arrays = []

@@ -13,9 +13,9 @@ class StopReason(IntEnum):
 
     NONE = 0
     TIME = 1
-    CONFIGURATIONS = 2
+    CONFIGURATIONS = 2  # Too many search states. Each search counts these itself; `Meter` does not.
     MEMORY = 3
-    STOPPED = 4
+    STOPPED = 4  # Cancelled through `Limits.stop`.
 
 
 class Limits(Struct, frozen=True):

@@ -2,6 +2,10 @@
 
 Most operations of a long history differ from an earlier one only in their process and times, so each distinct operation
 is translated only once.
+
+An *object* is an independent part of the history, usually one key. Columns hold value numbers, and are processed whole:
+`take_rows(column, rows)` is `[column[row] for row in rows]`, and `group_equal_rows` returns each row's group and each
+group's first row. A model *with programs* can compile its steps for native code (cells.py).
 """
 
 from array import array
@@ -68,8 +72,10 @@ def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limit
         *(take_rows(column, rows) for column in (history.f, history.outcome, history.input, history.output))
     )
     examples = history.operations(take_rows(rows, first_rows))
+    # One example may stand for all rows, so `repeats` makes the overflow check allow for that.
     columns: CellColumns | TableColumns | None = cell_columns(model, examples, repeats=len(rows) + 1)
     if columns is None:
+        # With its own `beside`, a step has further inputs, such as the process, which the grouping above ignores.
         if model.beside is not Model.beside or len(examples) * MIN_AVERAGE_OCCURRENCES > len(rows):
             return None
         columns = table_columns(model, examples, MAX_STATES, limits)

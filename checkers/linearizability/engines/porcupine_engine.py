@@ -19,7 +19,7 @@ _VALIDITY = {"Ok": Validity.VALID, "Illegal": Validity.INVALID, "Unknown": Valid
 
 def decide(problem: Problem, limits: Limits) -> EngineResult:
     """Run `search` on the simplified operations."""
-    operations = problem.simplified
+    operations = problem.simplified  # Without the timed-out writes that no operation observes (prepare.py).
     return search(
         problem.model, operations, Budget(limits.remaining_seconds, limits.configurations, limits.bytes, limits.stop)
     )
@@ -52,9 +52,10 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
         return EngineResult(
             validity, reason=f"{limit_reached(limit, budget.configurations)}; {reached}", limit=limit, work=work
         )
-    longest = info.partial_linearizations()[0]
+    longest = info.partial_linearizations()[0]  # The orders of the only partition, as indices into `operations`.
     if validity is Validity.INVALID:
         ordered = {*max(longest, key=len, default=[])}
+        # The search got stuck at the first return that its longest order lacks.
         unordered = [
             (other.return_, other.index) for row, other in enumerate(operations) if row not in ordered and other.return_
         ]
@@ -74,7 +75,7 @@ def _stop_reason(reason: str | None, budget: Budget) -> StopReason:
         return StopReason.STOPPED
     if reason is not None and reason.startswith("timeout"):
         return StopReason.TIME
-    if _max_configurations(budget) != budget.configurations:
+    if _max_configurations(budget) != budget.configurations:  # The memory limit was the tighter one.
         return StopReason.MEMORY
     return StopReason.CONFIGURATIONS
 
@@ -85,7 +86,7 @@ class _Table:
     def __init__(self, model: Model, stop: bytearray) -> None:
         self.model = model
         self.stop = stop
-        self.states: list[tuple[State, ...]] = []
+        self.states: list[tuple[State, ...]] = []  # Sets of states, because a model may be nondeterministic.
         self.state_numbers: dict[Hashable, int] = {}
         self.operations: list[Operation] = []
         self.operation_numbers: dict[Hashable, int] = {}
@@ -95,6 +96,7 @@ class _Table:
     def number(self, operation: Operation) -> int:
         known = operation.outcome == "ok"
         output = canonical(operation.output) if known else None
+        # `beside` is any other input of the model's step, such as the process that acquires a lock.
         key = operation.f, canonical(operation.input), self.model.beside(operation), known, output
         if key not in self.operation_numbers:
             self.operation_numbers[key] = len(self.operations)

@@ -1,6 +1,10 @@
 """Splits a columnar history into registers, without creating `Operation` objects.
 
 For a long history, creating them would take longer than the check, and a valid verdict does not need them.
+
+A history's columns hold *value numbers*, which index `history.values`. Equal values may have several numbers, so they
+are first mapped to canonical numbers, and then renumbered from 0 for each key. Failed operations and reads of unknown
+outcome are not *relevant*, and get no row. In a row, `a` is the value read and `b` the value written, or NOWHERE.
 """
 
 import itertools
@@ -118,7 +122,7 @@ class ValueTables:
         forms = keys_of([initial, *values, *itertools.chain.from_iterable(map(listed.__getitem__, pair_indices))])
         # A canonical number is the index of the value's first occurrence in `forms`.
         numbers = array("i", map(dict[Hashable, int]().setdefault, forms, itertools.count()))
-        self.same = numbers[1 : size + 1]
+        self.same = numbers[1 : size + 1]  # `forms` has the initial value, all values, and then the pairs' elements.
         self.count = len(numbers)
         for index, first, second in zip(pair_indices, numbers[size + 1 :: 2], numbers[size + 2 :: 2], strict=True):
             self.first[index], self.second[index] = first, second
@@ -141,6 +145,7 @@ def as_registers(history: Columns, arrays: "Sequence[array[int]]") -> Registers:
     """Wrap the arrays that `kernel.registers` returned for this history."""
     ends, counts, examples, sizes, rows, kind, a, b, call, return_ = arrays
     keys = [history.values[history.key[example]] for example in examples]
+    # The shared columns have no value count of their own. `Registers.__getitem__` fills in that of each key.
     return Registers(keys, sizes, ends, counts, rows, RegisterColumns(Times(call, return_), kind, a, b, 0, 0))
 
 
@@ -169,6 +174,7 @@ def _accesses(history: Columns, values: ValueTables, rows: Sequence[int], meter:
         meter.tick()
         kind, outcome = values.kind[history.f[row]], history.outcome[row]
         input_, output = history.input[row], history.output[row]
+        # A compare-and-set needs a pair as its input, and a boolean as its result.
         if kind == CAS and (values.first[input_] == NOWHERE or (outcome == OK and values.truth[output] > 1)):
             yield None
         elif outcome == FAIL or (kind == READ and outcome != OK):
@@ -178,7 +184,7 @@ def _accesses(history: Columns, values: ValueTables, rows: Sequence[int], meter:
         elif kind == WRITE:
             yield row, WRITE, NOWHERE, values.same[input_]
         elif outcome == OK and not values.truth[output]:
-            yield row, DIFFERS, values.first[input_], NOWHERE
+            yield row, DIFFERS, values.first[input_], NOWHERE  # It returned False: the value was a different one.
         else:
             yield row, CAS, values.first[input_], values.second[input_]
 
@@ -188,7 +194,7 @@ def _register(history: Columns, rows: Sequence[int], accesses: Sequence[_Access]
     numbers = {NOWHERE: NOWHERE, 0: 0}
     for _, _, read, written in accesses:
         for value in (read, written):
-            numbers.setdefault(value, len(numbers) - 1)
+            numbers.setdefault(value, len(numbers) - 1)  # The entry for NOWHERE does not count.
     own = array("i", [row for row, _, _, _ in accesses])
     times = Times(array("i", map(history.call.__getitem__, own)), array("i", map(history.return_.__getitem__, own)))
     columns = RegisterColumns(

@@ -1,4 +1,8 @@
-"""The options and results of a linearizability search, shared by the native and Python implementations."""
+"""The options and results of a linearizability search, shared by the native and Python implementations.
+
+A *configuration* is a search state: the linearized operations and the resulting model state. A *segment* is the part of
+a history around the point where the search is stuck, which is checked on its own.
+"""
 
 from collections.abc import Sequence
 from enum import IntEnum, IntFlag
@@ -15,11 +19,11 @@ STALL_CONFIGURATIONS: Final = 1_000
 class PruningRule(IntFlag):
     """Pruning rules, explained in python/configurations.py. Tests verify that none changes a verdict."""
 
-    GREEDY = 1
-    SYMMETRY = 2
-    DEAD = 4
-    LIVE = 8
-    DOMINANCE = 16
+    GREEDY = 1  # Linearize a read as soon as it is legal.
+    SYMMETRY = 2  # Try only one of several identical operations.
+    DEAD = 4  # Put writes that no later operation reads just before another write.
+    LIVE = 8  # Look ahead, and do not overwrite a value that is still needed.
+    DOMINANCE = 16  # Prefer a configuration that used fewer timed-out operations.
 
 
 ALL_RULES = PruningRule.GREEDY | PruningRule.SYMMETRY | PruningRule.DEAD | PruningRule.LIVE | PruningRule.DOMINANCE
@@ -35,7 +39,7 @@ class SearchMethod(IntEnum):
     DEPTH = 1
     BREADTH = 2
     SEGMENT = 3
-    REPAIR = 4
+    REPAIR = 4  # Build one order, and change earlier choices when it is stuck.
 
 
 class SearchResult(Struct, frozen=True):
@@ -73,4 +77,4 @@ class Sweep(Struct, frozen=True):
     is_exact: bool = False
     """Whether no configuration was dropped or merged."""
     updates: Sequence[tuple[int, int]] = ()
-    """The event position and the operation of each applied update. A timed-out one stands for its class."""
+    """The event position and the operation of each applied update. A timed-out one stands for any equal one."""

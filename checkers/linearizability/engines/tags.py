@@ -2,6 +2,12 @@
 
 An unrecorded tag is guessed: it is the key's first recorded tag with the same content, or else a new one. An order that
 fits these tags is a linearization. If there is none, different tags may still fit, so only a valid result counts.
+
+A *tag* identifies an object's version, like an ETag in S3. `get` returns (content, tag), and a put may return its new
+tag. `put-if` takes (expected tag, content), `delete-if` takes the expected tag, and `create` expects no object.
+
+Columns hold value numbers. `ValueTables` maps each to a canonical number (`same`, below `count`) and, for a pair, to
+those of its elements (`first` and `second`, otherwise NOWHERE).
 """
 
 from array import array
@@ -57,8 +63,9 @@ def registers_with_guessed_tags(history: Columns, limits: Limits) -> tuple[Regis
     keys = take_rows(_range_array(size + numbers.count)[size:], rows.key)
     filler = array("i", [NOWHERE]) * numbers.count
     arrays = kernel.registers(
-        (own, keys, own, own, history.call, history.return_, history.outcome),
+        (own, keys, own, own, history.call, history.return_, history.outcome),  # f, key, input, output, …
         (
+            # Substitutes for the fields of `ValueTables`: kind, same, first, second, truth and count.
             rows.kind.tobytes() + bytes(numbers.count),
             tag + _range_array(numbers.count),
             rows.expected + filler,
@@ -78,7 +85,7 @@ def registers_with_guessed_tags(history: Columns, limits: Limits) -> tuple[Regis
 class _Rows:
     """The key, content, tag and expected tag of each operation, as columns of canonical value numbers.
 
-    All work is on whole arrays: `take_rows` gathers, `among` filters rows by a column, and `+` concatenates.
+    All work is on whole arrays: `take_rows` gathers, `filter_rows` filters by a column, and `+` concatenates.
     """
 
     def __init__(self, history: Columns, numbers: ValueTables) -> None:
@@ -101,6 +108,7 @@ class _Rows:
         plain_puts = self._rows_named("put", "create")
         replacing = self._rows_named("put-if")
         deleting = self._rows_named("delete-if")
+        # The puts that may have taken effect: they neither returned False nor failed.
         puts = self._rows_named("put") + filter_rows(self._rows_named("create", "put-if"), truth, {_TRUE, _NOT_BOOLEAN})
         puts = filter_rows(puts, history.outcome, history.outcomes - {FAIL})
         tagged = filter_rows(filter_rows(puts, history.outcome, {OK}), truth, {_NOT_BOOLEAN})
@@ -111,6 +119,7 @@ class _Rows:
             plain = take_rows(outputs, hits)
             contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
             tags = array("i", [max(each, _MISSING) for each in tags])
+        # Each condition must be a specific tag, not null or "any existing object". Each hit needs a content or a tag.
         has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(replacing, deleting)
         self.are_supported = has_tags and not filter_rows(rows_with(contents, {_MISSING}), tags, {_MISSING})
         written = part(numbers.same, history.input, plain_puts) + part(numbers.second, history.input, replacing)
@@ -135,6 +144,7 @@ class _Rows:
     def with_second_content(self, rows: "array[int]") -> "array[int]":
         """Return the rows that introduce a different content for an earlier row's tag."""
         key, tag, content = (take_rows(each, rows) for each in (self.key, self.tag, self.content))
+        # The first row of each group.
         tags, pairs = group_equal_rows(key, tag)[1], group_equal_rows(key, tag, content)[1]
         return take_rows(rows, array("i", {*pairs} - {*tags} if len(pairs) > len(tags) else ()))
 

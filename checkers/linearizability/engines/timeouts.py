@@ -2,6 +2,10 @@
 
 Timed-out updates with equal arguments form a *class*, whose members are interchangeable. The searches of
 `python/frontier.py` only count them. They take turns with the general search, with growing widths and budgets.
+
+The *width* limits the configurations (search states) that are kept. A *restricted* search drops the others, so it can
+find a linearization, but refutes a history only if it dropped none (`is_exact`). A *relaxed* search merges them, so it
+can only refute. An *event* is `n` for the call of operation n, or `~n` for its return, which is NEVER after a timeout.
 """
 
 from array import array
@@ -20,7 +24,7 @@ from .search_result import SearchMethod, SearchResult
 
 MASK_BITS: Final = 64
 """The limit for values, counters and concurrent operations, which native code holds in bit masks."""
-MAX_TIMEOUTS: Final = 2**15 - 1
+MAX_TIMEOUTS: Final = 2**15 - 1  # Native counters are signed 16-bit integers.
 
 FIRST_CONFIGURATIONS: Final = 20_000
 CONFIGURATIONS_PER_OPERATION: Final = 4
@@ -58,7 +62,7 @@ def search(columns: RegisterColumns, limits: Limits) -> SearchResult:
             spent += result.configurations
             if result.valid is not None:
                 return replace(result, configurations=spent)
-            if result.reason is not StopReason.NONE:
+            if result.reason is not StopReason.NONE:  # It reached a limit, so retry the same width in a later turn.
                 searches.append((is_relaxed, width))
                 break
             searches.append((is_relaxed, width * GROWTH_FACTOR))
@@ -99,14 +103,16 @@ def counters_of(columns: RegisterColumns) -> "array[int] | None":
     """
     returns = columns.times.return_
     timed_out = [each for each, end in enumerate(returns) if end == NEVER and not columns.is_pure(each)]
+    # `a` is the expected value, and `b` the written one.
     class_of = {each: (columns.kind[each], columns.a[each], columns.b[each]) for each in timed_out}
     classes = sorted({*class_of.values()})
     if not 0 < len(timed_out) <= MAX_TIMEOUTS or max(len(classes), columns.values) > MASK_BITS:
         return None
     changes = (-1 if event < 0 else int(returns[event] != NEVER) for event in ordered_events(columns.times))
-    if max(accumulate(changes)) > MASK_BITS:
+    if max(accumulate(changes)) > MASK_BITS:  # The peak number of open operations, without the timed-out ones.
         return None
     written = sorted({value for _, _, value in classes})
+    # The bits that the classes leave over go to the set of all values, and then to the smallest sets.
     subsets = chain.from_iterable(combinations(written, size) for size in (len(written), *range(1, len(written))))
     value_sets = [*enumerate(islice(subsets, MASK_BITS - len(classes)), len(classes))]
     counters = array("Q", [0]) * len(returns)
@@ -123,7 +129,7 @@ def _linearization(columns: RegisterColumns, counters: "array[int]", updates: It
     for position, update in updates:
         updates_at[position].append(update)
     applied = {*chain.from_iterable(updates_at.values())}
-    unused = defaultdict[int, deque[int]](deque)
+    unused = defaultdict[int, deque[int]](deque)  # The timed-out updates of each class, in call order.
     order: list[int] = []
     reads: list[int] = []
     overwritten: list[int] = []

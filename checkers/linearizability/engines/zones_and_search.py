@@ -1,4 +1,9 @@
-"""The `zones` and `search` engines, which adapt the kernel's columnar algorithms to the engine interface."""
+"""The `zones` and `search` engines, which adapt the kernel's columnar algorithms to the engine interface.
+
+`zones` compares the periods in which a register held each value, and needs no search. `problem.register` has the
+operations as integer columns, or is None for other models. `problem.simplified` and `kernel.tightened` drop timed-out
+writes that no operation observes, and narrow intervals. Neither changes the verdict.
+"""
 
 from collections.abc import Sequence
 
@@ -66,7 +71,7 @@ def _search_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchRe
         smaller, numbers = kernel.tightened(columns, limits)
     except LimitReachedError as spent:
         return SearchResult(None, reason=spent.args[0]), range(len(columns.kind))
-    if NEVER not in smaller.times.return_:
+    if NEVER not in smaller.times.return_:  # No operation of unknown outcome is left.
         return kernel.search(smaller, limits), numbers
     from . import timeouts
 

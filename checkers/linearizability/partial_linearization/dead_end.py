@@ -1,4 +1,9 @@
-"""Explores the orders of the last operations before a violation, to list the states that the culprit could see."""
+"""Explores the orders of the last operations before a violation, to list the states that the culprit could see.
+
+The culprit, `stuck`, is the operation at whose return the history stops being linearizable. For example, if `read → 3`
+follows concurrent writes of 1 and 2, the report lists the states 1 and 2. A *pending* operation has an unknown outcome
+and no return. A path's *reach* is the number of returns that it gets past.
+"""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
@@ -108,6 +113,7 @@ class DeadEndSearch:
         self._attempts: dict[Hashable, tuple[tuple[int, int], _Attempt]] = {}  # The best score and attempt per state.
         self._best = _Path((), 0, states[0])
         self._seed(states, known)
+        # The time limit applies only once there is a state to report.
         while self._queue and self._steps < MAX_STEPS and not (self._attempts and clock.spent()):
             pending_count, _, _, path = heappop(self._queue)
             for operation in self._enabled_operations(path):
@@ -123,6 +129,7 @@ class DeadEndSearch:
         found = []
         for (reach, _), attempt in sorted(self._attempts.values(), key=itemgetter(0), reverse=True):
             fits_others = reach >= self._goal
+            # A state that fits neither this response nor the others was never possible, so it is not listed.
             if attempt.is_allowed != fits_others:
                 found.append(Refusal(attempt.state, attempt.left_by, None if fits_others else self._operations[reach]))
         return found
@@ -152,6 +159,7 @@ class DeadEndSearch:
         attempt = path.attempt
         if operation is self.stuck:
             attempt = _Attempt(canonical(path.state), path.state, path.left_by, is_allowed=bool(states))
+            # After a rejection, continue both with and without the operation's effect.
             states = states or (*self._model.after(path.state, weakened(operation)), path.state)
         for state in states:
             left_by = path.left_by if state == path.state else operation
@@ -164,6 +172,7 @@ class DeadEndSearch:
         """
         attempt, reach = path.attempt, _reach(path)
         completed = path.done & self._completed_mask
+        # The tuple distinguishes an attempt in the state None from no attempt.
         equivalent_masks = self._seen[completed, canonical(path.state), attempt and (attempt.form,)]
         if any(not done & ~path.done for done in equivalent_masks):
             return
@@ -178,6 +187,7 @@ class DeadEndSearch:
             heappush(self._queue, (pending_count, -len(path.operations), next(self._tie_breaker), path))
 
     def _score(self, path: _Path) -> tuple[int, int, int]:
+        """Rank a path: by reach, then by more completed operations, then by fewer pending ones."""
         return _reach(path), (path.done & self._completed_mask).bit_count(), -len(path.operations)
 
 

@@ -2,6 +2,9 @@
 
 The engines locate the first return at which the history is not linearizable, and supply an order up to it. dead_end.py
 then tries other orders of only the last operations, so the work in Python is linear in the history's length.
+
+Reports show this order and its *dead end*: the operation that cannot follow (`stuck`), with the states that were tried.
+`weakened` gives an operation an unknown outcome. `model.specialised` is a faster model for a fixed set of operations.
 """
 
 from bisect import bisect_left
@@ -82,7 +85,7 @@ def _resumed(model: Model, operations: Sequence[Operation], partial: Sequence[in
     model = model.specialised(operations) if model.specialised else model
     remaining = {operation.index: operation for operation in operations}
     start = _accepted_prefix(model, [remaining.pop(index) for index in partial[: -2 * WINDOW_OPERATIONS]], clock)
-    if not start.points or len(start.points[-1].after) > 1:
+    if not start.points or len(start.points[-1].after) > 1:  # The model for the rest needs a single initial state.
         return None
     # The other hints may assume the model's own initial state.
     hints: dict[str, Any] = {"is_read": model.is_read, "agrees": model.agrees, "beside": model.beside}
@@ -113,6 +116,7 @@ def _until_first_failure(
         part = relevant(model, [each if return_of(each) <= cut else weakened(each) for each in begun])
         fitted = model.specialised(part) if model.specialised else model
         result = decide(fitted, part, clock.left())
+        # The order violates `before`, so search again with a model that enforces it.
         if len(_prefix_in_client_order(result.order, before)) < len(result.order):
             present = {operation.index for operation in part}
             awaited = {later: earlier for later, earlier in before.items() if earlier in present}
@@ -121,7 +125,7 @@ def _until_first_failure(
             raise TimeoutError
         return result.order if result.validity is Validity.VALID else None
 
-    possible, impossible = 0, len(returns) + 1
+    possible, impossible = 0, len(returns) + 1  # Response counts of a linearizable and a failing prefix.
     guess = len(returns) if suspect is None else bisect_left(returns, return_of(suspect), key=return_of)
     stride = 1
     while possible + 1 < impossible:  # Exponential search from the guess, then bisection.
@@ -137,7 +141,7 @@ def _until_first_failure(
 
 def _prefix_in_client_order(order: Sequence[int], before: Mapping[int, int]) -> Sequence[int]:
     """Truncate the order at the first operation that overtakes an earlier one of the same client."""
-    placed: set[int | None] = {None}
+    placed: set[int | None] = {None}  # An operation without a predecessor is always allowed.
     for i, index in enumerate(order):
         if before.get(index) not in placed:
             return order[:i]

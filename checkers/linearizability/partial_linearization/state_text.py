@@ -26,6 +26,7 @@ def expected_text(model: Model, state: State, operation: Operation) -> str:
     outputs = expected_outputs(model, state, operation)
     if outputs == [state]:
         return state_text(model, state)
+    # `agrees` compares a response with an output. If a model has its own, its outputs need not be plain values.
     if model.agrees is values.same or all(isinstance(output, int | str | None) for output in outputs):
         return " or ".join(dict.fromkeys(map(value_text, outputs)))
     return ""
@@ -35,6 +36,6 @@ def value_text(value: object) -> str:
     """Format a state or an output. Sets are sorted, so that reports are deterministic."""
     if isinstance(value, frozenset):
         return f"{{{', '.join(sorted(map(value_text, value)))}}}"
-    if isinstance(value, tuple) and not hasattr(value, "_fields"):
+    if isinstance(value, tuple) and not hasattr(value, "_fields"):  # A named tuple keeps its repr.
         return f"[{', '.join(map(value_text, value))}]"
     return dumps(value, ensure_ascii=False) if isinstance(value, int | str | None) else repr(value)

@@ -22,6 +22,10 @@ No pruning rule changes the verdict. The tests break each rule on purpose, and r
   This lookahead can fail before the true failing event, so the rule is off when that event is needed.
 * DOMINANCE: drop a configuration if another differs only in having used fewer pending operations, which are optional.
   Also, use a pending operation only if its value can be observed before the target returns.
+
+A *pending* operation has an unknown outcome and no return; it does not count as open. *Pure* means read-only, and a
+*blind* write is a plain WRITE. A register's operation n reads the value `a[n]` and writes `b[n]`. DIFFERS is a
+compare-and-set that returned False. `step` returns the next state, or NOWHERE if the operation is illegal.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -78,7 +82,7 @@ class Window:
         self.open_pure: dict[int, int] = {}
         self.available: list[int] = []  # The number of operations called so far, per class.
         self.members: list[list[int]] = []  # The operations of each class, in call order.
-        self.bit = [0] * len(columns.times)
+        self.bit = [0] * len(columns.times)  # Stays 0 for a pending operation.
         self.returns: dict[int, int] = {~event: position for position, event in enumerate(events) if event < 0}
         self._class: dict[int, int] = {}
         self._steps: dict[tuple[int, int], int] = {}
@@ -191,7 +195,7 @@ class Window:
         if self.symmetry and len(moves) > 1:
             moves = self._first_of_each_kind(moves)
         chosen = [operation for _, _, operation in moves]
-        if not self.members:
+        if not self.members:  # The history has no pending mutators.
             return chosen
         pending = []  # (score, choice)
         for number, members in enumerate(self.members):
@@ -215,7 +219,7 @@ class Window:
         first: dict[Hashable, tuple[int, int, int]] = {}
         for move in moves:
             other = first.setdefault(self.identity(move[2]), move)
-            if move[1] > other[1]:
+            if move[1] > other[1]:  # A move is (score, negated return position, operation).
                 first[self.identity(move[2])] = move
         return moves if len(first) == len(moves) else [move for move in moves if first[self.identity(move[2])] is move]
 

@@ -10,6 +10,9 @@ bound it, like the restricted and relaxed decision diagrams of combinatorial opt
 
 Neither search tries the orders of writes that nobody reads. Applying a write *satisfies* all open writes, because they
 can be linearized just before it. They remain available until they are *applied* themselves.
+
+Timed-out updates with equal arguments form a *class*, and are only counted. Each increments the *counter* of its class,
+and further counters that several classes share. An *event* is `n` for the call of operation n, or `~n` for its return.
 """
 
 from collections import defaultdict
@@ -64,7 +67,7 @@ class _Search:
         self.max_configurations = limits.configurations
         self.meter = Meter(limits)
         self.configurations = 0
-        self.is_exact = True
+        self.is_exact = True  # Until a configuration is dropped or merged.
         self.position = 0
         self.held = 0  # An estimate of the peak number of configurations in memory.
         self.meter.track_memory(lambda: CONFIGURATION_BYTES * self.held)
@@ -103,7 +106,7 @@ class _Search:
         if returns[operation] == NEVER:
             if increments := self.increments.get(operation):
                 self.supply = tuple(map(add, self.supply, increments))
-                self.timed_out.setdefault(increments.index(1), operation)
+                self.timed_out.setdefault(increments.index(1), operation)  # Its lowest counter is that of its class.
         elif self.columns.is_pure(operation):
             self.reads.add(operation)
             self.frontier = [*map(self._with_reads, self.frontier)]
@@ -125,6 +128,8 @@ class _Search:
             _, number, current = heappop(queue)
             self.held = max(self.held, number)
             is_finished = operation in (current.satisfied if is_read else current.applied)
+            # The lowest serial numbers are the old frontier. A write that was satisfied there may return as it is, but
+            # is expanded too, because applying it now leaves a different value.
             was_satisfied = number < len(self.frontier) and operation in current.satisfied
             if is_finished or was_satisfied:
                 self._add(current.without(operation), survivors[current.value])
@@ -173,6 +178,7 @@ class _Search:
         """Store or merge a configuration, and return the result. Return None if a stored one dominates it."""
         mergeable = []
         for index, other in enumerate(stored):
+            # `other` dominates if it has satisfied at least as much, and has used up no more updates.
             if new.satisfied <= other.satisfied and other.applied <= new.applied:
                 excess = _excess(other.used, new.used)
                 if not excess:

@@ -1,4 +1,8 @@
-"""Converts call and return timestamps to event positions. The Python equivalent of `_native/rank.hpp`."""
+"""Converts call and return timestamps to event positions. The Python equivalent of `_native/rank.hpp`.
+
+For example, operations during [10, 30] and [30, 45] get the positions (0, 2) and (1, 3). A *pending* operation has an
+unknown outcome, and gets the return position NEVER. The columns `kind`, `a` and `b` are only reordered.
+"""
 
 from array import array
 from typing import Final

@@ -9,6 +9,10 @@ update is left, it finds the earlier choices that block the target, changes one,
 has a *plan*: it may *wait* until some position, or *hurry* and be taken early. Random changes to plans prevent cycles.
 
 The search can find a linearization, but cannot prove that none exists.
+
+An *event* is `n` for the call of operation n, or `~n` for its return, and a *position* is an index into the events.
+Operation n expects the value `a[n]` and writes `b[n]`. *Pure* means read-only: a read, or a compare-and-set that
+returned False (DIFFERS). `columns.step` returns the next value, or NOWHERE if the operation is illegal.
 """
 
 from collections.abc import Iterator, Sequence
@@ -81,7 +85,7 @@ class Repair:
 
     def _is_taken(self, operation: int) -> bool:
         step = self._plans[operation].step
-        return step < len(self._taken) and self._taken[step].operation == operation
+        return step < len(self._taken) and self._taken[step].operation == operation  # A rewind leaves `step` outdated.
 
     def _untaken(self) -> Iterator[int]:
         return (operation for operation in self._open if not self._is_taken(operation))
@@ -109,6 +113,7 @@ class Repair:
         """Take the target, after any updates that it needs. Return whether that succeeded."""
         while not self._is_taken(target):
             following: int | None = target
+            # The value is about to change anyway, so hurrying writes go first.
             if self.columns.kind[target] == WRITE or not self._is_legal(target):
                 hurried = (other for other in self._untaken() if other != target and self._is_hurried_write(other))
                 following = next(hurried, None)
@@ -134,7 +139,7 @@ class Repair:
             if other != target and not self.columns.is_pure(other) and plans[other].waits_until <= self._position
         ]
         free.sort(key=lambda other: plans[other].returns)
-        for helper in helpers:
+        for helper in helpers:  # Breadth-first, backwards from the target: the list grows during the loop.
             useful = [other for other in free if self._enables(other, helper)]
             for other in useful:
                 if self._is_legal(other):
@@ -162,11 +167,11 @@ class Repair:
             self._plan_at_random()
             return
         position, first, last = self._random.choice(changes)
-        if first == last:
+        if first == last:  # No steps to reschedule; see `_Change`.
             self._plans[target].hurries = True
         for step in self._taken[first:last]:
             plan = self._plans[step.operation]
-            if plan.returns > called:
+            if plan.returns > called:  # It is still open at the target's call, so it can wait until then.
                 plan.waits_until = called
             else:
                 plan.hurries = True
@@ -198,7 +203,7 @@ class Repair:
             return None if self._plans[target].hurries else (called, 0, 0)
         # Find the last steps that held the value. Every update after them must be able to wait or hurry.
         held_until = steps_at_call
-        open_since = 0
+        open_since = 0  # The latest call among the writes that must hurry. They cannot move before it.
         while held_until and taken[held_until - 1].value != expected:
             held_until -= 1
             step = taken[held_until]
@@ -255,6 +260,8 @@ class _Plan(Struct):
 
 
 class _Step(Struct, frozen=True):
+    """A taken operation, the register's value after it, and the position at which it was taken."""
+
     operation: int
     value: int
     position: int

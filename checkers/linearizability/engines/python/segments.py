@@ -2,6 +2,9 @@
 
 When a search is stuck, a non-linearizable segment quickly refutes the whole history. Without it, the search would have
 to try all orders of the earlier operations.
+
+An *event* is `n` for the call of operation n, or `~n` for its return. A *pending* operation has the return NEVER, and
+may take effect or not. Operation n expects the value `a[n]` and writes `b[n]`.
 """
 
 from array import array
@@ -36,6 +39,7 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
     """Extract up to `width` events before `stuck`, and half as many after. Begin where the fewest updates are open."""
     begin = _quietest_position(columns, events, max(0, stuck - width), max(0, stuck - width // 2))
     end = min(len(events), stuck + 1 + width // 2)
+    # Positions start at 1, because 0 is for the calls of the updates that are already open.
     positions = {event: number - begin + 1 for number, event in enumerate(events[begin:end], begin)}
     open_at_begin: dict[int, None] = {}
     for event in events[:begin]:
@@ -57,7 +61,7 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
         tested_values = {
             value for value, each in zip(a, kind, strict=True) if each != WRITE and 0 <= value < columns.values
         }
-        starts = tested_values | {columns.values}
+        starts = tested_values | {columns.values}  # An unused value number stands for all untested values.
     part = RegisterColumns(Times(calls, returns), kind, a, b, columns.values + 1, columns.initial)
     return Segment(part, begin, numbers, sorted(starts))
 

@@ -3,6 +3,9 @@
 First, omit each pending operation whose value no operation can have read. Second, if a value has only one possible
 writer, the write took effect before any of its readers returned, and the reads took effect after the write's call.
 Narrow their intervals to these bounds. prepare.py does the same for any model.
+
+For example, a timed-out `write 5` is *pending*: its return is NEVER. If a `read → 5` returns at position 9, the write
+gets that return too. Operation n reads the value `a[n]` and writes `b[n]`.
 """
 
 from ..columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns
@@ -19,6 +22,7 @@ def tightened(columns: RegisterColumns, meter: Meter) -> tuple[list[int], list[i
     for reader in sorted(source, key=return_.__getitem__):
         meter.tick()
         operation = reader
+        # The source may be a compare-and-set with a source of its own, so follow the chain.
         while operation in source and return_[source[operation]] > return_[operation]:
             return_[source[operation]] = return_[operation]
             operation = source[operation]
@@ -30,8 +34,8 @@ def tightened(columns: RegisterColumns, meter: Meter) -> tuple[list[int], list[i
 
 def _observed(columns: RegisterColumns) -> list[int]:
     """Return all operations except the unobserved pending ones."""
-    last_observed: dict[int, int] = {}
-    last_differs = -1
+    last_observed: dict[int, int] = {}  # For each value, the last return of an operation that read it.
+    last_differs = -1  # The last return of a compare-and-set that returned False. It may have seen any value.
     writers: dict[int, list[int]] = {}
     omitted = set()
     for operation, (kind, end) in enumerate(zip(columns.kind, columns.times.return_, strict=True)):
@@ -52,14 +56,14 @@ def _observed(columns: RegisterColumns) -> list[int]:
             if columns.times.call[operation] <= max(last_observed.get(value, -1), last_differs):
                 omitted.discard(operation)
                 if columns.kind[operation] == CAS:
-                    last_observed[columns.a[operation]] = NEVER
+                    last_observed[columns.a[operation]] = NEVER  # It may read its expected value at any later time.
                     work.append(columns.a[operation])
     return [operation for operation in range(len(columns.kind)) if operation not in omitted]
 
 
 def _sources(columns: RegisterColumns, operations: list[int]) -> dict[int, int]:
     """Map each read and compare-and-set to the writer of the value that it saw, if that writer is unique."""
-    writer: dict[int, int | None] = {columns.initial: None}
+    writer: dict[int, int | None] = {columns.initial: None}  # None: the initial value, or several writers.
     for operation in operations:
         if columns.kind[operation] in (WRITE, CAS):
             value = columns.b[operation]

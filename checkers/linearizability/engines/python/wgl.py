@@ -10,6 +10,9 @@ Terms (configurations.py has the details, the pruning rules and the algorithm's 
 * A *pending* operation has an unknown outcome, and so has no return event.
 * A *configuration* is a search state: the model's state, a bit mask of the open operations that are linearized, the
   number of pending operations used from each class, and the *trail*, which is the linearization so far.
+
+A `Window` tracks the operations that are open at one position. It lists the `choices` to linearize next, and `absorbed`
+linearizes open reads that are legal now. WGL stands for Wing, Gong and Lowe.
 """
 
 from collections.abc import Sequence
@@ -121,6 +124,7 @@ class _Search:
 
     def _with_partial_linearization(self, result: SearchResult) -> SearchResult:
         """Attach the depth-first trail to a violation, if that search stopped at the failing operation."""
+        # On registers, the LIVE rule drops orders that a later read would refute, so the trail may not be the longest.
         may_prune_by_lookahead = isinstance(self.columns, RegisterColumns)
         if result.valid or may_prune_by_lookahead or result.operation != self._operation_at(self.dfs.position):
             return result

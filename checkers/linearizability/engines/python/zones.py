@@ -13,6 +13,9 @@ For example, in the sequential history `write 1, write 2, read → 1`, the backw
 block of 1.
 
 This module only gives the verdict. counterexample/zone_conflicts.py lists conflicts, and tolerates repeated values.
+
+Operation n reads the value `a[n]` and writes `b[n]`. DIFFERS is a compare-and-set that returned False (*rejected*). A
+*pending* operation has an unknown outcome, and the return NEVER.
 """
 
 from collections.abc import Iterator
@@ -126,8 +129,8 @@ class _Blocks:
         if zones is None:
             return None
         order: list[int] = []
-        deferred: list[int] = []
-        covered = -2  # The end of the latest forward block.
+        deferred: list[int] = []  # Backward blocks that begin inside the latest forward block, and can follow it.
+        covered = -2  # The end of the latest forward block. The initial value's block starts later, at -1.
         for start, _, first, root, last, value in sorted(zones):
             self.meter.tick()
             if start > covered or (start == covered and first < last):
@@ -136,7 +139,7 @@ class _Blocks:
                 if first < last:
                     covered = last
                 self._emit(value, root, taker, order)
-            elif first < covered:
+            elif first < covered:  # Two forward blocks overlap, or a backward one lies inside a forward one.
                 return None
             else:
                 self._emit(value, root, taker, deferred)
@@ -149,7 +152,7 @@ class _Blocks:
         zones: list[Zone] = []
         chained = 0
         roots = (write for write, kind in enumerate(columns.kind) if kind == WRITE and happened[write])
-        for root in (_NO_OPERATION, *roots):
+        for root in (_NO_OPERATION, *roots):  # The initial value's block has no writer.
             value = columns.initial if root < 0 else columns.b[root]
             first, last = (-1, -1) if root < 0 else (return_[root], call[root])
             while True:
@@ -172,7 +175,7 @@ class _Blocks:
                 first, last = min(first, return_[cas]), max(last, call[cas])
                 value = columns.b[cas]
                 chained += 1
-            if last >= 0:
+            if last >= 0:  # Skip an initial value that no operation saw.
                 first_value = columns.initial if root < 0 else columns.b[root]
                 zones.append((min(first, last), first < last, first, root, last, first_value))
         # Any compare-and-sets outside the chains form a cycle, in which each needs another's value.
@@ -220,6 +223,8 @@ def _earliest_slots(columns: RegisterColumns, order: list[int]) -> dict[int, int
     by_return = sorted(rejected, key=return_.__getitem__)
 
     slot_of: dict[int, int] = {}
+    # `earliest` is the first index after all operations that returned before the current call. The other two are
+    # cursors into `returned` and `by_return`.
     earliest = passed = passed_rejected = 0
     for operation in rejected:
         while passed < len(returned) and returned[passed][0] < call[operation]:

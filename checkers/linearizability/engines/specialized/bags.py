@@ -1,7 +1,11 @@
 """Checks an unordered queue with unique values, in about linear time.
 
 Every dequeued value must have been enqueued. An empty response needs a gap between events at which the queue is empty
-if each value arrives as late and leaves as early as possible. queue_items.py defines the terms.
+if each value arrives as late and leaves as early as possible.
+
+An `Item` is one value's enqueue and dequeue, and an *empty response* is a dequeue that found nothing. A *gap* is
+identified by the position of the event before it. The gaps of the empty responses are *borders*, which divide the
+history into *periods*. A value must enter and leave within one period.
 """
 
 from bisect import bisect_left
@@ -27,6 +31,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
         return placement
     items, empties, gaps = placement
     borders = sorted({*gaps})
+    # Within a gap and period, enqueues (0) come first, then dequeues (1), then empty responses (2).
     points = [*_points(items, borders)]
     points += [(gap, bisect_left(borders, gap), 2, empty) for empty, gap in zip(empties, gaps, strict=True)]
     return tuple(point[-1] for point in sorted(points, key=lambda point: point[:-1]))
@@ -35,7 +40,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 def _points(items: Iterable[Item], borders: Sequence[float]) -> Iterator[tuple[float, int, int, Operation]]:
     """Yield (gap, period, tie-breaker, operation) for each item's enqueue and dequeue."""
     for item in items:
-        period = bisect_left(borders, item.enqueued_by)
+        period = bisect_left(borders, item.enqueued_by)  # The last period in which it can be enqueued.
         enqueued_at = max(item.enqueue.call, borders[period - 1] if period else -inf)
         yield enqueued_at, period, 0, item.enqueue
         if item.dequeue is not None:

@@ -34,7 +34,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     if isinstance(split, Conflict):
         return split
     reads, steps = split
-    changes = {change(each) for each in steps}
+    changes = {change(each) for each in steps}  # The signed amounts.
     if len(changes) > 1 or 0 in changes:
         conflict = _out_of_bounds(initial, reads, steps)
         if conflict is not None:
@@ -69,10 +69,12 @@ def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], l
 
 def _assign_slots(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequence[Operation]]]) -> Solution:
     """Assign the steps to slots. Each group is (number of steps before it, reads with the same result)."""
+    # Two reads whose real-time order contradicts their results.
     disorder = first_disorder(reads for _, reads in groups)
     if disorder is not None:
         return Conflict("went back", disorder)
     windows = windows_of(steps, [reads for _, reads in groups])
+    # Slot n is just before group n. Each step is listed under its first slot, as (last slot, index).
     by_slot: list[list[tuple[float, int]]] = [[] for _ in range(len(groups) + 1)]
     for i, (low, high) in enumerate(windows):
         if high < low:
@@ -87,12 +89,14 @@ def _assign_slots(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequen
         if len(waiting) < number - filled:
             return Conflict("value out of bounds", (min(reads, key=end_of),))
         chosen = [heappop(waiting)[1] for _ in range(number - filled)]
+        # A step had to precede these reads, but their result leaves no room for it.
         if waiting and waiting[0][0] <= slot:
             return Conflict("lost increment", (steps[waiting[0][1]], max(reads, key=call_of)))
         order += by_call(steps[i] for i in chosen)
         order += reads
         filled = number
     rest = [i for _, i in waiting] + [i for _, i in by_slot[len(groups)]]
+    # No read counted the remaining steps. Completed ones go last, and timed-out ones never took effect.
     return (*order, *by_call(steps[i] for i in rest if steps[i].return_ is not None))
 
 

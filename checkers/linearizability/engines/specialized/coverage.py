@@ -1,4 +1,8 @@
-"""A segment tree that tracks which points become free while intervals are removed."""
+"""A segment tree that tracks which points become free while intervals are removed.
+
+monitors.py uses it to find instants at which no value is certainly in a container. For example, with `range(0, 3)` and
+`range(2, 4)` over five points, only point 4 is free. Removing the first interval frees 0 and 1.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -15,9 +19,10 @@ class Coverage:
         self.free = bytearray(size)
         self._size = size
         self._cap = tolerated + 1
+        # Node 1 is the root, node n has the children 2n and 2n + 1, and point p is the leaf `size + p`.
         self._counts = [0] * (2 * size)
-        self._depths = [0] + [self._cap] * (2 * size - 1)
-        self._has_free = bytearray(2 * size)
+        self._depths = [0] + [self._cap] * (2 * size - 1)  # Entry 0 acts as the root's parent.
+        self._has_free = bytearray(2 * size)  # Whether any point below the node is free.
         self._waiting: defaultdict[int, list[int]] = defaultdict(list)
         for interval in intervals:
             for node in self._nodes(interval):
@@ -37,6 +42,7 @@ class Coverage:
         return self._update(nodes)
 
     def _update(self, nodes: list[int]) -> list[int]:
+        """Propagate lower depths from these nodes to the leaves, and return the waiters above newly free points."""
         depths, counts, has_free, size = self._depths, self._counts, self._has_free, self._size
         woken: list[int] = []
         while nodes:
@@ -56,6 +62,7 @@ class Coverage:
         return woken
 
     def _nodes(self, interval: range) -> list[int]:
+        """Return the nodes whose leaves together are exactly the interval."""
         low, high = interval.start + self._size, interval.stop + self._size
         nodes = []
         while low < high:

@@ -5,6 +5,10 @@ in that order. After narrowing the intervals to these bounds, an operation that 
 precedes the later ones. The engines can then ignore the drain order, except to break ties.
 
 A dequeue's *turn* identifies its drain and its rank within that drain.
+
+A *drain* removes all values at once. It arrives here as concurrent dequeues: `drain → [a, b]` becomes `dequeue → a`,
+`dequeue → b` and an *empty response*, which finds the queue empty. An `Item` is one value's enqueue and dequeue. Each
+empty response takes effect in a *gap* between two events, and these gaps divide the history into *periods*.
 """
 
 from bisect import bisect_left
@@ -44,7 +48,7 @@ def drains(turns: Turns, items: list[Item], empties: Sequence[Operation]) -> lis
 
     def rank(item: Item) -> int:
         turn = None if item.dequeue is None else turns.get(item.dequeue.index)
-        return 0 if turn is None else turn.rank
+        return 0 if turn is None else turn.rank  # Ranks start at 1, so 0 means that the item has no turn.
 
     items.sort(key=rank)
     by_drain: dict[int, Drain] = {}
@@ -63,7 +67,7 @@ def narrow(drains: Iterable[Drain], empties: list[Operation], *, is_fifo: bool) 
     `is_fifo` means that the queue is FIFO.
     """
     for drain in drains:
-        latest: Item | None = None
+        latest: Item | None = None  # The item so far whose enqueue was called last.
         for item in drain.items:
             assert item.dequeue is not None, "it was drained"
             if latest is not None and latest.enqueue.call > item.enqueue.call:
@@ -82,6 +86,7 @@ def narrow(drains: Iterable[Drain], empties: list[Operation], *, is_fifo: bool) 
 
 
 def _order_enqueues(items: Sequence[Item]) -> None:
+    """Narrow the enqueues so that neither their calls nor their returns decrease along the drain."""
     call, end = 0, inf
     for item in items:
         call = max(call, item.enqueue.call)

@@ -1,4 +1,8 @@
-"""Checks whether real time allows the order that responses force on groups of operations."""
+"""Checks whether real time allows the order that responses force on groups of operations.
+
+For example, a set's results [1] and [1, 2] force four *layers*: `add 1`, the reads of [1], `add 2`, the reads of [1,
+2]. The order within a layer is free. With *blocks* it is the reverse: only the order between them is free.
+"""
 
 from collections.abc import Iterable, Sequence
 from math import inf
@@ -75,7 +79,7 @@ def arrange(blocks: Iterable[Block]) -> tuple[Operation, ...] | BlockConflict:
     Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4.
     """
     order: list[Operation] = []
-    deferred: list[Block] = []
+    deferred: list[Block] = []  # Backward blocks that begin inside `forward`, and can follow it.
     forward: Block | None = None
     for block in sorted(blocks, key=lambda block: (min(block.first, block.last), block.first)):
         if forward is None or min(block.first, block.last) >= forward.last:

@@ -36,6 +36,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
         periods += own_periods
     periods.sort(key=lambda period: end_of(period[0]))
     for before, after in pairwise(periods):
+        # A period is (acquire, release), or (acquire,) if the lock was never released.
         if len(before) == 1 or end_of(after[0]) < before[1].call:
             return Conflict("two owners", (*before, *after))
     return tuple(operation for period in periods for operation in period)
@@ -46,6 +47,8 @@ def _periods(operations: Iterable[Operation]) -> list[tuple[Operation, ...]] | C
     periods: list[tuple[Operation, ...]] = []
     held: Operation | None = None
     for operation in operations:
+        # Only a process's last operation can have timed out (no `return_`). Assume that such a release took effect and
+        # such an acquire did not, because a free lock blocks no other process.
         if operation.f == "acquire" and held is None and operation.return_ is not None:
             held = operation
         elif operation.f == "release" and held is not None:

@@ -12,6 +12,10 @@ is *free* if it is in no critical interval of another value.
 Removing such a value does not change the verdict, and the history is linearizable exactly if all can be removed. To get
 a linearization too, each value takes the free instants nearest to its critical interval. So its lifetime never spans
 an instant that an earlier removed value has taken.
+
+A *monitor* checks a complete history; unique_values.py prepares its input. `coverage.free` has a byte per instant,
+which is 1 if no remaining critical interval covers it. So `free.find(1, a, b)` is the first free instant in a range, or
+-1. `coverage.remove` returns the values that `wait` for one of the instants that it frees.
 """
 
 from bisect import bisect_left
@@ -57,6 +61,7 @@ Monitor: TypeAlias = Callable[[Part], list[Operation] | Part]
 
 
 def stack(part: Part) -> list[Operation] | Part:
+    """The monitor for stacks. It removes values from the bottom up."""
     timeline = _Timeline(part)
     if violation := timeline.linearize_empties():
         return violation
@@ -107,6 +112,7 @@ def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first:
     def priority_of(life: _Lifetime) -> Any:
         return priority(life.element.push.input)
 
+    # The value that would be popped last comes first.
     lives = sorted(timeline.lives, key=priority_of, reverse=least_first)
     removed = 0
     for _, group in groupby(lives, priority_of):
@@ -115,7 +121,7 @@ def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first:
         for life in equals:
             timeline.coverage.remove(life.critical)
         for life in equals:
-            for first, last in life.windows[1:]:
+            for first, last in life.windows[1:]:  # The peeks and the pop. A push is legal at any time.
                 if timeline.coverage.free.find(1, first, last + 1) < 0:
                     return _part([life, *_Blockers(lives[removed:]).of((first, last))])
             peeks, pop = timeline.free_instants(life)
@@ -124,14 +130,17 @@ def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first:
 
 
 def queue(part: Part) -> list[Operation] | Part:
+    """The monitor for FIFO queues. It removes values from the front."""
     timeline = _Timeline(part)
     if violation := timeline.linearize_empties():
         return violation
     remaining = set(timeline.lives)
+    # The instant by which each value must have reached the front, for a peek or its pop.
     seen_by = {life: min(last for _, last in life.windows[1:]) for life in timeline.lives}
     by_call = sorted(timeline.lives, key=lambda life: -life.pushed_from)
     by_arrival = sorted(timeline.lives, key=lambda life: -life.pushed_by)
     by_front_deadline = sorted(timeline.lives, key=lambda life: -seen_by[life])
+    # A heap of the values that no other must arrive before, by earliest pop.
     arrived: list[tuple[int, int, _Lifetime]] = []
     order = []
 
@@ -153,6 +162,7 @@ def queue(part: Part) -> list[Operation] | Part:
             heappop(arrived)
         if leaving.stays_until <= seen_by[front]:
             order.append(leaving)
+        # `front` need not leave before its own deadline, only before the next value's.
         elif front.pushed_from <= arriving.pushed_by and all(front.stays_until <= seen_by[other] for other in second):
             order.append(front)
         else:
@@ -251,6 +261,7 @@ class _Timeline:
             peeks = [max(push, pop, first) for first, _ in life.peeks]
             pop = max(push, pop, life.stays_until)
             for operation, instant in zip(life.element.operations, (push, *peeks, pop), strict=False):
+                # Empty responses have rank 0. Follow the one that begins the period, and precede the one that ends it.
                 self._points.append((instant, 1 if instant == start else -1, operation))
 
     def order(self) -> list[Operation]:
@@ -279,6 +290,7 @@ class _Blockers:
             return sorted((*best, life), key=lambda each: -each.stays_until)[:2]
 
         self._lives = sorted(lives, key=lambda each: each.pushed_by)
+        # For each prefix, the two values that stay longest. One may be the window's owner, which cannot block itself.
         self._longest = [*accumulate(self._lives, longest_two, initial=list[_Lifetime]())]
 
     def of(self, window: _Window, owner: _Lifetime | None = None) -> Iterator[_Lifetime]:

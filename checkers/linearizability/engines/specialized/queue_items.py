@@ -3,6 +3,9 @@
 An *empty response* is a dequeue that found the queue empty. A *gap* is the time between two consecutive events, and is
 identified by the earlier one's position. The gaps chosen for empty responses are *borders*, which divide the history
 into *periods*.
+
+A *pending* dequeue has an unknown outcome, so it may have removed a value that no client *received*. For example,
+`enqueue 1, enqueue 2, dequeue → 2` is legal only if a pending dequeue took 1 first.
 """
 
 from bisect import bisect_right
@@ -78,9 +81,11 @@ def assign_pending_dequeues(
     calls = sorted(operation.call for operation in pending)
     received = [item for item in items if item.dequeue is not None]
     unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.enqueued_by)
+    # At most `len(calls)` values can leave, oldest first. One more suffices to show that a gap is infeasible.
     del unreceived[len(calls) + 1 :]
     overtaken = sorted((item.enqueue.call, item.dequeued_by) for item in received) if is_fifo else []
     enqueued = [call for call, _ in overtaken]
+    # For each suffix of `overtaken`, the first position by which one of its values had left.
     earliest_dequeue = [*accumulate((left for _, left in reversed(overtaken)), min, initial=inf)][::-1]
     deadlines = [earliest_dequeue[bisect_right(enqueued, item.enqueued_by)] for item in unreceived]
     occupied = Occupied(received)
@@ -101,6 +106,7 @@ def _first_feasible_gap(
     """Return the first feasible gap for an empty response, or None. `calls` are the calls of the pending dequeues."""
     end = end_of(empty)
     inside = calls[bisect_right(calls, empty.call) : bisect_right(calls, end)]
+    # A gap can become feasible only when a received value can leave, or when another pending dequeue is called.
     for gap in sorted({empty.call, *occupied.ends(empty.call, end), *inside}):
         if gap < end and occupied.first_free(gap) == gap:
             due = sorted(
@@ -108,6 +114,7 @@ def _first_feasible_gap(
                 for item, deadline in zip(unreceived, deadlines, strict=True)
                 if deadline < inf or item.enqueued_by <= gap
             )
+            # The n-th pending dequeue must be called by the n-th deadline.
             if len(due) <= len(calls) and all(call <= limit for call, limit in zip(calls, due, strict=False)):
                 return gap
     return None

@@ -2,7 +2,11 @@
 
 This follows Henzinger, Sezgin & Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013). Values must leave in
 their real-time enqueue order, and a value that is never dequeued counts as leaving last. An empty response needs a gap
-at which no value is certainly in the queue. queue_items.py defines the terms.
+at which no value is certainly in the queue.
+
+An `Item` is one value's enqueue and dequeue. The value is certainly in the queue from `enqueued_by` to `dequeued_from`,
+and gone at `dequeued_by`. A *pending* dequeue has an unknown outcome, and an *empty response* found the queue empty. A
+*gap* lies between two events. Those of the empty responses are *borders*, which divide the history into *periods*.
 """
 
 from bisect import bisect_left
@@ -43,6 +47,7 @@ def pair_operations(model: Model, operations: Sequence[Operation], *, is_fifo: b
 
     `is_fifo` means that the queue is FIFO. Raise InapplicableError as `decide` does.
     """
+    # A drain, which removes all values, arrives as concurrent dequeues. `turns` has their order (drain_order.py).
     initial, turns = initial_and_turns(model)
     if initial != ():
         raise InapplicableError("the queue is not initially empty")
@@ -66,6 +71,7 @@ def pair_operations(model: Model, operations: Sequence[Operation], *, is_fifo: b
             align_with_periods(drained, gaps)
             return items, empties, gaps
         conflict = false_empty(items, wrong)
+    # `narrow` changed intervals, but the conflict must show the recorded ones.
     recorded = {operation.index: operation for operation in operations}
     return replace(conflict, operations=tuple(recorded[operation.index] for operation in conflict.operations))
 
@@ -114,7 +120,7 @@ def contents_of(operations: Sequence[Operation]) -> Contents | Conflict:
 def _fifo_violation(items: Sequence[Item]) -> Conflict | None:
     """Find a FIFO violation: a value that was still in the queue when a later value had been dequeued."""
     waiting = sorted(items, key=lambda item: item.enqueued_by, reverse=True)
-    last: Item | None = None
+    last: Item | None = None  # Among the items that were certainly enqueued earlier, the one that stays longest.
     for item in sorted(items, key=lambda item: item.enqueue.call):
         while waiting and waiting[-1].enqueued_by < item.enqueue.call:
             earlier = waiting.pop()
@@ -147,6 +153,7 @@ def false_empty(items: Sequence[Item], empty: Operation) -> Conflict:
 def _order(items: Sequence[Item], empties: Sequence[Operation], gaps: Sequence[float]) -> tuple[Operation, ...]:
     """Build a linearization by putting each operation at its earliest possible gap within its item's period."""
     borders = sorted({*gaps})
+    # (gap, period, 0 for an enqueue or 1 for a dequeue or 2 for an empty response, tie-breaker, operation)
     points: list[tuple[float, int, int, int, Operation]] = []
     enqueued_at = dequeued_at = -inf
     for rank, item in enumerate(_in_queue_order(items, borders)):

@@ -3,6 +3,10 @@
 The search never guesses the queue's contents. For each rank n in turn, it chooses a matching enqueue and dequeue. Its
 state is the set of used operations, and the earliest times at which the last pair can take effect. A general search
 would instead try every order of the enqueues, long before a dequeue reveals the right one.
+
+A *pending* operation has an unknown outcome, and ends at infinity. An *empty response* is a dequeue that found nothing.
+A *drain* removes all values; it arrives here as concurrent dequeues, whose *turns* give their order. `Used` is a set of
+list indices, and `used.first` is the lowest one that it lacks.
 """
 
 from collections.abc import Hashable, Iterator, Sequence
@@ -152,7 +156,7 @@ class _Search:
 
     def order(self) -> tuple[Operation, ...] | None:
         """Return a linearization without unneeded pending operations, or None if there is none."""
-        start = _State(Used(0, 0), Used(0, 0), 0, -1, -1)
+        start = _State(Used(0, 0), Used(0, 0), 0, -1, -1)  # Nothing is used, and -1 precedes all events.
         path: list[_Points] = [()]
         stack = [self._successors(start)]
         while stack:
@@ -180,7 +184,7 @@ class _Search:
         dequeues, dequeue_deadline = consumer.candidates(state.dequeues)
         for empties, since, empty_points in self._gaps(state, enqueue_deadline):
             if empties == len(self._empties):
-                if dequeue_deadline == inf:
+                if dequeue_deadline == inf:  # Only pending dequeues remain, and they need not take effect.
                     yield None, (*empty_points, *self._rest(state.enqueues, since))
                 until = dequeue_deadline
             else:  # The next empty response's return is a deadline too.

@@ -2,6 +2,9 @@
 
 Sorted by size, each read result must contain the previous one. The reads and the adds between them therefore form
 layers in a forced order. The history is linearizable if and only if real time allows that order.
+
+For example, the results [1] and [1, 2] force the layers `add 1`, reads of [1], `add 2`, reads of [1, 2]. A `Conflict`
+names an anomaly and its operations. Its `elements` let the counterexample leave out the rest of a large set.
 """
 
 from collections import Counter
@@ -86,6 +89,7 @@ def _order(adds: Mapping[Hashable, Operation], reads: Mapping[frozenset[Hashable
             added.append(add)
         layers += (by_call(added), readers)
         smaller = elements
+    # Completed adds that no read contains go last. Timed-out ones need not have taken effect.
     layers.append(by_call(add for add in unread.values() if add.return_ is not None))
     disorder = first_disorder(layers)
     if disorder is not None:
@@ -147,6 +151,7 @@ def _disorder(
         return Conflict(_missing_element_anomaly(reads, added, early), (added, late, early))
     if late.f == "read":
         return Conflict("read before its add", (late, early))
+    # Both are adds. Some read contains the element of `early`, but lacks that of `late`.
     element = canonical(early.input)
     between = next(readers[0] for elements, readers in reads.items() if element in elements)
     return Conflict(_missing_element_anomaly(reads, late, between), (late, early, between))

@@ -6,6 +6,9 @@ order (group_order.py). An acknowledged write that was never read is a separate 
 hold the string at the same instant. For speed, only a block's longest result is split; the others are compared with it.
 
 The *finders* of a string are the operations that returned it.
+
+For example, `get → "a"` and `get → "ab"` force the block `put a, get → "a", append b, get → "ab"`. The anomaly name
+UNDECIDED means "stale read or lost write"; the verdict is invalid either way.
 """
 
 from bisect import bisect_left
@@ -48,7 +51,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
             if not isinstance(operation.output, str):
                 return Conflict("value nobody wrote", (operation,))
             finders.setdefault(operation.output, []).append(operation)
-    by_put: dict[str, list[str]] = {}
+    by_put: dict[str, list[str]] = {}  # The key "" has the results that build on the initial empty string.
     for output in finders:
         head = first_text(output) if output else ""
         if head is None:
@@ -97,6 +100,7 @@ def splitters(texts: Mapping[str, Operation]) -> tuple[Splitter, Callable[[str],
         parts = backward(string)
         return None if parts is None else parts[0]
 
+    # If any text is a prefix of another, it is a prefix of its successor in sorted order.
     if not any(after.startswith(before) for before, after in pairwise(sorted(texts))):
         return forward, begin
     if not any(after.startswith(before) for before, after in pairwise(sorted(each[::-1] for each in texts))):
@@ -124,9 +128,11 @@ def _linearize(
         ends = [0, *accumulate(map(len, parts))]
         by_length: dict[int, Sequence[Operation]] = {}
         for string in strings:
+            # Each result must be a prefix of the longest, and end where one of its texts ends.
             if not longest.startswith(string) or ends[bisect_left(ends, len(string))] != len(string):
                 return _fork(string, longest, finders, cut)
             by_length[len(string)] = finders[string]
+        # The empty prefix has no writer.
         layers = _layers([None, *map(writers.__getitem__, parts)], [by_length.get(end, ()) for end in ends])
         if isinstance(layers, Conflict):
             return layers
@@ -134,6 +140,7 @@ def _linearize(
         if disorder is not None:
             return _disorder(*disorder, finders[longest][0])
         everything = [operation for layer in layers for operation in layer]
+        # A block without a put holds the string from before the first event.
         blocks.append(Block.of(everything) if begin else Block.of(everything, first=-1))
     blocks += (Block.of((writer,)) for writer in unseen.values() if writer.return_ is not None)
     arranged = arrange(blocks)

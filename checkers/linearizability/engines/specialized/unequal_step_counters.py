@@ -6,6 +6,9 @@ search would instead follow every sum that the open steps allow.
 
 After a growing number of states, the search restarts with a different step order, because backtracking to an early
 wrong choice would take too long.
+
+For example, between reads of 2 and 7, the steps must sum to 5. Gap n is just before the n-th smallest result, counted
+from 0. `Used` is a set of step indices, and `used.first` is the lowest one that it lacks.
 """
 
 from bisect import bisect_right
@@ -56,6 +59,7 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     groups: dict[int, list[Operation]] = {}
     for read in reads:
         groups.setdefault(sign * (cast("int", read.output) - cast("int", model.initial)), []).append(read)
+    # A read is on the wrong side of the initial value, or the counter went back between two reads.
     if any(value < 0 for value in groups) or first_disorder(groups[value] for value in sorted(groups)):
         return None, 0
     return _Search(steps, [abs(size) for size in sizes], groups, limits).order()
@@ -72,8 +76,8 @@ class _Search:
         self._sums = sorted(groups)
         self._reads = [by_call(groups[value]) for value in self._sums]
         self._calls = [*map(call_of, steps)]
-        self._ends = [*map(end_of, steps)]
-        self._windows = windows_of(steps, self._reads)
+        self._ends = [*map(end_of, steps)]  # Infinity for a pending step, whose outcome is unknown.
+        self._windows = windows_of(steps, self._reads)  # The first and last gap that real time allows each step.
         self._max_states = inf if limits.configurations is None else limits.configurations
         self._meter = Meter(limits)
         self._seen: set[Used] = set()
@@ -115,7 +119,7 @@ class _Search:
         while stack:
             used, total, following = stack[-1]
             if following is None:
-                return [*path, -1]
+                return [*path, -1]  # The -1 distinguishes success without any steps from failure.
             if not following:
                 stack.pop()
                 if path:
@@ -142,7 +146,7 @@ class _Search:
         gap = bisect_right(self._sums, total)
         at_end = gap == len(self._sums)
         candidates: list[int] = []
-        deadline = inf
+        deadline = inf  # The first return of an unused step. A step that is called later cannot come next.
         for step in range(used.first, len(self._steps)):
             if self._calls[step] >= deadline and not at_end:
                 break

@@ -1,6 +1,9 @@
 """Engines for stacks, priority queues and queues with unique values: they group operations for monitors.py.
 
 A monitor must know the value of each pop. If pops timed out, a search decides which values they took.
+
+An `Element` has one value's push, peeks and pop. A `Part` has some elements, and the `empties`: operations that found
+the container empty. A *monitor* takes a part, and returns a linearization or a non-linearizable `Part` of it.
 """
 
 from bisect import bisect_left
@@ -116,12 +119,12 @@ class _Search:
         meter.track_memory(lambda: len(seen) * len(self._timeouts) * BYTES_PER_DEADLINE)
         while waiting:
             deadlines, violation = waiting.pop()
-            if not self._fails(violation, deadlines):
+            if not self._fails(violation, deadlines):  # Recheck the whole history only once this violation is resolved.
                 result = self._check(self._whole, deadlines)
                 if not isinstance(result, Part):
                     return result_of_order(self._with_distinct_pops(result), self._work)
                 violation = self._minimized(result, deadlines)
-                if self._fails(violation, self._earliest(violation)):
+                if self._fails(violation, self._earliest(violation)):  # No assignment can resolve it.
                     return EngineResult(Validity.INVALID, work=self._work, conflict=_conflict(violation))
             for tighter in self._tightened(violation, deadlines):
                 if (key := frozenset(tighter.items())) not in seen:
@@ -166,6 +169,7 @@ class _Search:
 
         for push in earliest:
             earlier = range(deadlines.get(push, len(self._timeouts)))
+            # The latest pop that resolves the violation. If there is none, this is -1, which the next test rejects.
             tighter = {**deadlines, push: bisect_left(earlier, True, key=partial(fails_with, push)) - 1}
             if all(deadline >= rank for rank, deadline in enumerate(sorted(tighter.values()))):
                 yield tighter

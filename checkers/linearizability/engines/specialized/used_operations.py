@@ -1,4 +1,8 @@
-"""The set of operations that a search has used."""
+"""The set of operations that a search has used.
+
+Searches use operations roughly in call order, so this form stays small in a long history: {0, 1, 2, 4} is `Used(3,
+0b10)`. Bit 0 of `others` is always clear, so equal sets are equal tuples.
+"""
 
 from typing import NamedTuple
 
